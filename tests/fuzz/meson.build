@@ -46,7 +46,7 @@ fuzz_of += {'contract': {
   'sources': contract_files,
   'include': contract_include,
   'dependencies': threads,
-  'with_bug': meson.project_source_root() / 'tools/contract/memory.c',
+  'with_bug': meson.project_source_root() / 'tools/contract/lexer.c',
 }}
 fuzz_osip = dependency('libosip2', required: get_option('sip'))
 if fuzz_osip.found()
