@@ -3,8 +3,8 @@
  * Each leg hands in its card whenever it stands elsewhere: {stands, Leg, Call, Card}. When a leg ends otherwise
  * than `normal`, for whatever reason, another one is started from its card, which says goodbye to its
  * telephone: so no process has to be right about the end of another, and a call's processes can all die
- * together. The directory monitors the call, and a leg when it does not know the leg's call. After a restart
- * it asks all calls and legs, which are groups, for what it has to know. */
+ * together. The directory monitors the call. It monitors a leg when it does not know the leg's call, or when
+ * the call has crashed. After a restart it asks all calls and legs, which are groups, for what it has to know. */
 #include "exchange.h"
 #include "bugs.h"
 #include "records.h"
@@ -140,6 +140,18 @@ static void on_leg_down(directory *self, const struct route *leg, bool is_crash)
     forget(self, route_pid(leg));
 }
 
+/* A leg may run on until it next waits. Its own DOWN comes behind all that it has sent. */
+static void on_call_down(directory *self, const struct route *leg, bool is_crash)
+{
+    const es_pid pid = route_pid(leg);
+    if (!is_crash) {
+        forget(self, pid);
+        return;
+    }
+    routes_of(&self->routes, pid)->call = 0;
+    es_monitor(pid);
+}
+
 static void on_down(directory *self, es_pid pid, es_term reason)
 {
     const bool is_crash = !es_is(reason, es_am_normal);
@@ -154,10 +166,10 @@ static void on_down(directory *self, es_pid pid, es_term reason)
     if (is_crash && route->state != LEG_OVER)
         on_crash(route, reason);
     if ((leg = routes_leg(&self->routes, pid, route->call_id)))
-        on_leg_down(self, leg, is_crash);
+        on_call_down(self, leg, is_crash);
     for (int i = 0; leg_call_id(route->call_id, i, call_id); i++)
         if ((leg = routes_leg(&self->routes, pid, call_id)))
-            on_leg_down(self, leg, is_crash);
+            on_call_down(self, leg, is_crash);
     forget(self, pid);
 }
 

@@ -49,6 +49,7 @@
   <!-- The INVITE once more: both answers were lost, and the second is about to be repeated. -->
   <label id="wait"/>
   <recv request="INVITE" optional="true" next="wait"/>
+  <recv request="CANCEL" optional="true" next="too_late"/>
   <recv request="ACK" optional="true"/>
   <recv request="BYE"/>
   <send>
@@ -65,5 +66,20 @@
 
     ]]>
   </send>
-  <timewait milliseconds="1000"/>
+  <timewait milliseconds="1000" next="end"/>
+
+  <!-- A CANCEL that crosses the 200 has no effect (RFC 3261, 9.2): the caller sends ACK and BYE. -->
+  <label id="too_late"/>
+  <send next="wait">
+    <![CDATA[
+      SIP/2.0 200 OK
+      [last_Via:]
+      [last_From:]
+      [last_To:]
+      [last_Call-ID:]
+      [last_CSeq:]
+      Content-Length: 0
+    ]]>
+  </send>
+  <label id="end"/>
 </scenario>
