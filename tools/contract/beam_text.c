@@ -9,11 +9,14 @@ static const char erlang_words[] = " after and andalso band begin bnot bor bsl b
 static const char elixir_words[] =
     " after and catch do else end false fn in nil not or rescue true when to timeout_ms __MODULE__ __ENV__ ";
 
+/* `words` begins and ends with a blank, and `word` has none. */
 static bool is_among(const char *words, const char *word)
 {
-    char wanted[ESI_NAME_ROOM + 2];
-    snprintf(wanted, sizeof wanted, " %s ", word);
-    return strstr(words, wanted) != NULL;
+    size_t length = strlen(word);
+    for (const char *at = words; length > 0 && (at = strstr(at, word)); at++)
+        if (at[-1] == ' ' && at[length] == ' ')
+            return true;
+    return false;
 }
 
 static void put_plain_type(FILE *to, const struct esi_plain *plain)
