@@ -46,10 +46,11 @@ ES_BEGIN_DECLS
 ES_API void es_free(void *memory) ESI_TAKES(1);
 
 /* Sends memory of es_new() as a message, without a copy. From here on the receiver owns it, and takes it with
- * es_case_struct(); the caller must not touch it again. Returns ES_OK also if the receiver has ended, or is
- * on another node: the memory is then freed. NULL has no effect. If the memory was given away or freed
- * before, or belongs to another process, the caller ends as by es_free(). For memory of es_alloc() it ends
- * with {badarg, give}. Process only (elsewhere it ends the OS process with a message). */
+ * es_case_struct(); the caller must not touch it again. Returns ES_OK also if the receiver has ended: the
+ * memory is then freed. To another node the struct travels as its tuple, with the waits and errors of
+ * es_send(). NULL has no effect. If the memory was given away or freed before, or belongs to another process,
+ * the caller ends as by es_free(). For memory of es_alloc() it ends with {badarg, give}. Process only
+ * (elsewhere it ends the OS process with a message). */
 ES_API es_err es_give(es_pid to, void *memory) ESI_TAKES(2);
 
 ES_API void *esi_new(const struct es_struct_descriptor *type) ESI_OWNED;

@@ -436,6 +436,43 @@ static void test_nodes_that_search_for_one_another_are_connected_again(void **st
             0);
 }
 
+typedef struct {
+    int64_t number;
+    char text[8];
+} note;
+ES_STRUCT(note, number, text);
+
+static void gives_a_struct(void *shared)
+{
+    struct world *w = shared;
+    es_pid taker;
+    join();
+    if (es_simulated_machine() == 1) {
+        es_sleep(1000);
+        es_send(ES_AT(server, node_of(0)), es_self());
+        es_receive
+            es_case_struct(note, got)
+                w->answers = got->number == 42 && strcmp(got->text, "far") == 0;
+    }
+    if (es_simulated_machine() > 0 || es_register(server, es_self()) != ES_OK)
+        es_sleep(ES_INFINITY);
+    es_receive
+        es_case(&taker) {
+            note *given = es_new(note);
+            *given = (note){42, "far"};
+            es_give(taker, given);
+        }
+    es_sleep(1000);
+    if (!w->answers)
+        w->wrong = "the struct has not arrived";
+}
+
+static void test_a_struct_is_given_to_a_process_of_another_node(void **state)
+{
+    (void)state;
+    assert_int_equal(run(gives_a_struct, (es_simulation){.seed = 1}), 0);
+}
+
 /* ---- nodes that leave ---- */
 
 static void sends_and_leaves(void *shared)
@@ -569,6 +606,7 @@ int main(void)
         cmocka_unit_test(test_an_idle_connection_has_little_memory),
         cmocka_unit_test(a_process_of_another_node_is_linked_from_its_beginning),
         cmocka_unit_test(test_nodes_that_search_for_one_another_are_connected_again),
+        cmocka_unit_test(test_a_struct_is_given_to_a_process_of_another_node),
         cmocka_unit_test(test_what_was_sent_goes_before_the_node_leaves),
         cmocka_unit_test(test_a_node_leaves_and_joins_again),
         cmocka_unit_test(test_a_monitor_ends_after_its_node_has_left),

@@ -16,6 +16,8 @@
 #include "proc/mailbox/quarantine.h"
 #include "proc/mailbox/send.h"
 #include "proc/mailbox/trap.h"
+#include "proc/mailbox/typed.h"
+#include "proc/node/hooks.h"
 #include "proc/process/stale.h"
 #include "proc/fault/error_trace.h"
 #include "proc/schedule/schedule.h"
@@ -320,6 +322,23 @@ struct esi_message *esi_memory_take(struct esi_process *self, void *memory, cons
     return take_from(self, memory_look_at(esi_message_of(memory)), memory, function, place);
 }
 
+/* Sends the tuple form of `block` to another node, and frees `block`. Leaves the runtime. */
+static __attribute__((noinline)) es_err give_far(struct esi_process *self, es_pid to,
+                                                 struct esi_message *block)
+{
+    struct esi_message *tuple = esi_struct_to_message(block->type, block->words);
+    esi_message_free(block);
+    if (tuple)
+        esi_memory_hang(self, tuple);
+    esi_leave();
+    if (!tuple)
+        return ES_ENOMEM;
+    es_term message = tuple->term;
+    es_err error = esi_far_hooks.send ? esi_far_hooks.send(es_lend(ES_T(to)), message, ES_INFINITY) : ES_OK;
+    es_drop(message);
+    return error;
+}
+
 es_err es_give(es_pid to, void *memory)
 {
     if (!memory)
@@ -329,11 +348,9 @@ es_err es_give(es_pid to, void *memory)
     if (!self)
         esi_needs_process("es_give");
     struct esi_message *block = take_from(self, seen, memory, "give", (uintptr_t)__builtin_return_address(0));
-    /* Another node: no connection carries such blocks yet. It is freed, as if the connection were down. */
-    if (to.node)
-        esi_message_free(block);
-    else
-        esi_send_block(self, to.id, block);
+    if (__builtin_expect(to.node != 0, 0))
+        return give_far(self, to, block);
+    esi_send_block(self, to.id, block);
     esi_charge(self, 1);
     esi_leave();
     return ES_OK;
