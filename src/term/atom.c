@@ -123,6 +123,10 @@ static bool has_text(uint32_t index, const char *text, size_t length)
         return false;
     if (length - 1 < sizeof(uint64_t))
         return esi_short_word(atom.text, length) == esi_short_word(text, length);
+    if (length - 1 < 2 * sizeof(uint64_t)) { /* the first and the last 8 bytes */
+        size_t last = length - sizeof(uint64_t);
+        return memcmp(atom.text, text, 8) == 0 && memcmp(atom.text + last, text + last, 8) == 0;
+    }
     return memcmp(atom.text, text, length) == 0;
 }
 

@@ -99,10 +99,18 @@ __attribute__((noinline)) static es_err measure_any(es_term term, size_t *words,
     return err;
 }
 
+/* Is it a binary whose copy has the bytes in it? Many messages are no more than that. */
+static inline bool is_inline_binary(uint64_t word)
+{
+    return (esi_is_box(word, ESI_BIN_LENT) || esi_is_box(word, ESI_BIN)) && is_inline(esi_box(word)[1]);
+}
+
 es_err esi_term_measure(es_term term, size_t *words)
 {
     size_t flat = esi_term_flat_words(term);
     uint64_t freed = 0;
+    if (flat == 0 && is_inline_binary(term.w))
+        flat = 2 + words_of_bytes(esi_box(term.w)[1]);
     if (flat == 0) {
         es_err error = measure_any(term, words, &freed);
         if (__builtin_expect(freed != 0, 0))
@@ -197,6 +205,10 @@ es_term esi_term_copy(es_term term, uint64_t *to, struct esi_offheap **chain)
     es_term copy = {term.w};
     if (!is_pointer(term.w))
         return copy;
+    if (is_inline_binary(term.w)) {
+        copy_bits(esi_box(term.w), to, chain);
+        return (es_term){esi_word_of_box(to)};
+    }
     copy.w = copy_shallow(term.w, &end, chain);
     if (copy.w == 0)
         return es_none();

@@ -462,19 +462,6 @@ static inline struct known *known_place(struct reader *r, uint64_t word)
     return &r->known[(word * 0x9e3779b97f4a7c15u) >> 61];
 }
 
-static es_term find_short(struct reader *r, const char *text, size_t length)
-{
-    uint64_t word = esi_short_word(text, length);
-    struct known *known = known_place(r, word);
-    if (known->text == word && known->length == length)
-        return es_from_atom(known->atom);
-    es_term atom = find_atom(r, text, length);
-    if (r->error == ES_OK)
-        *known = (struct known){word, length, {atom.w}};
-    return atom;
-}
-
-/* The text has one byte for each character, U+0000 to U+00FF. */
 static es_term find_latin1(struct reader *r, const uint8_t *text, size_t length)
 {
     char utf8[2 * ESI_ATOM_CHARACTERS_MAX];
@@ -495,8 +482,7 @@ static es_term read_atom(struct reader *r)
     r->at += length;
     if (tag == ESI_EXT_SMALL_ATOM || tag == ESI_EXT_ATOM)
         return find_latin1(r, r->at - length, length);
-    const char *text = (const char *)r->at - length;
-    return length - 1 < sizeof(uint64_t) ? find_short(r, text, length) : find_atom(r, text, length);
+    return find_atom(r, (const char *)r->at - length, length);
 }
 
 /* ---- pids, references and ports ----
@@ -696,9 +682,26 @@ static inline es_term put_few_bytes(uint64_t **free, const uint8_t *bytes, size_
     return esi_term_of(esi_word_of_box(box));
 }
 
+/* Finds an atom that exists, a short one first among those of this term. */
+static inline bool is_usual_atom(struct reader *r, const char *text, size_t length, es_atom *out)
+{
+    if (length - 1 >= sizeof(uint64_t))
+        return es_atom_find(text, length, out) == ES_OK;
+    uint64_t word = esi_short_word(text, length);
+    struct known *known = known_place(r, word);
+    if (known->text != word || known->length != length) {
+        if (es_atom_find(text, length, out) != ES_OK)
+            return false;
+        *known = (struct known){word, length, *out};
+    }
+    *out = known->atom;
+    return true;
+}
+
 /* Reads the term at `*at` and moves both places, if it is a usual one without terms in it. Otherwise it
  * returns es_none(), and nothing has changed. */
-static inline es_term read_usual(struct reader *r, const uint8_t **at, uint64_t **free)
+static inline __attribute__((always_inline)) es_term read_usual(struct reader *r, const uint8_t **at,
+                                                                uint64_t **free)
 {
     const uint8_t *from = *at;
     uint64_t tag = from[0], length;
@@ -707,14 +710,12 @@ static inline es_term read_usual(struct reader *r, const uint8_t **at, uint64_t 
         return esi_small_term(from[1]);
     }
     if (tag == ESI_EXT_SMALL_ATOM_UTF8) {
+        es_atom atom;
         length = from[1];
-        if (length - 1 >= sizeof(uint64_t))
-            return es_none();
-        const struct known *known = known_place(r, esi_short_word((const char *)from + 2, length));
-        if (known->text != esi_short_word((const char *)from + 2, length) || known->length != length)
+        if (!is_usual_atom(r, (const char *)from + 2, length, &atom))
             return es_none();
         *at = from + 2 + length;
-        return es_from_atom(known->atom);
+        return es_from_atom(atom);
     }
     if (tag == ESI_EXT_INT) {
         *at = from + 5;
@@ -806,11 +807,31 @@ static es_term begin_tuple(struct reader *r, uint64_t arity)
     return tuple;
 }
 
+/* Reads up to `count` heads of a list to every second word at `cells`, as long as they have no terms in them,
+ * or are small tuples of usual terms. Returns how many there were. */
+static inline uint64_t read_heads(struct reader *r, uint64_t *cells, uint64_t count)
+{
+    const uint8_t *at = r->at;
+    uint64_t *free = r->free, done = 0;
+    for (; done < count && at[0] == ESI_EXT_SMALL_TUPLE; done++) {
+        uint64_t arity = at[1], i = 0, *elements;
+        at += 2;
+        cells[2 * done] = esi_put_tuple(&free, arity, &elements).w;
+        while (i < arity && !es_is_none((es_term){elements[i] = read_usual(r, &at, &free).w}))
+            i++;
+        if (i < arity)
+            break; /* the tuple is read again, in the general way */
+        r->at = at;
+        r->free = free;
+    }
+    return done + read_leaves(r, cells + 2 * done, count - done, 2, 2);
+}
+
 static es_term begin_list(struct reader *r, uint64_t count)
 {
     uint64_t *cells = r->free;
     r->free += 2 * count;
-    uint64_t heads = read_leaves(r, cells, count, 2, 2);
+    uint64_t heads = read_heads(r, cells, count);
     for (uint64_t i = 0; i < heads; i++)
         cells[2 * i + 1] = esi_word_of_cons(cells + 2 * i + 2);
     uint64_t *next = cells + 2 * heads - (heads == count); /* a head, or the last tail */

@@ -92,7 +92,7 @@ static inline uint8_t *put_few(uint8_t *at, const void *bytes, size_t count)
     return at + count;
 }
 
-static uint8_t *put_atom(const struct esi_encoder *e, uint8_t *at, es_atom atom)
+static inline uint8_t *put_atom(const struct esi_encoder *e, uint8_t *at, es_atom atom)
 {
     int place = e->atoms ? esi_atom_cache_place(e->atoms, esi_atom_index(atom)) : -1;
     if (place >= 0) {
@@ -235,7 +235,7 @@ static uint8_t *put_float(struct esi_encoder *e, uint8_t *at, uint64_t bits)
 }
 
 /* Writes a term that has no terms in it. Returns NULL, and writes nothing, if `word` is another one. */
-static inline uint8_t *put_leaf(struct esi_encoder *e, uint8_t *at, uint64_t word)
+static uint8_t *put_leaf(struct esi_encoder *e, uint8_t *at, uint64_t word)
 {
     if (esi_tag(word) == ESI_TAG_INT)
         return put_small(at, esi_small(word));
@@ -269,16 +269,37 @@ static inline uint8_t *put_leaf(struct esi_encoder *e, uint8_t *at, uint64_t wor
     }
 }
 
+/* Is it a binary of whole bytes that stand in the term, and are written at once? */
+static inline bool is_short_binary(uint64_t word)
+{
+    return esi_is_box(word, ESI_BIN) && esi_box(word)[1] % 8 == 0 && esi_box(word)[1] <= 8 * ESI_ENCODE_SHORT;
+}
+
 /* Writes terms at `*terms`, of which there are `*left`, as long as the buffer has room and they have no terms
  * in them. The usual message is written here. */
-static uint8_t *put_leaves(struct esi_encoder *e, uint8_t *at, const uint64_t **terms, uint64_t *left)
+static inline __attribute__((always_inline)) uint8_t *put_leaves(struct esi_encoder *e, uint8_t *at,
+                                                                 const uint64_t **terms, uint64_t *left)
 {
     const uint64_t *next = *terms, *const end = next + *left;
-    while (next < end && e->end - at >= ESI_ENCODE_HEAD_MAX && e->byte_count == 0) {
-        uint8_t *behind = put_leaf(e, at, *next);
-        if (behind == NULL)
+    const uint8_t *const limit = e->end;
+    for (uint8_t *behind; next < end && limit - at >= ESI_ENCODE_HEAD_MAX;) {
+        uint64_t word = *next;
+        if (esi_tag(word) == ESI_TAG_INT) {
+            at = put_small(at, esi_small(word));
+        } else if (esi_tag(word) == ESI_TAG_ATOM) {
+            at = put_atom(e, at, (es_atom){word});
+        } else if (is_short_binary(word)) {
+            uint32_t size = (uint32_t)(esi_box(word)[1] / 8);
+            at = put_few(put_u32(put_u8(at, ESI_EXT_BINARY), size), esi_box(word) + 2, size);
+        } else if ((behind = put_leaf(e, at, word))) {
+            at = behind;
+            if (e->byte_count > 0) { /* they come before the next term */
+                next++;
+                break;
+            }
+        } else {
             break;
-        at = behind;
+        }
         next++;
     }
     *left = (uint64_t)(end - next);
@@ -296,7 +317,8 @@ static void enter(struct esi_encoder *e, const uint64_t *a, const uint64_t *b, u
     e->now = (struct esi_work_frame){a, b, left, kind};
 }
 
-static uint8_t *put_tuple(struct esi_encoder *e, uint8_t *at, const uint64_t *box)
+static inline __attribute__((always_inline)) uint8_t *put_tuple(struct esi_encoder *e, uint8_t *at,
+                                                                const uint64_t *box)
 {
     uint64_t arity = esi_header_count(box[0]);
     if (arity > UINT32_MAX)
@@ -551,15 +573,16 @@ int64_t esi_encode_some(struct esi_encoder *e, uint8_t *to, size_t size)
     uint8_t *at = to, *const end = to + size;
     uint64_t word;
     while (e->error == ES_OK) {
-        if (has_rest(e))
+        if (__builtin_expect(has_rest(e), 0)) {
             at = put_rest(e, at, end);
-        if (has_rest(e))
-            return at - to;
+            if (has_rest(e))
+                return at - to;
+        }
         if (at == end || !next_term(e, &word))
             return at - to;
         if (end - at >= ESI_ENCODE_HEAD_MAX) {
             e->end = end;
-            at = put_head(e, at, word);
+            at = esi_is_box(word, ESI_TUPLE) ? put_tuple(e, at, esi_box(word)) : put_head(e, at, word);
         } else {
             e->end = e->head;
             e->head_count = (size_t)(put_head(e, e->head, word) - e->head);
@@ -584,7 +607,8 @@ const uint8_t *esi_encode_lend(struct esi_encoder *e, size_t size, size_t *count
 void esi_encode_end(struct esi_encoder *e)
 {
     esi_work_fini(&e->work);
-    esi_free(e->fun_sizes);
+    if (e->fun_sizes)
+        esi_free(e->fun_sizes);
 }
 
 static void count_all(struct esi_encoder *e)

@@ -6,12 +6,6 @@
 
 void (*esi_work_no_memory)(void);
 
-void esi_work_fini(struct esi_work *work)
-{
-    esi_free(work->frames);
-    work->frames = NULL;
-}
-
 bool esi_work_grow(struct esi_work *work)
 {
     size_t size = 2 * work->size;

@@ -7,6 +7,7 @@
 #ifndef TERM_WORK_H
 #define TERM_WORK_H
 
+#include "base/alloc.h"
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -35,7 +36,11 @@ static inline void esi_work_init(struct esi_work *work, bool may_grow)
 }
 
 /* Frees the frames on the heap. */
-void esi_work_fini(struct esi_work *work);
+static inline void esi_work_fini(struct esi_work *work)
+{
+    if (work->frames)
+        esi_free(work->frames);
+}
 
 /* Doubles the memory for frames; false if this is not allowed, or there is no memory. */
 bool esi_work_grow(struct esi_work *work);

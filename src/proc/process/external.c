@@ -86,9 +86,10 @@ es_term esi_term_to_binary(es_term term, unsigned flags)
 {
     struct esi_process *self = esi_enter();
     struct esi_encoder encoder;
-    uint8_t few[FEW_BYTES] = {ESI_EXTERNAL_VERSION};
+    uint8_t few[FEW_BYTES];
     es_term binary = es_none();
     size_t words;
+    few[0] = ESI_EXTERNAL_VERSION;
     esi_encode_start(&encoder, term);
     int64_t size = esi_encode_some(&encoder, few + 1, sizeof few - 1);
     esi_encode_end(&encoder);
