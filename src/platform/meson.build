@@ -15,6 +15,7 @@ module_sources = files(
   'priority.c',
   'quota.c',
   'random.c',
+  'spin.c',
   'stack.c',
   'stack_guard.c',
   'stack_slab.c',

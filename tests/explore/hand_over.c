@@ -102,7 +102,7 @@ static void steal(void)
     explore_expect(esi_node.schedulers[1].index == 1);
     struct esi_list loot;
     esi_list_init(&loot);
-    had = esi_runq_steal(&esi_node.schedulers[0].runq, &loot);
+    had = esi_runq_steal(&esi_node.schedulers[0].runq, &loot, 64);
     if (had)
         explore_expect(loot.next == &waiting->in_queue);
 }

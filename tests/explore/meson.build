@@ -6,7 +6,7 @@
 #   explored_bugs  = {'name': {'fault': 'file/that/it/is/put/into'}}   bugs/FAULT.patch, of a file under src; the program must find it
 #   weak_bugs      = those of them that only weak memory shows
 patch = find_program('patch', required: false)
-explore_args = ['-g1', '-fsanitize=thread', '-DESI_TSAN=0', '-fno-builtin', cc.get_supported_arguments('-Wno-tsan')]
+explore_args = ['-g1', '-fsanitize=thread', '-DESI_TSAN=0', '-DESI_EXPLORED', '-fno-builtin', cc.get_supported_arguments('-Wno-tsan')]
 if (not get_option('tests').disabled() and not get_option('house').disabled() and get_option('b_sanitize') == 'none'
     and host_machine.cpu_family() in ['x86_64', 'aarch64'])
   runs_processes = ['esi_scheduler_pick', 'esi_pool_alloc_slow', 'esi_pool_free_slow'] # stage_run()

@@ -79,7 +79,7 @@ static void steal(void)
 {
     struct esi_list loot;
     esi_list_init(&loot);
-    int got = esi_runq_steal(queue(0), &loot);
+    int got = esi_runq_steal(queue(0), &loot, 64);
     for (struct esi_list *node; (node = esi_list_pop_front(&loot)); got--)
         have(ESI_CONTAINER_OF(node, struct esi_process, in_queue));
     explore_expect(got == 0);

@@ -1,4 +1,4 @@
-module_tests = ['os', 'sim_socket', 'sim_disk', 'fiber', 'stack', 'park', 'poller', 'world', 'thread', 'quota']
+module_tests = ['os', 'sim_socket', 'sim_disk', 'fiber', 'stack', 'park', 'poller', 'world', 'thread', 'quota', 'spin']
 module_compiler_tests = ['fiber', 'stack']
 module_thread_tests = ['fiber', 'stack', 'park', 'poller', 'thread']
 # The rounding mode is changed by a function of libm.

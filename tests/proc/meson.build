@@ -19,6 +19,7 @@ module_tests = ['checks',
   'module_kind',
   'mutex',
   'own',
+  'placement',
   'runq',
   'suspend',
 ]

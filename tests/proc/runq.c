@@ -23,7 +23,6 @@ static int set_up(void **state)
 static int tear_down(void **state)
 {
     (void)state;
-    esi_runq_fini(&queue);
     memset(&queue, 0, sizeof queue);
     return 0;
 }
@@ -147,7 +146,7 @@ static void a_thief_takes_half_from_the_line_first_and_then_the_oldest_of_the_yo
     put_child(4, 200);
     struct esi_list loot;
     esi_list_init(&loot);
-    assert_int_equal(esi_runq_steal(&queue, &loot), 3);
+    assert_int_equal(esi_runq_steal(&queue, &loot, 64), 3);
     const int expected[] = {0, 2, 1};
     for (int i = 0; i < 3; i++)
         assert_ptr_equal(esi_list_pop_front(&loot), &processes[expected[i]].in_queue);
@@ -155,7 +154,7 @@ static void a_thief_takes_half_from_the_line_first_and_then_the_oldest_of_the_yo
     assert_int_equal(take_relative(), 5);
     assert_int_equal(take_relative(), 3);
     assert_int_equal(take_relative(), 4);
-    assert_int_equal(esi_runq_steal(&queue, &loot), 0);
+    assert_int_equal(esi_runq_steal(&queue, &loot, 64), 0);
 }
 
 int main(void)

@@ -7,6 +7,7 @@
 #include "proc/mailbox/deliver.h"
 #include "proc/process/memory.h"
 #include "proc/process/process.h"
+#include "proc/schedule/placement.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/worker.h"
 
@@ -25,6 +26,13 @@ static inline bool arrive_at_sleeper(struct esi_process *p, struct esi_message *
     return true;
 }
 
+static inline void note_awake_receiver(struct esi_process *p)
+{
+    struct esi_worker *worker = esi_worker_here();
+    if (worker && worker->scheduler)
+        esi_placement_note(worker->scheduler, p);
+}
+
 bool esi_signal_push_at(struct esi_process *p, uint64_t to, struct esi_message *block)
 {
     /* The id is a hint that keeps most blocks for an ended process out of the inbox of the next one; `to` in
@@ -41,6 +49,7 @@ bool esi_signal_push_at(struct esi_process *p, uint64_t to, struct esi_message *
         esi_make_runnable(p, true);
         return true;
     default:
+        note_awake_receiver(p);
         return true;
     }
 }

@@ -106,6 +106,9 @@ static void leave_serve(struct esi_worker *w, struct esi_process *p)
         esi_thread_settings_off(p);
     switch (p->request) {
     case ESI_REQUEST_YIELD:
+        esi_show(p, ES_STATE_RUNNABLE);
+        esi_make_runnable_after_turn(p);
+        break;
     case ESI_REQUEST_GIVE_WAY:
         esi_show(p, ES_STATE_RUNNABLE);
         esi_make_runnable(p, false);

@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "platform/poller.h"
 #include "proc/node/node.h"
+#include "proc/schedule/placement.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/scheduler.h"
 #include "proc/schedule/worker.h"
@@ -48,21 +49,22 @@ void esi_rouse_one(void)
 
 /* ---- queues ---- */
 
-static void rouse_for(int32_t length)
+static void rouse_for(struct esi_scheduler *s, int32_t length)
 {
-    if (length >= ROUSE_LENGTH && length % ROUSE_LENGTH == 0)
+    if (length >= ROUSE_LENGTH && length % ROUSE_LENGTH == 0 && !esi_placement_keeps(s))
         esi_rouse_one();
 }
 
 void esi_runq_push(struct esi_scheduler *s, struct esi_process *p)
 {
-    rouse_for(esi_runq_put(&s->runq, p));
+    rouse_for(s, esi_runq_put(&s->runq, p));
 }
 
 bool esi_scheduler_has_backlog(struct esi_scheduler *s)
 {
     int32_t length = atomic_load_explicit(&s->runq.length, memory_order_seq_cst);
-    return length > 1 || (length == 1 && atomic_load_explicit(&s->is_starving, memory_order_seq_cst));
+    return (length > 1 && !esi_placement_keeps(s)) ||
+           (length > 0 && atomic_load_explicit(&s->is_starving, memory_order_seq_cst));
 }
 
 /* ---- pinned processes ---- */
@@ -151,8 +153,22 @@ void esi_make_runnable(struct esi_process *p, bool is_next)
         return;
     }
     s->next = p;
-    if (before)
+    if (before) {
+        s->placement.messages++; /* another core would take `before` with its message */
         esi_runq_push(s, before);
+    }
+}
+
+void esi_make_runnable_after_turn(struct esi_process *p)
+{
+    struct esi_scheduler *s = esi_worker_here()->scheduler;
+    struct esi_scheduler *there = s && !p->is_pinned ? esi_placement_of_sender(s) : s;
+    if (there == s) {
+        esi_make_runnable(p, false);
+        return;
+    }
+    esi_runq_push(there, p);
+    esi_scheduler_rouse(there);
 }
 
 /* Queues a new process near its parent, which runs here. A thread that holds no scheduler queues it like any
@@ -166,5 +182,5 @@ void esi_make_runnable_new(struct esi_process *p)
         return;
     }
     esi_process_show(p, ES_STATE_RUNNABLE);
-    rouse_for(esi_runq_put_young(&s->runq, p));
+    rouse_for(s, esi_runq_put_young(&s->runq, p));
 }

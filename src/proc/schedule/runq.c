@@ -6,19 +6,14 @@
 
 /* YOUTH is in units of `since`, about a millisecond each. A new process that has waited so long goes to the
  * line of its priority; otherwise later new processes would run before it for ever. */
-enum { LOW_EVERY = 8, STEAL_MAX = 64, YOUTH = 4 };
+enum { LOW_EVERY = 8, YOUTH = 4 };
 
 void esi_runq_init(struct esi_runq *q)
 {
-    pthread_spin_init(&q->lock, PTHREAD_PROCESS_PRIVATE);
+    esi_spin_init(&q->lock);
     for (int i = 0; i < ESI_PRIORITIES; i++)
         esi_list_init(&q->of[i]);
     esi_list_init(&q->young);
-}
-
-void esi_runq_fini(struct esi_runq *q)
-{
-    pthread_spin_destroy(&q->lock);
 }
 
 /* Under the lock, when the lists have changed. */
@@ -44,12 +39,12 @@ static void count_higher(struct esi_runq *q, int32_t more)
 int32_t esi_runq_put(struct esi_runq *q, struct esi_process *p)
 {
     esi_check(!esi_list_is_linked(&p->in_queue));
-    pthread_spin_lock(&q->lock);
+    esi_spin_lock(&q->lock);
     esi_list_push_back(&q->of[p->priority], &p->in_queue);
     if (p->priority >= ES_PRIORITY_HIGH)
         count_higher(q, 1);
     int32_t length = runq_count(q, 1);
-    pthread_spin_unlock(&q->lock);
+    esi_spin_unlock(&q->lock);
     return length;
 }
 
@@ -57,13 +52,13 @@ int32_t esi_runq_put_young(struct esi_runq *q, struct esi_process *p)
 {
     esi_assert(p->priority == ES_PRIORITY_NORMAL);
     esi_check(!esi_list_is_linked(&p->in_queue));
-    pthread_spin_lock(&q->lock);
+    esi_spin_lock(&q->lock);
     bool has_sibling = q->parent && q->parent == p->parent;
     esi_list_push_front(has_sibling ? q->last_born : &q->young, &p->in_queue);
     q->last_born = &p->in_queue;
     q->parent = p->parent;
     int32_t length = runq_count(q, 1);
-    pthread_spin_unlock(&q->lock);
+    esi_spin_unlock(&q->lock);
     return length;
 }
 
@@ -152,7 +147,7 @@ struct esi_process *esi_runq_take(struct esi_runq *q, bool *goes_on)
         *goes_on = false;
         return NULL;
     }
-    pthread_spin_lock(&q->lock);
+    esi_spin_lock(&q->lock);
     if (__builtin_expect(!esi_list_is_empty(&q->young), 0)) {
         node = take_or_go_on(q, goes_on);
     } else {
@@ -161,7 +156,7 @@ struct esi_process *esi_runq_take(struct esi_runq *q, bool *goes_on)
     }
     if (node)
         runq_count(q, -1);
-    pthread_spin_unlock(&q->lock);
+    esi_spin_unlock(&q->lock);
     return runq_process_of(node);
 }
 
@@ -174,7 +169,7 @@ static void runq_take_out(struct esi_runq *q, struct esi_list *list, struct esi_
 
 struct esi_process *esi_runq_draw(struct esi_runq *q, struct esi_random *random)
 {
-    pthread_spin_lock(&q->lock);
+    esi_spin_lock(&q->lock);
     struct esi_list *list = choose(q);
     uint64_t waiting = 0;
     ESI_LIST_EACH(it, list)
@@ -186,13 +181,13 @@ struct esi_process *esi_runq_draw(struct esi_runq *q, struct esi_random *random)
             node = node->next;
         runq_take_out(q, list, node);
     }
-    pthread_spin_unlock(&q->lock);
+    esi_spin_unlock(&q->lock);
     return runq_process_of(node);
 }
 
 struct esi_process *esi_runq_best(struct esi_runq *q, uint64_t (*rank)(const struct esi_process *p))
 {
-    pthread_spin_lock(&q->lock);
+    esi_spin_lock(&q->lock);
     struct esi_list *list = choose(q), *best = NULL;
     uint64_t highest = 0;
     ESI_LIST_EACH(it, list)
@@ -205,16 +200,16 @@ struct esi_process *esi_runq_best(struct esi_runq *q, uint64_t (*rank)(const str
     }
     if (best)
         runq_take_out(q, list, best);
-    pthread_spin_unlock(&q->lock);
+    esi_spin_unlock(&q->lock);
     return runq_process_of(best);
 }
 
-int esi_runq_steal(struct esi_runq *q, struct esi_list *loot)
+int esi_runq_steal(struct esi_runq *q, struct esi_list *loot, int most)
 {
-    if (pthread_spin_trylock(&q->lock))
+    if (!esi_spin_try(&q->lock))
         return 0;
     int half = (atomic_load_explicit(&q->length, memory_order_relaxed) + 1) / 2, got = 0;
-    while (got < half && got < STEAL_MAX) {
+    while (got < half && got < most) {
         struct esi_list *node = pop_line(q);
         if (!node)
             node = pop_oldest(q);
@@ -224,6 +219,6 @@ int esi_runq_steal(struct esi_runq *q, struct esi_list *loot)
         got++;
     }
     runq_count(q, -got);
-    pthread_spin_unlock(&q->lock);
+    esi_spin_unlock(&q->lock);
     return got;
 }

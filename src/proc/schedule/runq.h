@@ -12,17 +12,17 @@
 #ifndef PROC_SCHEDULE_RUNQ_H
 #define PROC_SCHEDULE_RUNQ_H
 
-#include <pthread.h>
 #include <stdatomic.h>
 #include <stdbool.h>
 #include "base/list.h"
 #include "base/random.h"
+#include "platform/spin.h"
 #include "proc/process/process.h"
 
 enum { ESI_PRIORITIES = 4 };
 
 struct esi_runq {
-    pthread_spinlock_t lock;            /* guards the rest; taken last */
+    struct esi_spin lock;               /* guards the rest; taken last */
     struct esi_list of[ESI_PRIORITIES]; /* by es_priority */
     struct esi_list young;              /* new processes, of normal priority; the next to run is first */
     struct esi_list *last_born;         /* the next child of `parent` goes behind it */
@@ -33,10 +33,8 @@ struct esi_runq {
     bool was_young;                     /* the last turn that began here was a new process's */
 };
 
-/* init: makes an empty queue of memory that is all zero. fini: no thread uses the queue any more; processes
- * that are still queued are left alone. */
+/* Makes an empty queue of memory that is all zero. */
 void esi_runq_init(struct esi_runq *runq);
-void esi_runq_fini(struct esi_runq *runq);
 
 /* Puts `p` at the end of its priority's line; returns how many processes wait now. Any thread. */
 int32_t esi_runq_put(struct esi_runq *runq, struct esi_process *p);
@@ -57,9 +55,9 @@ struct esi_process *esi_runq_draw(struct esi_runq *runq, struct esi_random *rand
  * a simulated scheduler too. */
 struct esi_process *esi_runq_best(struct esi_runq *runq, uint64_t (*rank)(const struct esi_process *p));
 
-/* Moves half of the processes that wait (at most 64) to `loot`; returns how many: 0 also if another thread
+/* Moves half of the processes that wait (at most `most`) to `loot`; returns how many: 0 also if another thread
  * holds the lock. Any thread. */
-int esi_runq_steal(struct esi_runq *runq, struct esi_list *loot);
+int esi_runq_steal(struct esi_runq *runq, struct esi_list *loot, int most);
 
 /* Is there no process of a higher priority than normal? Without the lock, a hint. */
 static inline bool esi_runq_has_no_higher(const struct esi_runq *runq)

@@ -43,6 +43,8 @@ void esi_wake_sleeper(struct esi_process *p);
 /* Makes a process runnable that was just woken or spawned. `is_next`: it goes into the next slot of this
  * worker thread's scheduler. */
 void esi_make_runnable(struct esi_process *p, bool is_next);
+/* For a process that has used up its turn on this worker thread: see placement.h. */
+void esi_make_runnable_after_turn(struct esi_process *p);
 /* For a new process: it takes the next slot if that is free, otherwise it goes into the run queue. */
 void esi_make_runnable_new(struct esi_process *p);
 void esi_make_runnable_pinned(struct esi_process *p);

@@ -16,6 +16,7 @@
 #include "platform/sim.h"
 #include "proc/node/hooks.h"
 #include "proc/node/node.h"
+#include "proc/schedule/placement.h"
 #include "proc/schedule/rules.h"
 #include "proc/schedule/quiet.h"
 
@@ -25,7 +26,7 @@ enum {
     YIELDS_FOR_NOTHING = 1000,
     YIELDS_A_MS = 100
 }; /* simulated, per pick */
-enum { ROUSE_PICKS = 6, BIRTH_COST = 4, SPIN_LOOKS = 200 };
+enum { ROUSE_PICKS = 6, BIRTH_COST = 4, SPIN_LOOKS = 200, STEAL_MOST = 64 };
 
 void esi_scheduler_init(struct esi_scheduler *s, int index, uint64_t seed)
 {
@@ -43,7 +44,6 @@ void esi_scheduler_fini(struct esi_scheduler *s)
 {
     esi_assert(!s->free_blocks); /* esi_table_flush() gave them back */
     pthread_spin_destroy(&s->wheel_lock);
-    esi_runq_fini(&s->runq);
     if (s->hot_stack)
         esi_stack_close(&s->stacks, &s->hot_stack);
     esi_stack_cache_fini(&s->stacks);
@@ -68,7 +68,8 @@ static struct esi_process *steal_from(struct esi_scheduler *s, struct esi_schedu
 {
     struct esi_list loot;
     esi_list_init(&loot);
-    int got = esi_scheduler_has_backlog(victim) ? esi_runq_steal(&victim->runq, &loot) : 0;
+    int most = esi_scheduler_has_backlog(victim) ? esi_placement_take_offer(victim, STEAL_MOST) : 0;
+    int got = most ? esi_runq_steal(&victim->runq, &loot, most) : 0;
     if (!got)
         return NULL;
     esi_probe(STEAL, s->index, victim->index, got);
@@ -104,11 +105,13 @@ static struct esi_process *pop_pinned(struct esi_worker *w)
     return node ? ESI_CONTAINER_OF(node, struct esi_process, in_queue) : NULL;
 }
 
-static void fire_timers_now(struct esi_scheduler *s)
+/* Returns the time. */
+static uint64_t fire_timers_now(struct esi_scheduler *s)
 {
     uint64_t now = esi_clock_now_ns();
     atomic_store_explicit(&esi_node.coarse_ns, now, memory_order_relaxed);
     esi_scheduler_fire_timers(s, now);
+    return now;
 }
 
 static uint64_t sooner(uint64_t a, uint64_t b)
@@ -178,7 +181,9 @@ static void look_around(struct esi_scheduler *s)
         return;
     s->slices = 0;
     atomic_store_explicit(&s->ticked, 0, memory_order_relaxed);
-    fire_timers_now(s);
+    uint64_t now_ns = fire_timers_now(s);
+    if (esi_node.scheduler_count > 1)
+        esi_placement_judge(s, now_ns);
     if (atomic_load_explicit(&esi_node.polled, memory_order_relaxed))
         esi_poll_now(s);
 }
@@ -326,6 +331,7 @@ void esi_scheduler_sleep(struct esi_worker *w)
     fire_timers_now(s);
     if (atomic_load_explicit(&s->runq.length, memory_order_relaxed) || s->next || !spins_in_vain(w))
         return;
+    esi_placement_rest(s, 0);
     uint64_t quiet_ns = esi_quiet_work(w);
     announce_idle(s);
     if (!something_came(w)) {
@@ -342,7 +348,7 @@ void esi_scheduler_sleep(struct esi_worker *w)
         }
     }
     esi_scheduler_end_idle(s);
-    fire_timers_now(s);
+    esi_placement_rest(s, fire_timers_now(s));
 }
 
 /* To all other threads the driver sleeps in the poller, whether it polls its descriptor yet or not: an

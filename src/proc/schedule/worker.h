@@ -23,6 +23,17 @@
 
 enum { ESI_WORKERS_MAX = 320, ESI_SPARES_MAX = 256, ESI_SCHEDULERS_MAX = 64, ESI_BUDGET = 4000 };
 
+/* SHARES: the scheduler is not talkative. KEEPS: it is. OFFERS: it is, and one process may be stolen. */
+enum esi_placement_state { ESI_PLACEMENT_SHARES, ESI_PLACEMENT_KEEPS, ESI_PLACEMENT_OFFERS };
+
+/* See placement.h. Only the holder uses the fields, except `state`. */
+struct esi_placement {
+    uint32_t messages;            /* to processes that were awake, from since_ns on */
+    struct esi_process *receiver; /* of the last one; NULL: none since a turn was used up */
+    uint64_t since_ns, offer_ns;
+    _Atomic(uint32_t) state;
+};
+
 struct esi_scheduler {
     int index;
     struct esi_runq runq;
@@ -42,6 +53,7 @@ struct esi_scheduler {
     int yields;           /* simulated: calls of es_yield() since all processes last waited */
     int32_t slice_budget; /* what the process in the next slot inherits */
     struct esi_random random;
+    struct esi_placement placement;
     pthread_spinlock_t wheel_lock; /* guards the wheel and the tables of its timers: proc/schedule/timer.h */
     struct esi_wheel wheel;
     _Atomic(uint64_t) wheel_next_ns;     /* a lower bound, for sleeping; written under the lock */

@@ -1,0 +1,72 @@
+/* placement.c - see placement.h. */
+#include "proc/schedule/placement.h"
+
+/* Two cores halve the work for a message, and add the time of its cache lines, about 250 ns. So they win
+ * nothing below twice that time. */
+enum { MESSAGE_NS = 500, JUDGE_NS = 200000, OFFER_NS = 20000000 };
+
+static void placement_set(struct esi_scheduler *s, enum esi_placement_state state)
+{
+    /* relaxed: see esi_placement_keeps(). Other cores read this line, so it is written only for a change. */
+    if (atomic_load_explicit(&s->placement.state, memory_order_relaxed) != state)
+        atomic_store_explicit(&s->placement.state, state, memory_order_relaxed);
+}
+
+static void placement_count_anew(struct esi_placement *p, uint64_t now_ns)
+{
+    p->messages = 0;
+    p->since_ns = now_ns;
+}
+
+void esi_placement_judge(struct esi_scheduler *s, uint64_t now_ns)
+{
+    struct esi_placement *p = &s->placement;
+    uint64_t time_ns = now_ns - p->since_ns;
+    if (time_ns < JUDGE_NS)
+        return;
+    if (time_ns > (uint64_t)p->messages * MESSAGE_NS) {
+        placement_set(s, ESI_PLACEMENT_SHARES);
+    } else if (atomic_load_explicit(&p->state, memory_order_relaxed) == ESI_PLACEMENT_SHARES) {
+        placement_set(s, ESI_PLACEMENT_KEEPS);
+        p->offer_ns = now_ns + OFFER_NS;
+    } else if (now_ns >= p->offer_ns) {
+        placement_set(s, ESI_PLACEMENT_OFFERS);
+        p->offer_ns = now_ns + OFFER_NS;
+    }
+    placement_count_anew(p, now_ns);
+}
+
+void esi_placement_rest(struct esi_scheduler *s, uint64_t now_ns)
+{
+    placement_set(s, ESI_PLACEMENT_SHARES);
+    placement_count_anew(&s->placement, now_ns);
+}
+
+int esi_placement_take_offer(struct esi_scheduler *s, int most)
+{
+    uint32_t state = ESI_PLACEMENT_OFFERS;
+    /* relaxed, all three: the queue has a lock of its own. */
+    if (atomic_load_explicit(&s->placement.state, memory_order_relaxed) == ESI_PLACEMENT_SHARES ||
+        atomic_load_explicit(&s->is_starving, memory_order_relaxed))
+        return most;
+    return atomic_compare_exchange_strong_explicit(&s->placement.state, &state, ESI_PLACEMENT_KEEPS,
+                                                   memory_order_relaxed, memory_order_relaxed);
+}
+
+/* A hint: another thread may write the field now. A worker's memory stays as long as the node runs. */
+static __attribute__((noinline, no_sanitize("thread"))) struct esi_worker *
+placement_worker_of(const struct esi_process *p)
+{
+    return ((const volatile struct esi_process *)p)->last_worker;
+}
+
+struct esi_scheduler *esi_placement_of_sender(struct esi_scheduler *s)
+{
+    struct esi_process *receiver = s->placement.receiver;
+    s->placement.receiver = NULL;
+    if (!receiver || atomic_load_explicit(&s->placement.state, memory_order_relaxed) == ESI_PLACEMENT_SHARES)
+        return s;
+    struct esi_worker *worker = placement_worker_of(receiver);
+    struct esi_scheduler *other = worker ? atomic_load_explicit(&worker->holds, memory_order_relaxed) : NULL;
+    return other ? other : s;
+}

@@ -1,0 +1,46 @@
+/* proc/schedule/placement.h - keeps processes that mostly send messages to one another on one core.
+ *
+ * A process that is woken runs on the core of its waker, so a request and its reply need no rule. A message to
+ * a process that is awake does: if that process runs on another core, the message moves three or four cache
+ * lines. A scheduler counts such messages. If it has more of them than a second core could make up for, it is
+ * *talkative*, and two rules hold:
+ *
+ *   1  Other schedulers do not steal from its queue. They take one process every OFFER_NS, and all if the
+ *      holder does not come back (is_starving).
+ *   2  A process that has used up its turn goes to the scheduler of the process to which it sent last.
+ *
+ * So a process that was taken goes back to its partners, or they follow it. Groups that do not talk to each
+ * other end up on different cores. */
+#ifndef PROC_SCHEDULE_PLACEMENT_H
+#define PROC_SCHEDULE_PLACEMENT_H
+
+#include "proc/schedule/worker.h"
+
+/* The running process has given `receiver`, which is awake, something to do. The holder. */
+static inline void esi_placement_note(struct esi_scheduler *s, struct esi_process *receiver)
+{
+    s->placement.messages++;
+    s->placement.receiver = receiver;
+}
+
+/* Decides whether the scheduler is talkative, from what it has counted since the last call. The holder. */
+void esi_placement_judge(struct esi_scheduler *s, uint64_t now_ns);
+
+/* The scheduler has no work: it is not talkative, and counts anew from `now_ns` on. The holder. */
+void esi_placement_rest(struct esi_scheduler *s, uint64_t now_ns);
+
+/* Does rule 1 keep other schedulers from the queue? relaxed: a hint. The holder runs the processes in any
+ * case. Any thread. */
+static inline bool esi_placement_keeps(struct esi_scheduler *s)
+{
+    return atomic_load_explicit(&s->placement.state, memory_order_relaxed) == ESI_PLACEMENT_KEEPS;
+}
+
+/* Returns how many processes another scheduler may take from the queue now; `most` if the scheduler is not
+ * talkative. Any thread. */
+int esi_placement_take_offer(struct esi_scheduler *s, int most);
+
+/* Returns the scheduler on which the process goes on that has used up its turn on `s`: rule 2. The holder. */
+struct esi_scheduler *esi_placement_of_sender(struct esi_scheduler *s);
+
+#endif

@@ -1,0 +1,102 @@
+/* placement.c - proves when a scheduler keeps its processes, and where a sender goes. */
+#include "proc/schedule/placement.h"
+
+#include "case.h"
+#include "proc/schedule/scheduler.h"
+
+enum { MS = 1000000, ALL = 64 };
+
+static struct esi_scheduler here, there;
+static struct esi_worker worker_there;
+static struct esi_process receiver;
+static uint64_t now_ns;
+
+static int set_up(void **state)
+{
+    (void)state;
+    here = (struct esi_scheduler){.runq.length = 5};
+    atomic_store(&worker_there.holds, &there);
+    receiver.last_worker = &worker_there;
+    esi_placement_rest(&here, now_ns);
+    return 0;
+}
+
+/* A millisecond passes, with a message to a process that is awake every `gap_ns`. */
+static void talk_for_a_millisecond(int gap_ns)
+{
+    for (int i = 0; i < MS / gap_ns; i++)
+        esi_placement_note(&here, &receiver);
+    esi_placement_judge(&here, now_ns += MS);
+}
+
+static void test_processes_that_compute_between_messages_are_shared(void **state)
+{
+    (void)state;
+    talk_for_a_millisecond(1000);
+    assert_true(esi_scheduler_has_backlog(&here));
+    assert_int_equal(esi_placement_take_offer(&here, ALL), ALL);
+    assert_ptr_equal(esi_placement_of_sender(&here), &here);
+}
+
+static void test_processes_that_only_talk_are_kept_until_they_compute(void **state)
+{
+    (void)state;
+    talk_for_a_millisecond(100);
+    assert_false(esi_scheduler_has_backlog(&here));
+    assert_int_equal(esi_placement_take_offer(&here, ALL), 0);
+    talk_for_a_millisecond(1000);
+    assert_true(esi_scheduler_has_backlog(&here));
+}
+
+static void test_one_process_is_offered_every_20_ms(void **state)
+{
+    int taken = 0;
+    (void)state;
+    for (int ms = 0; ms <= 100; ms++) {
+        talk_for_a_millisecond(100);
+        while (esi_scheduler_has_backlog(&here))
+            taken += esi_placement_take_offer(&here, ALL);
+    }
+    assert_int_equal(taken, 5);
+}
+
+static void test_no_process_is_kept_behind_a_holder_that_does_not_come_back(void **state)
+{
+    (void)state;
+    talk_for_a_millisecond(100);
+    atomic_store(&here.is_starving, 1);
+    assert_true(esi_scheduler_has_backlog(&here));
+    assert_int_equal(esi_placement_take_offer(&here, ALL), ALL);
+}
+
+static void test_a_scheduler_that_has_slept_keeps_nothing(void **state)
+{
+    (void)state;
+    talk_for_a_millisecond(100);
+    esi_placement_rest(&here, now_ns);
+    assert_true(esi_scheduler_has_backlog(&here));
+}
+
+static void test_a_sender_that_only_talks_follows_its_receiver(void **state)
+{
+    (void)state;
+    talk_for_a_millisecond(100);
+    assert_ptr_equal(esi_placement_of_sender(&here), &there);
+    assert_ptr_equal(esi_placement_of_sender(&here), &here); /* the next one has sent nothing */
+    talk_for_a_millisecond(100);
+    atomic_store(&worker_there.holds, NULL); /* the receiver has lost its scheduler */
+    assert_ptr_equal(esi_placement_of_sender(&here), &here);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup(test_processes_that_compute_between_messages_are_shared, set_up),
+        cmocka_unit_test_setup(test_processes_that_only_talk_are_kept_until_they_compute, set_up),
+        cmocka_unit_test_setup(test_one_process_is_offered_every_20_ms, set_up),
+        cmocka_unit_test_setup(test_no_process_is_kept_behind_a_holder_that_does_not_come_back, set_up),
+        cmocka_unit_test_setup(test_a_scheduler_that_has_slept_keeps_nothing, set_up),
+        cmocka_unit_test_setup(test_a_sender_that_only_talks_follows_its_receiver, set_up),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
