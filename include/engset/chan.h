@@ -194,6 +194,15 @@ static inline struct esi_alt *esi_alt_begin(struct esi_alt *alt, bool is_ordered
     return alt;
 }
 
+/* The first time: notes a guard. */
+static inline void esi_alt_note(struct esi_alt *alt, int kind, void *chan, void *value, int64_t timeout_ms)
+{
+    if (kind <= ESI_GUARD_SEND && alt->count < ESI_ALT_FEW)
+        alt->few[alt->count++] = (struct esi_guard){chan, value, kind, 0};
+    else
+        esi_alt_add(alt, kind, chan, value, timeout_ms);
+}
+
 /* The second time: is this the guard that was chosen? */
 static inline bool esi_alt_is(struct esi_alt *alt)
 {
@@ -207,10 +216,10 @@ static inline bool esi_alt_is(struct esi_alt *alt)
          *esi_alt_begun __attribute__((unused)) = esi_alt_begin(&ESI_ALT_NAME, (is_ordered)); \
          esi_alt_next(&ESI_ALT_NAME);)
 
-#define ESI_ALT_GUARD(kind, chan, value, timeout_ms)                                                   \
-    if (!(ESI_ALT_NAME.pass == ESI_ALT_SELECT                                                          \
-              ? esi_alt_is(&ESI_ALT_NAME)                                                              \
-              : (esi_alt_add(&ESI_ALT_NAME, (kind), (chan), (void *)(value), (timeout_ms)), false))) { \
+#define ESI_ALT_GUARD(kind, chan, value, timeout_ms)                                                    \
+    if (!(ESI_ALT_NAME.pass == ESI_ALT_SELECT                                                           \
+              ? esi_alt_is(&ESI_ALT_NAME)                                                               \
+              : (esi_alt_note(&ESI_ALT_NAME, (kind), (chan), (void *)(value), (timeout_ms)), false))) { \
     } else
 
 /* Waits until one of the guards in the block that follows is ready, does what it says, and runs its

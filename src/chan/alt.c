@@ -13,11 +13,13 @@
 #include "chan/exchange.h"
 #include "chan/endpoint.h"
 #include "chan/ready.h"
+#include "chan/usual.h"
 #include "platform/clock.h"
 #include "platform/poller.h"
 #include "port/fd.h"
 #include "proc/process/memory.h"
 #include "proc/process/process.h"
+#include "proc/schedule/enter.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/worker.h"
 
@@ -25,7 +27,7 @@ ES_ATOMS(alt_changed);
 
 static struct esi_process *enter(void)
 {
-    struct esi_process *self = esi_enter();
+    struct esi_process *self = esi_enter_here();
     if (!self)
         esi_needs_process("es_alt");
     return self;
@@ -87,22 +89,21 @@ static int end_of_guard(const struct esi_guard *guard)
 }
 
 /* Under the lock of its channel. `*cargo`: what the received value has. */
-static es_err try_exchange(struct esi_chan *chan, const struct esi_guard *guard, struct esi_process **woken,
-                           struct esi_cargo *cargo)
+ESI_USUAL es_err try_exchange(struct esi_chan *chan, const struct esi_guard *guard,
+                              struct esi_process **woken, struct esi_cargo *cargo)
 {
     *cargo = chan->cargo;
+    if (guard->kind == ESI_GUARD_RECV)
+        return esi_usual_exchange(chan, ESI_CHAN_IN, guard->value, woken);
     if (guard->kind == ESI_GUARD_TALK)
         return chan->count > 0 || chan->is_closed[ESI_CHAN_OUT] || chan->is_closed[ESI_CHAN_IN] ? ES_OK
                                                                                                 : ES_EBUSY;
-    if (guard->kind == ESI_GUARD_SEND && cargo->kind)
-        return ES_EINVAL;
-    return guard->kind == ESI_GUARD_SEND ? esi_exchange_send(chan, guard->value, woken)
-                                         : esi_exchange_recv(chan, guard->value, woken);
+    return cargo->kind ? ES_EINVAL : esi_exchange_send(chan, guard->value, woken);
 }
 
 /* The caller uses the end. Leaves the process if another one waits there. */
-static es_err take_end(struct esi_process *self, struct esi_chan *chan, const struct esi_guard *guard,
-                       struct esi_chooser *chooser)
+static inline es_err take_end(struct esi_process *self, struct esi_chan *chan, const struct esi_guard *guard,
+                              struct esi_chooser *chooser)
 {
     es_err error = esi_chooser_take_end(chan, end_of_guard(guard), chooser);
     if (error == ES_EBUSY) {
@@ -124,8 +125,8 @@ static void use_end(struct esi_process *self, const struct esi_guard *guard, str
 }
 
 /* ES_EBUSY: the guard is not ready. `*bytes` grows by the room for a value of the channel. */
-static es_err try_channel(struct esi_process *self, struct esi_chooser *chooser,
-                          const struct esi_guard *guard, struct esi_cargo *cargo, size_t *bytes)
+static inline es_err try_channel(struct esi_process *self, struct esi_chooser *chooser,
+                                 const struct esi_guard *guard, struct esi_cargo *cargo, size_t *bytes)
 {
     struct esi_process *woken = NULL;
     struct esi_chan *chan = esi_chan_of(guard->chan);
@@ -187,12 +188,12 @@ static bool try_all(struct round *r)
         int number = guard_number(r, i);
         const struct esi_guard *guard = &r->alt->guards[number];
         es_err error = ES_EBUSY;
-        if (guard->kind == ESI_GUARD_MESSAGE)
+        if (is_channel(guard))
+            error = try_channel(r->self, r->chooser, guard, &r->cargo, &r->bytes);
+        else if (guard->kind == ESI_GUARD_MESSAGE)
             error = has_message(r->self) ? ES_OK : ES_EBUSY;
         else if (is_descriptor(guard))
             error = try_descriptor(r->self, guard);
-        else if (is_channel(guard))
-            error = try_channel(r->self, r->chooser, guard, &r->cargo, &r->bytes);
         if (error != ES_EBUSY) {
             choose(r, number, error);
             return true;
@@ -228,7 +229,7 @@ static int lock_all(const struct esi_alt *alt, struct esi_chan **chans)
     for (int i = 0; i < count; i++)
         if (i == 0 || chans[i] != chans[i - 1]) {
             chans[distinct++] = chans[i];
-            pthread_spin_lock(&chans[i]->lock);
+            esi_spin_lock(&chans[i]->lock);
         }
     return distinct;
 }
@@ -352,11 +353,13 @@ static void alt_choose(struct esi_alt *alt, uintptr_t place)
         esi_end_with(self, es_from_atom(es_am_system_limit));
     for (int i = 0; i < alt->count; i++) {
         const struct esi_guard *guard = &alt->guards[i];
-        r.has_channel |= is_channel(guard);
-        r.has_descriptor |= is_descriptor(guard);
-        r.sees_messages |= guard->kind == ESI_GUARD_MESSAGE;
-        if (is_channel(guard))
+        if (is_channel(guard)) {
+            r.has_channel = true;
             use_end(self, guard, r.chooser);
+        } else {
+            r.has_descriptor |= is_descriptor(guard);
+            r.sees_messages |= guard->kind == ESI_GUARD_MESSAGE;
+        }
     }
     if (!r.has_channel && !r.has_descriptor && !r.sees_messages && alt->deadline_ns == ESI_NO_DEADLINE)
         esi_badarg(self, "alt");
@@ -371,7 +374,7 @@ static void alt_choose(struct esi_alt *alt, uintptr_t place)
     if (chosen->kind == ESI_GUARD_RECV && alt->error == ES_OK && r.cargo.kind)
         esi_cargo_unload(self, r.cargo, chosen->value);
     esi_charge(self, 1);
-    esi_leave();
+    esi_leave_here();
 }
 
 bool esi_alt_next(struct esi_alt *alt)

@@ -104,7 +104,7 @@ void es_barrier_sync(es_barrier handle)
     if (!esi_barrier_has(self, handle)) /* only the caller can change this */
         esi_badarg(self, "barrier_sync");
     struct esi_chooser *chooser = self->extra->chooser;
-    pthread_spin_lock(&barrier->lock);
+    esi_spin_lock(&barrier->lock);
     barrier->first++;
     bool is_last = barrier->first == barrier->capacity - barrier->count;
     if (is_last) {

@@ -9,12 +9,12 @@
 #define CHAN_CHAN_H
 
 #include <engset/chan.h>
-#include <pthread.h>
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include "base/list.h"
 #include "chan/cargo.h"
+#include "platform/spin.h"
 
 struct esi_process;
 
@@ -22,7 +22,7 @@ struct esi_process;
 enum { ESI_CHAN_ALIGNMENT = 32, ESI_CHAN_GENERATION_AT = 48 };
 
 struct esi_chan {
-    _Alignas(ESI_CHAN_ALIGNMENT) pthread_spinlock_t lock;
+    _Alignas(ESI_CHAN_ALIGNMENT) struct esi_spin lock;
     _Atomic(uint16_t) generation;    /* esi_generation_next(); written under the lock */
     bool is_closed[2], is_shared[2]; /* by end: ESI_CHAN_IN, ESI_CHAN_OUT */
     bool is_barrier;                 /* barrier.h */
@@ -98,16 +98,16 @@ static inline void esi_chan_look_at(const void *handle, const void *value)
 /* Locks the channel of `handle`. False: it is gone, and not locked. */
 static inline bool esi_chan_lock(struct esi_chan *chan, const void *handle)
 {
-    pthread_spin_lock(&chan->lock);
+    esi_spin_lock(&chan->lock);
     if (chan->generation == esi_chan_generation(handle))
         return true;
-    pthread_spin_unlock(&chan->lock);
+    esi_spin_unlock(&chan->lock);
     return false;
 }
 
 static inline void esi_chan_unlock(struct esi_chan *chan)
 {
-    pthread_spin_unlock(&chan->lock);
+    esi_spin_unlock(&chan->lock);
 }
 
 /* ---- its memory (slab.c) ---- */
@@ -130,7 +130,7 @@ void esi_chan_unlock_and_free(struct esi_chan *chan);
 static inline void esi_chan_unlock_or_free(struct esi_chan *chan)
 {
     if (__builtin_expect(!chan->is_closed[ESI_CHAN_IN], 1))
-        pthread_spin_unlock(&chan->lock);
+        esi_spin_unlock(&chan->lock);
     else
         esi_chan_unlock_and_free(chan);
 }

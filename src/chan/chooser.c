@@ -67,7 +67,7 @@ static void remove_clauses(struct esi_chooser *chooser)
     for (int i = 0; i < chooser->count; i++) {
         struct esi_clause *clause = &chooser->clauses[i];
         struct esi_chan *chan = clause->chan;
-        pthread_spin_lock(&chan->lock);
+        esi_spin_lock(&chan->lock);
         if (clause->is_waiting) {
             esi_list_remove(&clause->in_waiting);
             chan->first -= chan->is_barrier; /* it had arrived */

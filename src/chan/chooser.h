@@ -27,6 +27,7 @@ struct esi_clause {
     int index;      /* of the guard */
     int end;
     bool is_waiting;
+    bool is_usual;   /* the only clause of its process, without a deadline: usual.h */
     bool only_looks; /* it wants to know that a value is there, and takes it later: es_alt_talk() */
 };
 
@@ -87,6 +88,18 @@ static inline void esi_chooser_finish(struct esi_chooser *chooser, int index, es
     chooser->error = error;
     /* release: pairs with the acquire in esi_chooser_wait(). */
     atomic_store_explicit(&chooser->state, ESI_CHOICE_DONE, memory_order_release);
+}
+
+/* The claimed process of `clause` goes on with `error`. Returns that process. With the lock of the channel. */
+static inline struct esi_process *esi_clause_finish(struct esi_clause *clause, es_err error)
+{
+    struct esi_chooser *chooser = clause->chooser;
+    struct esi_process *process = chooser->process;
+    esi_list_remove(&clause->in_waiting);
+    clause->is_waiting = false;
+    chooser->cargo = clause->chan->cargo;
+    esi_chooser_finish(chooser, clause->index, error);
+    return process;
 }
 
 /* Waits until a partner has come. ES_OK: chooser->chosen and chooser->error tell. ES_ETIMEOUT. ES_EEXIST: a

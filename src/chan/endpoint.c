@@ -6,8 +6,8 @@
 
 void esi_endpoint_lock(struct esi_chan *a, struct esi_chan *b)
 {
-    pthread_spin_lock(a < b ? &a->lock : &b->lock);
-    pthread_spin_lock(a < b ? &b->lock : &a->lock);
+    esi_spin_lock(a < b ? &a->lock : &b->lock);
+    esi_spin_lock(a < b ? &b->lock : &a->lock);
 }
 
 /* The owner may end at this moment, and its channels may be others then. So the process takes both ends, or
@@ -15,7 +15,7 @@ void esi_endpoint_lock(struct esi_chan *a, struct esi_chan *b)
 es_err esi_endpoint_try(const void *endpoint, struct esi_chooser *chooser)
 {
     struct esi_chan *in = esi_chan_of(endpoint);
-    pthread_spin_lock(&in->lock);
+    esi_spin_lock(&in->lock);
     struct esi_chan *out = esi_endpoint_is_current(in, endpoint) ? in->back : NULL;
     esi_chan_unlock(in);
     if (!out)
@@ -58,7 +58,7 @@ void esi_endpoint_load(struct esi_process *self, const void *endpoint, struct es
 /* Closes an end. `reason`, of esi_keep_outside(), is for the other side. */
 static void close_end(struct esi_chan *chan, int end, es_term reason)
 {
-    pthread_spin_lock(&chan->lock);
+    esi_spin_lock(&chan->lock);
     bool is_first = es_is_none(chan->reason);
     if (is_first)
         chan->reason = reason;

@@ -76,7 +76,7 @@ es_err esi_chooser_take_other_end(struct esi_chan *chan, int end, struct esi_cho
 
 es_err esi_chooser_take_both(struct esi_chan *chan, struct esi_chooser *chooser)
 {
-    pthread_spin_lock(&chan->lock);
+    esi_spin_lock(&chan->lock);
     es_err error = esi_chooser_take_end(chan, ESI_CHAN_IN, chooser);
     if (error == ES_OK)
         error = esi_chooser_take_end(chan, ESI_CHAN_OUT, chooser);

@@ -20,17 +20,6 @@ static struct esi_clause *claim_first(struct esi_chan *chan, int end)
     return NULL;
 }
 
-/* The claimed process goes on with `error`. */
-static void finish(struct esi_clause *clause, es_err error, struct esi_process **woken)
-{
-    struct esi_chooser *chooser = clause->chooser;
-    esi_list_remove(&clause->in_waiting);
-    clause->is_waiting = false;
-    chooser->cargo = clause->chan->cargo;
-    *woken = chooser->process;
-    esi_chooser_finish(chooser, clause->index, error);
-}
-
 static uint8_t *place_of(const struct esi_chan *chan, uint32_t number)
 {
     uint64_t at = (uint64_t)chan->first + number;
@@ -43,10 +32,11 @@ es_err esi_exchange_send(struct esi_chan *chan, const void *value, struct esi_pr
         return ES_ECLOSED;
     struct esi_clause *receiver = claim_first(chan, ESI_CHAN_IN);
     if (receiver && receiver->only_looks) {
-        finish(receiver, ES_OK, woken); /* the value waits for it below: such a channel has room */
+        *woken =
+            esi_clause_finish(receiver, ES_OK); /* the value waits for it below: such a channel has room */
     } else if (receiver) {
         memcpy(receiver->value, value, chan->size);
-        finish(receiver, ES_OK, woken);
+        *woken = esi_clause_finish(receiver, ES_OK);
         return ES_OK;
     }
     if (chan->count == chan->capacity)
@@ -68,13 +58,13 @@ es_err esi_exchange_recv(struct esi_chan *chan, void *value, struct esi_process 
         if ((sender = claim_first(chan, ESI_CHAN_OUT))) { /* there is room for what waited longest */
             memcpy(place_of(chan, chan->count), sender->value, chan->size);
             chan->count++;
-            finish(sender, ES_OK, woken);
+            *woken = esi_clause_finish(sender, ES_OK);
         }
         return ES_OK;
     }
     if ((sender = claim_first(chan, ESI_CHAN_OUT))) {
         memcpy(value, sender->value, chan->size);
-        finish(sender, ES_OK, woken);
+        *woken = esi_clause_finish(sender, ES_OK);
         return ES_OK;
     }
     return chan->is_closed[ESI_CHAN_OUT] ? ES_ECLOSED : ES_EBUSY;
@@ -83,9 +73,8 @@ es_err esi_exchange_recv(struct esi_chan *chan, void *value, struct esi_process 
 void esi_exchange_release(struct esi_chan *chan, int end, es_err error)
 {
     for (struct esi_clause *clause; (clause = claim_first(chan, end));) {
-        struct esi_process *woken = NULL;
-        finish(clause, error, &woken);
-        esi_wake_sleeper(woken); /* a run queue's lock may be taken under that of a channel */
+        /* A run queue's lock may be taken under that of a channel. */
+        esi_wake_sleeper(esi_clause_finish(clause, error));
     }
 }
 

@@ -27,7 +27,7 @@ static bool add_slab(void)
     for (int i = 0; i < SLAB_CHANNELS; i++) {
         struct esi_chan *chan = slab->first + i;
         memset(chan, 0, sizeof *chan);
-        pthread_spin_init(&chan->lock, PTHREAD_PROCESS_PRIVATE);
+        esi_spin_init(&chan->lock);
         atomic_init(&chan->generation, 1);
         esi_list_push_back(&free_channels, &chan->waiting[0]);
     }
@@ -41,10 +41,10 @@ void esi_chan_each(void (*look)(struct esi_chan *chan, void *context), void *con
     for (struct slab *slab = atomic_load_explicit(&slabs, memory_order_acquire); slab; slab = slab->next)
         for (int i = 0; i < SLAB_CHANNELS; i++) {
             struct esi_chan *chan = slab->first + i;
-            pthread_spin_lock(&chan->lock);
+            esi_spin_lock(&chan->lock);
             if (chan->size > 0)
                 look(chan, context);
-            pthread_spin_unlock(&chan->lock);
+            esi_spin_unlock(&chan->lock);
         }
 }
 
@@ -66,7 +66,7 @@ struct esi_chan *esi_chan_make(size_t size, size_t capacity)
         esi_free(values);
         return NULL;
     }
-    pthread_spin_lock(&chan->lock); /* a process with an old handle may look at it now */
+    esi_spin_lock(&chan->lock); /* a process with an old handle may look at it now */
     chan->is_closed[0] = chan->is_closed[1] = chan->is_shared[0] = chan->is_shared[1] = false;
     chan->size = (uint32_t)size;
     chan->capacity = (uint32_t)capacity;
@@ -82,7 +82,7 @@ struct esi_chan *esi_chan_make(size_t size, size_t capacity)
     chan->level = 0;
     chan->is_far = false;
     chan->is_barrier = false;
-    pthread_spin_unlock(&chan->lock);
+    esi_spin_unlock(&chan->lock);
     return chan;
 }
 
@@ -115,7 +115,7 @@ static void next_generation(struct esi_chan *chan)
 void esi_chan_unlock_and_free(struct esi_chan *chan)
 {
     if (chan->size == 0) {
-        pthread_spin_unlock(&chan->lock);
+        esi_spin_unlock(&chan->lock);
         return;
     }
     struct remains r = {.cargo = chan->cargo,
@@ -134,7 +134,7 @@ void esi_chan_unlock_and_free(struct esi_chan *chan)
         r.reason = chan->reason;
         chan->reason = es_none();
     }
-    pthread_spin_unlock(&chan->lock);
+    esi_spin_unlock(&chan->lock);
     free_remains(&r);
     if (!is_over)
         return;

@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "chan/exchange.h"
 #include "chan/transfer.h"
+#include "chan/usual.h"
 #include "platform/clock.h"
 #include "proc/process/memory.h"
 #include "proc/process/process.h"
@@ -168,8 +169,8 @@ void *esi_talk_send(void *endpoint, const struct es_contract_place *place, unsig
     struct esi_process *woken = NULL;
     es_err error = ES_ECLOSED;
     if (__builtin_expect(is_known, 1)) {
-        pthread_spin_lock(&out->lock);
-        error = esi_exchange_send(out, message, &woken);
+        esi_spin_lock(&out->lock);
+        error = esi_usual_exchange(out, ESI_CHAN_OUT, message, &woken);
         esi_chan_unlock(out);
     } else if (!sent->is_optional) {
         breach(place, "not_supported");
@@ -197,6 +198,8 @@ static const struct es_contract_step *find_step(const struct es_contract_state *
 static uint64_t deadline_of(struct esi_process *self, const struct es_contract_state *state,
                             int64_t timeout_ms)
 {
+    if (__builtin_expect(timeout_ms == ES_INFINITY && !state->timeout_ms, 1))
+        return ESI_NO_DEADLINE;
     if (timeout_ms < 0 && timeout_ms != ES_INFINITY)
         esi_badarg(self, "contract");
     if (timeout_ms == 0)
@@ -206,26 +209,44 @@ static uint64_t deadline_of(struct esi_process *self, const struct es_contract_s
     return own < contract ? own : contract;
 }
 
-/* Waits for the next message that is not ignored. */
-static es_err receive(struct esi_process *self, struct esi_chan *in, const struct es_contract_place *place,
-                      void *message, uint64_t deadline_ns, const struct es_contract_step **step,
-                      uintptr_t caller)
+/* Waits for the next message. */
+ESI_USUAL es_err take_message(struct esi_process *self, struct esi_chan *in, void *message,
+                              uint64_t deadline_ns, uintptr_t caller, struct esi_cargo *cargo)
 {
-    struct esi_transfer t = {.chan = in, .generation = in->generation, .end = ESI_CHAN_IN, .place = caller};
+    /* relaxed: the channel stays as long as this side is open. */
+    uint16_t generation = atomic_load_explicit(&in->generation, memory_order_relaxed);
+    es_err error = ES_EBUSY;
+    if (deadline_ns == ESI_NO_DEADLINE)
+        error = esi_usual_transfer(self, in, generation, ESI_CHAN_IN, message, caller, cargo);
+    if (__builtin_expect(error != ES_EBUSY, 1))
+        return error;
+    struct esi_transfer t = {.chan = in, .generation = generation, .end = ESI_CHAN_IN, .place = caller};
+    error = esi_transfer(self, &t, message, deadline_ns);
+    *cargo = t.cargo;
+    return error;
+}
+
+/* Waits for the next message that is not ignored. */
+ESI_USUAL es_err receive(struct esi_process *self, struct esi_chan *in, const struct es_contract_place *place,
+                         void *message, uint64_t deadline_ns, const struct es_contract_step **step,
+                         uintptr_t caller)
+{
+    struct esi_cargo cargo = {0};
     for (;;) {
-        es_err error = esi_transfer(self, &t, message, deadline_ns);
+        es_err error = take_message(self, in, message, deadline_ns, caller, &cargo);
         if (error != ES_OK)
             return error;
         *step = find_step(state_of(place), *(const uint32_t *)message);
         if (!*step)
-            esi_cargo_free(t.cargo, message);
+            esi_cargo_free(cargo, message);
         if (!*step)
             breach(place, place->contract->messages[*(const uint32_t *)message].name);
         if (!(*step)->is_ignored)
             break;
-        esi_cargo_free(t.cargo, message);
+        esi_cargo_free(cargo, message);
     }
-    esi_cargo_unload(self, t.cargo, message);
+    if (__builtin_expect(place->contract->messages[(*step)->message].has_moved, 0))
+        esi_cargo_unload(self, cargo, message);
     return ES_OK;
 }
 
@@ -233,7 +254,7 @@ static es_err receive(struct esi_process *self, struct esi_chan *in, const struc
 static void note_reason(struct esi_process *self, struct esi_chan *in)
 {
     struct esi_chooser *chooser = self->extra->chooser;
-    pthread_spin_lock(&in->lock);
+    esi_spin_lock(&in->lock);
     es_term reason = in->reason; /* it stays until this side is closed, too */
     esi_chan_unlock(in);
     esi_drop_outside(chooser->gone);
@@ -366,12 +387,12 @@ void *esi_talk_adopt(void *endpoint, const struct es_contract *contract, uint16_
     if (error != ES_OK && error != ES_ECLOSED)
         esi_end_with(self, es_from_atom(es_am_system_limit));
     if (error == ES_OK) { /* else the client has ended */
-        pthread_spin_lock(&in->lock);
+        esi_spin_lock(&in->lock);
         shrink(in, contract, ESI_SERVER);
         in->cargo.contract = contract;
         in->level = level;
         esi_chan_unlock(in);
-        pthread_spin_lock(&in->back->lock);
+        esi_spin_lock(&in->back->lock);
         shrink(in->back, contract, ESI_CLIENT);
         esi_chan_unlock(in->back);
         adopted = endpoint;

@@ -5,6 +5,7 @@
 #include <string.h>
 #include "chan/chooser.h"
 #include "chan/exchange.h"
+#include "chan/usual.h"
 #include "platform/clock.h"
 #include "proc/process/memory.h"
 #include "proc/process/process.h"
@@ -56,14 +57,13 @@ static inline es_err transfer_locked(struct esi_process *self, struct esi_choose
     return error;
 }
 
-static inline __attribute__((always_inline)) es_err transfer(struct esi_process *self, struct esi_transfer *t,
-                                                             void *value, uint64_t deadline_ns)
+es_err esi_transfer(struct esi_process *self, struct esi_transfer *t, void *value, uint64_t deadline_ns)
 {
     struct esi_chooser *chooser = esi_chooser_of(self);
     es_err error = chooser ? ES_EBUSY : ES_ENOMEM;
     bool waits = false;
     while (error == ES_EBUSY && !waits) {
-        pthread_spin_lock(&t->chan->lock);
+        esi_spin_lock(&t->chan->lock);
         if (t->chan->generation != t->generation) {
             esi_chan_unlock(t->chan);
             return ES_ECLOSED;
@@ -87,11 +87,6 @@ static inline __attribute__((always_inline)) es_err transfer(struct esi_process 
     return error;
 }
 
-es_err esi_transfer(struct esi_process *self, struct esi_transfer *t, void *value, uint64_t deadline_ns)
-{
-    return transfer(self, t, value, deadline_ns);
-}
-
 /* ---- public functions ---- */
 
 /* The place in the program from which the public function was called. */
@@ -106,42 +101,49 @@ static uint64_t deadline_of(struct esi_process *self, int64_t timeout_ms, const 
     return timeout_ms == 0 ? 0 : esi_deadline_in_ms(timeout_ms);
 }
 
-es_err esi_chan_send(void *chan, const void *value, int64_t timeout_ms)
+/* A send or a receive of a plain value, by `end`, that is not the usual one. */
+static __attribute__((noinline)) es_err transfer_otherwise(struct esi_process *self, void *chan, int end,
+                                                           void *value, int64_t timeout_ms, uintptr_t place)
+{
+    const char *function = end == ESI_CHAN_OUT ? "chan_send" : "chan_recv";
+    struct esi_transfer t = {
+        .chan = esi_chan_of(chan), .generation = esi_chan_generation(chan), .end = end, .place = place};
+    es_err error = esi_transfer(self, &t, value, deadline_of(self, timeout_ms, function));
+    if (error == ES_EINVAL)
+        esi_badarg(self, function);
+    if (error == ES_OK && end == ESI_CHAN_IN && t.cargo.kind)
+        esi_cargo_unload(self, t.cargo, value);
+    return error;
+}
+
+ESI_USUAL es_err transfer_value(void *chan, int end, void *value, int64_t timeout_ms, uintptr_t place)
 {
     esi_chan_look_at(chan, value);
     struct esi_process *self = esi_enter_here();
     if (!self)
         return ES_ENOPROC;
-    struct esi_transfer t = {.chan = esi_chan_of(chan),
-                             .generation = esi_chan_generation(chan),
-                             .end = ESI_CHAN_OUT,
-                             .place = HERE};
-    uint64_t deadline_ns = deadline_of(self, timeout_ms, "chan_send");
-    es_err error = transfer(self, &t, (void *)(uintptr_t)value, deadline_ns); /* which is only read */
-    if (error == ES_EINVAL)
-        esi_badarg(self, "chan_send");
+    struct esi_cargo cargo = {0};
+    es_err error = ES_EBUSY;
+    if (__builtin_expect(timeout_ms == ES_INFINITY, 1))
+        error =
+            esi_usual_transfer(self, esi_chan_of(chan), esi_chan_generation(chan), end, value, place, &cargo);
+    if (__builtin_expect(error == ES_EBUSY, 0))
+        error = transfer_otherwise(self, chan, end, value, timeout_ms, place);
+    else if (end == ESI_CHAN_IN && cargo.kind && error == ES_OK)
+        esi_cargo_unload(self, cargo, value);
     esi_charge(self, 1);
     esi_leave_here();
     return error;
 }
 
+es_err esi_chan_send(void *chan, const void *value, int64_t timeout_ms)
+{
+    return transfer_value(chan, ESI_CHAN_OUT, (void *)(uintptr_t)value, timeout_ms, HERE); /* only read */
+}
+
 es_err esi_chan_recv(void *chan, void *value, int64_t timeout_ms)
 {
-    esi_chan_look_at(chan, value);
-    struct esi_process *self = esi_enter_here();
-    if (!self)
-        return ES_ENOPROC;
-    struct esi_transfer t = {.chan = esi_chan_of(chan),
-                             .generation = esi_chan_generation(chan),
-                             .end = ESI_CHAN_IN,
-                             .place = HERE};
-    uint64_t deadline_ns = deadline_of(self, timeout_ms, "chan_recv");
-    es_err error = transfer(self, &t, value, deadline_ns);
-    if (error == ES_OK && t.cargo.kind)
-        esi_cargo_unload(self, t.cargo, value);
-    esi_charge(self, 1);
-    esi_leave_here();
-    return error;
+    return transfer_value(chan, ESI_CHAN_IN, value, timeout_ms, HERE);
 }
 
 void *es_chan_give_wait(void *out, void *object, int64_t timeout_ms)
@@ -163,7 +165,7 @@ void *es_chan_give_wait(void *out, void *object, int64_t timeout_ms)
                              .has_cargo = true,
                              .place = HERE};
     void *value = esi_cargo_load_object(self, object, HERE);
-    es_err error = transfer(self, &t, &value, deadline_ns);
+    es_err error = esi_transfer(self, &t, &value, deadline_ns);
     if (error != ES_OK)
         esi_cargo_unload(self, cargo, &value);
     if (error == ES_EINVAL)

@@ -1,0 +1,111 @@
+/* chan/usual.h - the usual exchange, inline: the process has the end already, and waits without a deadline.
+ *
+ * transfer.c and exchange.c handle every case, and this file does the same as they do in less time. */
+#ifndef CHAN_USUAL_H
+#define CHAN_USUAL_H
+
+#include <string.h>
+#include "chan/chooser.h"
+#include "chan/exchange.h"
+#include "platform/clock.h"
+#include "proc/schedule/schedule.h"
+#include "proc/schedule/wait.h"
+
+#define ESI_USUAL static inline __attribute__((always_inline))
+
+/* Most values are one or two words, for which a call of memcpy() takes longer than the copy. */
+ESI_USUAL void esi_usual_copy(void *to, const void *from, uint32_t size)
+{
+    if (size - 8 <= 8) {
+        memcpy(to, from, 8);
+        memcpy((char *)to + size - 8, (const char *)from + size - 8, 8);
+    } else if (size == 4) {
+        memcpy(to, from, 4);
+    } else {
+        memcpy(to, from, size);
+    }
+}
+
+/* As esi_exchange_send() or esi_exchange_recv(), by `end`. A clause is in the list only while both ends are
+ * open. */
+ESI_USUAL es_err esi_usual_exchange(struct esi_chan *chan, int end, void *value, struct esi_process **woken)
+{
+    struct esi_list *first = esi_list_first(&chan->waiting[!end]);
+    struct esi_clause *clause = first ? ESI_CONTAINER_OF(first, struct esi_clause, in_waiting) : NULL;
+    if (clause && clause->is_usual && chan->count == 0 && esi_chooser_claim(clause->chooser)) {
+        if (end == ESI_CHAN_OUT)
+            esi_usual_copy(clause->value, value, chan->size);
+        else
+            esi_usual_copy(value, clause->value, chan->size);
+        *woken = esi_clause_finish(clause, ES_OK);
+        return ES_OK;
+    }
+    bool must_wait = chan->count == (end == ESI_CHAN_OUT ? chan->capacity : 0);
+    if (!clause && must_wait && !(chan->is_closed[ESI_CHAN_IN] | chan->is_closed[ESI_CHAN_OUT]))
+        return ES_EBUSY;
+    return end == ESI_CHAN_OUT ? esi_exchange_send(chan, value, woken)
+                               : esi_exchange_recv(chan, value, woken);
+}
+
+/* As esi_chooser_add(), for the only clause of a wait. With the lock of the channel. */
+ESI_USUAL void esi_usual_enter(struct esi_chooser *chooser, struct esi_chan *chan, int end, const void *value)
+{
+    struct esi_clause *clause = chooser->clauses;
+    /* relaxed: the lock of the channel publishes it. */
+    atomic_store_explicit(&chooser->state, ESI_CHOICE_OPEN, memory_order_relaxed);
+    chooser->is_patient = true;
+    chooser->count = 1;
+    chooser->cargo.kind = NULL;
+    clause->chooser = chooser;
+    clause->chan = chan;
+    clause->value = chooser->values;
+    clause->size = chan->size;
+    clause->index = 0;
+    clause->end = end;
+    clause->is_waiting = clause->is_usual = true;
+    clause->only_looks = false;
+    if (end == ESI_CHAN_OUT)
+        esi_usual_copy(clause->value, value, chan->size);
+    esi_list_push_back(&chan->waiting[end], &clause->in_waiting);
+}
+
+/* As esi_transfer() without a deadline; what is sent has no cargo. `*cargo`: what the received value has.
+ * ES_EBUSY: the case is not the usual one, and nothing was done. */
+ESI_USUAL es_err esi_usual_transfer(struct esi_process *self, struct esi_chan *chan, uint16_t generation,
+                                    int end, void *value, uintptr_t place, struct esi_cargo *cargo)
+{
+    struct esi_chooser *chooser = self->extra ? self->extra->chooser : NULL;
+    struct esi_process *woken = NULL;
+    esi_spin_lock(&chan->lock);
+    /* relaxed: the lock is held. */
+    if (__builtin_expect(
+            !chooser || atomic_load_explicit(&chan->generation, memory_order_relaxed) != generation ||
+                atomic_load_explicit(&chan->owner[end], memory_order_relaxed) != esi_process_pid(self).id ||
+                chan->size > chooser->value_room || (end == ESI_CHAN_OUT && chan->cargo.kind),
+            0)) {
+        esi_chan_unlock(chan);
+        return ES_EBUSY;
+    }
+    es_err error = esi_usual_exchange(chan, end, value, &woken);
+    if (error != ES_EBUSY) {
+        *cargo = chan->cargo;
+        esi_chan_unlock_or_free(chan);
+        if (woken)
+            esi_wake_sleeper(woken);
+        return error;
+    }
+    chooser->place = place;
+    esi_usual_enter(chooser, chan, end, value);
+    esi_chan_unlock(chan);
+    /* acquire: pairs with the release in esi_chooser_finish(). */
+    while (atomic_load_explicit(&chooser->state, memory_order_acquire) != ESI_CHOICE_DONE)
+        esi_wait_here(self, ESI_NO_DEADLINE);
+    chooser->count = 0;
+    if (end == ESI_CHAN_IN && chooser->error == ES_OK) {
+        esi_usual_copy(value, chooser->values, chooser->clauses->size);
+        *cargo = chooser->cargo;
+    }
+    return chooser->error;
+}
+
+#endif
