@@ -54,15 +54,19 @@ void esi_outgoing_init(struct esi_outgoing *out, uint64_t flags, const struct es
         out->cache = es_alloc(sizeof *out->cache);
 }
 
-static void make_room(struct esi_outgoing *out, size_t size)
+static void grow_room(struct esi_outgoing *out, size_t size)
 {
-    if (out->used + size <= out->room)
-        return;
     out->room = out->used + size > 2 * out->room ? out->used + size : 2 * out->room;
     uint8_t *larger = es_alloc(out->room);
     memcpy(larger, out->bytes, out->used);
     es_free(out->bytes);
     out->bytes = larger;
+}
+
+static inline void make_room(struct esi_outgoing *out, size_t size)
+{
+    if (out->used + size > out->room)
+        grow_room(out, size);
 }
 
 static void put_u8(struct esi_outgoing *out, uint8_t value)

@@ -16,6 +16,7 @@
 #include "dist/receive.h"
 #include "dist/self.h"
 #include "dist/write.h"
+#include "proc/schedule/schedule.h"
 
 ES_ATOMS(connection, tick);
 
@@ -109,11 +110,50 @@ static uint8_t *resized(uint8_t *in, size_t used, size_t room)
     return other;
 }
 
+/* ---- a flood of small writes ----
+ *
+ * An Erlang node writes each message by itself. If this reader sleeps in the poller between two of them, each
+ * write has to wake it, which halves what the other node can send. So the reader lets bytes gather when many
+ * short reads follow each other closely, and this node has sent nothing in between for which the other one
+ * might wait. */
+
+enum { FLOOD_READS = 32, FLOOD_GAP_NS = 50000, FLOOD_BYTES = 1024, GATHER_NS = 200000 };
+
+struct flood {
+    int reads; /* in a row that belong to it */
+    int64_t last_ns, carrier_reductions;
+};
+
+/* Grows when the carrier has run. relaxed: a hint. */
+static int64_t flood_carrier_reductions(const struct esi_peer *peer)
+{
+    return atomic_load_explicit(&esi_process_slot(peer->carrier.id)->reductions, memory_order_relaxed);
+}
+
+/* A read has brought `got` bytes, and left none in the socket. Returns when it is time for the next one. */
+static void flood_note(struct flood *flood, const struct esi_peer *peer, int64_t got)
+{
+    int64_t now_ns = es_now_ns(), reductions = flood_carrier_reductions(peer);
+    bool goes_on = flood->reads < FLOOD_READS ? got < FLOOD_BYTES && now_ns - flood->last_ns < FLOOD_GAP_NS
+                                              : got >= FLOOD_BYTES;
+    if (!goes_on || reductions != flood->carrier_reductions)
+        flood->reads = 0;
+    else if (flood->reads < FLOOD_READS)
+        flood->reads++;
+    flood->last_ns = now_ns;
+    flood->carrier_reductions = reductions;
+    if (flood->reads == FLOOD_READS) {
+        esi_wait(esi_enter(), (uint64_t)now_ns + GATHER_NS);
+        esi_leave();
+    }
+}
+
 /* Reads until the connection ends, and returns why. The buffer grows only with what has come, and a large one
  * goes with its frame. A connection that only ticks has a small one. */
 static const char *read_all(int fd, struct esi_peer *peer)
 {
     size_t room = FIRST_BYTES, used = 0;
+    struct flood flood = {0};
     uint8_t *in = es_alloc(room);
     bool is_in_message = false; /* the next frame is probably another fragment: only its start is read here */
     for (;;) {
@@ -132,6 +172,8 @@ static const char *read_all(int fd, struct esi_peer *peer)
         is_in_message = used < before;
         if (is_in_message)
             continue;
+        if ((size_t)got < wanted && !peer->child)
+            flood_note(&flood, peer, got);
         if (is_full && room < IN_BYTES)
             in = resized(in, used, room = IN_BYTES);
         else if (used == room || (is_full && used > room / 4 && room < MANY_BYTES))

@@ -17,8 +17,10 @@
 #include "dist/spawn.h"
 #include "dist/write.h"
 #include "proc/mailbox/block.h"
+#include "proc/mailbox/block.h"
 #include "proc/mailbox/send.h"
 #include "proc/node/hooks.h"
+#include "proc/schedule/enter.h"
 #include "proc/schedule/schedule.h"
 #include "term/atom.h"
 #include "term/decode.h"
@@ -69,8 +71,8 @@ static const char *deliver(struct esi_peer *peer, uint64_t to, uint64_t alias, b
     es_err error = esi_decode_measure(&decoder, payload.bytes, payload.size, &length, &words);
     if (error != ES_OK)
         return malformed;
-    struct esi_process *self = esi_enter();
-    struct esi_message *block = esi_message_new((before + words) * sizeof(uint64_t));
+    struct esi_process *self = esi_enter_here();
+    struct esi_message *block = esi_message_new_here((before + words) * sizeof(uint64_t));
     error = block ? esi_decode(&decoder, payload.bytes, block->words + before, &block->offheap, &block->term)
                   : ES_ENOMEM;
     peer->new_atoms = decoder.new_atoms;
@@ -84,7 +86,7 @@ static const char *deliver(struct esi_peer *peer, uint64_t to, uint64_t alias, b
         esi_message_free(block);
     }
     esi_charge(self, 4);
-    esi_leave();
+    esi_leave_here();
     return what_is(error);
 }
 

@@ -17,6 +17,7 @@
 #include <signal.h>
 #include <stdatomic.h>
 #include <stdio.h>
+#include <sys/socket.h>
 #include <string.h>
 #include <unistd.h>
 #include "behaviour/isolated.h"
@@ -37,6 +38,7 @@ enum {
     LINE_BYTES = 2048,
     HEAD_MOST = 64,
     BATCH_BYTES = 131072, /* go to the carrier at once */
+    SOCKET_BYTES = 1 << 20,
     NS_PER_MS = 1000000
 };
 
@@ -102,6 +104,9 @@ static es_err start_program(struct outside *o)
     es_err error = es_stream_pair(ends);
     if (error != ES_OK)
         return error;
+    /* A carrier that finds the socket full runs again only when a busy scheduler reads the poller. Until then the
+     * child has nothing to do. The system may allow less. */
+    (void)setsockopt(ends[0], SOL_SOCKET, SO_SNDBUF, &(int){SOCKET_BYTES}, sizeof(int));
     (void)fcntl(ends[1], F_SETFL, 0); /* es_child_start() wants a descriptor that blocks */
     snprintf(program, sizeof program, "/proc/%d/exe", (int)getpid());
     error = es_child_start(&(es_child_options){.program = program,
@@ -194,7 +199,7 @@ static void flush(struct outside *o)
     (void)esi_outgoing_written(&o->out);
 }
 
-static void pass_message(struct outside *o, es_term message)
+static inline void pass_message(struct outside *o, es_term message)
 {
     if (!esi_outgoing_add_behind(&o->out, o->head, o->head_size, message)) {
         flush(o);
