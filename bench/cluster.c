@@ -7,6 +7,9 @@
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
+#ifdef HAS_EI
+#include <ei.h>
+#endif
 
 ES_ATOMS(isolated_counter, total_, first, up, add, total, ok, crowd);
 ES_ATOM(first_node, "first@127.0.0.1");
@@ -107,6 +110,41 @@ double far_send(int64_t count)
     expect(far_total(far, 0) == count);
     return since(start_ns, count);
 }
+
+#ifdef HAS_EI
+/* A C node of Erlang's library ei sends messages of 50 bytes until the first node ends. */
+double ei_node(int64_t unused)
+{
+    static const char text[BYTES];
+    struct in_addr loopback = {htonl(INADDR_LOOPBACK)};
+    ei_cnode node;
+    ei_x_buff bytes;
+    (void)unused;
+    expect(ei_init() == 0 && ei_x_new(&bytes) == 0 &&
+           ei_connect_xinit(&node, "127.0.0.1", "second", "second@127.0.0.1", &loopback, "bench", 1) >= 0);
+    int fd = ei_xconnect(&node, &loopback, (char[]){"first"});
+    expect(fd >= 0 && ei_x_format(&bytes, "{up,~p}", ei_self(&node)) == 0);
+    while (ei_reg_send(&node, fd, (char[]){"first"}, bytes.buff, bytes.index) == 0) {
+        bytes.index = 0;
+        expect(ei_x_encode_version(&bytes) == 0 && ei_x_encode_binary(&bytes, text, BYTES) == 0);
+    }
+    es_halt(0);
+}
+
+/* What far_send is compared with. This node receives, so that ei does not wait for a slow receiver. */
+double ei_messages(int64_t count)
+{
+    es_child child;
+    es_bin text;
+    start_node("/proc/self/exe", (const char *const[]){"--only", "ei_node", NULL}, &child);
+    int64_t start_ns = es_now_ns();
+    for (int64_t i = 0; i < count; i++)
+        es_receive
+            es_case(&text)
+                expect(text.size == BYTES);
+    return since(start_ns, count);
+}
+#endif
 
 double far_call(int64_t count)
 {

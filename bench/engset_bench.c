@@ -58,6 +58,10 @@ static const struct {
     {"terms_encode", 1000000, 50000, terms_encode, NULL, NS, false},
     {"terms_decode", 1000000, 50000, terms_decode, NULL, NS, false},
     {"far_send", 5000000, 250000, far_send, NULL, NS, false},
+#ifdef HAS_EI
+    {"ei_send", 500000, 25000, ei_messages, NULL, NS, false},
+    {"ei_node", 1, 1, ei_node, NULL, NS, true}, /* its other node */
+#endif
     {"far_call", 100000, 5000, far_call, NULL, NS, false},
     {"far_echo", 1000000, 50000, far_echo, NULL, NS, false},
     {"far_binaries", 5000, 250, far_binaries, NULL, NS, false},

@@ -1,14 +1,19 @@
 # The benchmark programs; scripts/bench.sh runs them beside the peers in peers/. What each benchmark
 # counts, and how a program is asked for it: README.md.
-executable('floor', 'floor.c', 'echo_floor.c', dependencies: threads)
+executable('floor', 'floor.c', 'channel_floor.c', 'echo_floor.c', dependencies: threads)
 echo_load = executable('echo-load', 'echo_load.c')
 
 question_contract = custom_target('question_contract', input: 'question.contract', output: ['question.h', 'question.c'],
   command: [engset_command, 'contract', '-o', '@OUTDIR@', '@INPUT@'])
+# Erlang's library for C nodes, to compare with.
+ei = cc.find_library('ei', dirs: '/usr/lib/erlang/usr/lib', required: false)
+if ei.found()
+  ei = declare_dependency(dependencies: ei, compile_args: ['-DHAS_EI', '-isystem/usr/lib/erlang/usr/include'])
+endif
 engset_bench = executable('engset-bench', question_contract,
   'engset_bench.c', 'messages.c', 'processes.c', 'crowd.c', 'selective.c', 'clock.c', 'memory.c', 'parallel.c', 'echo.c', 'terms.c',
   'behaviours.c', 'channels.c', 'cluster.c',
-  dependencies: engset_dep)
+  dependencies: [engset_dep, ei])
 
 # How many instructions a send, a receive, a spawn, a call and a switch take: instructions.tsv has the figures that were
 # accepted. They hold for what most people get, gcc with -O2 and nothing else, so only that build compares.

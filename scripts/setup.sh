@@ -47,6 +47,7 @@ demo|libssl-dev|file /usr/include/openssl/ssl.h|required|digests of the telephon
 demo|libosip2-dev|file /usr/include/osip2/osip.h|required|parses SIP in the telephone exchange example
 demo|sip-tester|cmd sipp|required|plays the telephones of the exchange example
 bench|erlang-base|cmd erl|optional|Erlang, to compare with
+bench|erlang-dev|file /usr/lib/erlang/usr/lib/libei.a|optional|Erlang's library for C nodes, to compare with
 bench|golang-go|cmd go|optional|Go, to compare with
 docs|python3|cmd python3|required|writes the reference from the headers
 END
