@@ -52,7 +52,7 @@
   <recv request="CANCEL" optional="true" next="too_late"/>
   <recv request="ACK" optional="true"/>
   <recv request="BYE"/>
-  <send>
+  <send next="end">
     <![CDATA[
 
       SIP/2.0 200 OK
@@ -66,12 +66,12 @@
 
     ]]>
   </send>
-  <timewait milliseconds="1000" next="end"/>
 
   <!-- A CANCEL that crosses the 200 has no effect (RFC 3261, 9.2): the caller sends ACK and BYE. -->
   <label id="too_late"/>
   <send next="wait">
     <![CDATA[
+
       SIP/2.0 200 OK
       [last_Via:]
       [last_From:]
@@ -79,7 +79,9 @@
       [last_Call-ID:]
       [last_CSeq:]
       Content-Length: 0
+
     ]]>
   </send>
   <label id="end"/>
+  <timewait milliseconds="1000"/>
 </scenario>
