@@ -73,6 +73,28 @@ static void test_a_function_of_an_unloaded_module_still_has_its_name(void **stat
     assert_string_equal(symbol.function, "__ctype_get_mb_cur_max");
 }
 
+/* Another module may get the addresses of one that was unloaded. Here the cached answer is "no line", since
+ * there was no memory for the line table. */
+static void test_cached_lines_are_forgotten_when_a_module_is_unloaded(void **state)
+{
+    (void)state;
+    struct esi_symbol symbol;
+    uintptr_t here = call_of_this() - 1;
+    int line = __LINE__ - 1;
+    esi_symbols_stop();
+    esi_symbol_find(here, false, &symbol);
+    esi_fail_after(1);
+    esi_symbol_find(here, true, &symbol);
+    assert_true(esi_fail_stop());
+    assert_int_equal(symbol.line, 0);
+    void *library = dlopen("libBrokenLocale.so.1", RTLD_NOW);
+    assert_non_null(library);
+    dlclose(library);
+    assert_true(esi_modules_build(NULL));
+    esi_symbol_find(here, true, &symbol);
+    assert_int_equal(symbol.line, line);
+}
+
 static void test_without_memory_a_place_has_its_module_alone(void **state)
 {
     (void)state;
@@ -125,6 +147,7 @@ int main(void)
         cmocka_unit_test(test_the_text_of_a_place_says_what_is_known),
         cmocka_unit_test(test_the_first_function_of_a_file_has_a_name_too),
         cmocka_unit_test(test_a_function_of_an_unloaded_module_still_has_its_name),
+        cmocka_unit_test(test_cached_lines_are_forgotten_when_a_module_is_unloaded),
         cmocka_unit_test(test_without_memory_a_place_has_its_module_alone),
         cmocka_unit_test(test_a_damaged_line_table_is_read_within_its_bytes),
     };

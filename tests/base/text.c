@@ -77,6 +77,12 @@ static void test_nothing_that_others_say_can_drive_a_terminal_or_end_a_string(vo
     ESCAPED("\xff x\xe2\x82", "\\ufffd x\\ufffd\\ufffd", "\\ufffd x\\ufffd\\ufffd");
 }
 
+static void test_the_first_and_the_last_direction_isolate_are_escaped(void **state)
+{
+    (void)state;
+    ESCAPED("\xe2\x81\xa6\xe2\x81\xa9", "\\u2066\\u2069", "\\u2066\\u2069");
+}
+
 static void test_an_escape_or_a_character_is_never_cut_in_two(void **state)
 {
     (void)state;
@@ -97,6 +103,7 @@ int main(void)
         cmocka_unit_test(test_numbers_and_strings_are_appended),
         cmocka_unit_test(test_a_string_is_cut_where_the_buffer_ends_and_a_number_is_whole),
         cmocka_unit_test(test_nothing_that_others_say_can_drive_a_terminal_or_end_a_string),
+        cmocka_unit_test(test_the_first_and_the_last_direction_isolate_are_escaped),
         cmocka_unit_test(test_an_escape_or_a_character_is_never_cut_in_two),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

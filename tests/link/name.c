@@ -186,6 +186,15 @@ STORY(a_member_that_ends_leaves_by_itself, "GRP-02")
     EXPECT(es_leave(n1, p) == ES_ENOTFOUND);
 }
 
+STORY(a_pid_of_another_node_does_not_leave_for_a_local_member, "")
+{
+    es_pid member, remote = es_self();
+    remote.node = 1;
+    EXPECT(es_join(n1, es_self()) == ES_OK);
+    EXPECT(es_leave(n1, remote) == ES_ENOTFOUND);
+    EXPECT(es_members(n1, &member, 1) == 1 && es_pid_equal(member, es_self()));
+}
+
 STORY(a_process_that_is_ending_can_neither_get_a_name_nor_join, "REG-01 GRP-02")
 {
     for (int i = 0; i < 5; i++) {
@@ -264,6 +273,7 @@ int main(void)
         cmocka_unit_test(a_list_of_names_has_only_names_that_were_in_use),
         cmocka_unit_test(a_process_that_joined_twice_and_left_once_is_still_a_member),
         cmocka_unit_test(a_member_that_ends_leaves_by_itself),
+        cmocka_unit_test(a_pid_of_another_node_does_not_leave_for_a_local_member),
         cmocka_unit_test(a_process_that_is_ending_can_neither_get_a_name_nor_join),
         cmocka_unit_test(joining_a_process_that_ends_leaves_nothing_behind),
     };

@@ -505,6 +505,14 @@ CASE(a_timer_may_be_longer_than_49_days, 1, "TMR-16")
     play_simulated(long_timers, 3);
 }
 
+SIMULATED_STORY(a_time_that_does_not_fit_in_nanoseconds_never_comes, "")
+{
+    const int64_t time_ms = (int64_t)(UINT64_MAX / 1000000) + 1; /* in nanoseconds, just above 2^64 */
+    es_ref after = es_send_after(time_ms, es_self(), tick), at = es_start_timer_at(time_ms, es_self(), tick);
+    EXPECT(is_quiet());
+    EXPECT(es_cancel_timer(after) > LONG_MS && es_cancel_timer(at) > LONG_MS);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -527,6 +535,7 @@ int main(void)
         cmocka_unit_test(timers_that_many_started_are_gone_when_their_receiver_ends),
         cmocka_unit_test(a_timer_of_a_node_that_is_down_is_not_found),
         cmocka_unit_test(a_timer_may_be_longer_than_49_days),
+        cmocka_unit_test(a_time_that_does_not_fit_in_nanoseconds_never_comes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

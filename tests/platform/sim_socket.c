@@ -421,6 +421,22 @@ static void test_datagrams_come_in_order_but_for_those_that_are_delayed_or_lost(
     assert_true(overtaken > SEEDS / 2);
 }
 
+static void test_a_datagram_that_was_read_gives_its_room_back(void **state)
+{
+    enum { SIZE = 60000, COUNT = 200 }; /* together more than the 8 MB that a socket holds */
+    static char bytes[SIZE];
+    struct sockaddr_in at = loopback(5060);
+    (void)state;
+    begin(1);
+    int a = bound(SOCK_DGRAM, 0), b = bound(SOCK_DGRAM, 5060);
+    for (int i = 0; i < COUNT; i++) {
+        assert_int_equal(esi_os_sendto(a, bytes, SIZE, 0, (struct sockaddr *)&at, sizeof at), SIZE);
+        all_happens();
+        assert_int_equal(esi_os_recvfrom(b, bytes, SIZE, 0, NULL, NULL), SIZE);
+    }
+    end();
+}
+
 static uint64_t hash_of(uint64_t seed)
 {
     int pair[2];
@@ -460,6 +476,7 @@ int main(void)
         cmocka_unit_test(test_delay_refusal_lack_and_short_calls),
         cmocka_unit_test(test_after_a_short_read_there_is_another_event),
         cmocka_unit_test(test_datagrams_come_in_order_but_for_those_that_are_delayed_or_lost),
+        cmocka_unit_test(test_a_datagram_that_was_read_gives_its_room_back),
         cmocka_unit_test(test_the_same_seed_gives_the_same_and_another_another),
     };
     return cmocka_run_group_tests_name("platform/sim_socket", tests, NULL, NULL);

@@ -186,6 +186,31 @@ static void test_a_waiter_that_ends_leaves_the_queue(void **state)
     assert_int_equal(errors[0], ES_OK);
 }
 
+/* The waiter is suspended: it gets the lock, and ends before it can use it. */
+static void holder_and_waiter_die_first(void)
+{
+    es_pid holder = es_spawn(holds_until_killed);
+    wait_for(&holds);
+    es_pid waiter = es_spawn(waits_until_killed);
+    wait_for_waiters(1);
+    if (es_suspend(waiter) != ES_OK)
+        strcat(story, "not suspended");
+    kill_it(holder);
+    wait_end(&ends[0]);
+    kill_it(waiter);
+    wait_end(&ends[2]);
+    locks_and_says();
+}
+
+static void test_the_next_is_told_of_the_holders_end_if_the_first_waiter_ends_too(void **state)
+{
+    (void)state;
+    run(holder_and_waiter_die_first);
+    assert_string_equal(story, "");
+    assert_int_equal(errors[0], ES_ECLOSED);
+    assert_int_equal(errors[2], ES_OK);
+}
+
 static void misuses(void)
 {
     errors[0] = es_mutex_unlock(&mutex);
@@ -277,6 +302,7 @@ int main(void)
         cmocka_unit_test(test_the_lock_of_a_holder_that_ends_goes_to_the_next_who_is_told_once),
         cmocka_unit_test(test_who_locks_later_is_told_as_well),
         cmocka_unit_test(test_a_waiter_that_ends_leaves_the_queue),
+        cmocka_unit_test(test_the_next_is_told_of_the_holders_end_if_the_first_waiter_ends_too),
         cmocka_unit_test(test_locking_twice_and_unlocking_what_is_not_held_are_errors),
         cmocka_unit_test(test_a_mutex_that_is_nowhere_ends_only_who_locks_it),
         cmocka_unit_test(test_kills_at_any_moment_do_not_lose_the_lock),

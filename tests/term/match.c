@@ -57,6 +57,14 @@ static void test_integers_bind_to_what_they_fit(void **state)
                 n == INT64_MIN && l == INT64_MAX);
 }
 
+static void test_an_unsigned_deep_in_a_pattern_takes_no_larger_number(void **state)
+{
+    unsigned u = 0;
+    (void)state;
+    assert_true(es_match(es_lend(ES_LIST(ES_TUPLE(UINT_MAX))), ES_LIST(ES_TUPLE(&u))) && u == UINT_MAX);
+    assert_false(es_match(es_lend(ES_LIST(ES_TUPLE((int64_t)UINT_MAX + 1))), ES_LIST(ES_TUPLE(&u))));
+}
+
 static void test_binders_take_their_own_type_alone(void **state)
 {
     const es_pid here = {5, 0, 0}, there = {5, 6, 7};
@@ -253,6 +261,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_values_match_themselves_and_nothing_else),
         cmocka_unit_test(test_integers_bind_to_what_they_fit),
+        cmocka_unit_test(test_an_unsigned_deep_in_a_pattern_takes_no_larger_number),
         cmocka_unit_test(test_binders_take_their_own_type_alone),
         cmocka_unit_test(test_lists_come_apart),
         cmocka_unit_test(test_a_map_in_a_pattern_asks_for_its_keys_and_a_bound_map_for_all),
