@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <sys/syscall.h>
 #include "base/fail.h"
+#include "descriptors.h"
 #include "platform/os.h"
 #include "waiting.h"
 
@@ -195,6 +196,15 @@ STORY(an_address_in_use_is_named_in_the_detail, "")
     EXPECT(es_udp_open(&here) >= 0);
 }
 
+REAL_STORY(a_socket_that_cannot_be_bound_is_closed, 1, "")
+{
+    es_address here;
+    EXPECT(open_any(&here) >= 0);
+    int before = descriptors_open();
+    EXPECT(es_udp_open(&here) == ES_EOS);
+    EXPECT(descriptors_open() == before);
+}
+
 STORY(what_cannot_be_opened_says_why, "")
 {
     es_address elsewhere = parsed("192.0.2.1:5060"), odd = {.length = 2};
@@ -374,6 +384,7 @@ int main(void)
         cmocka_unit_test(a_deadline_is_absolute_whatever_wakes_the_process),
         cmocka_unit_test(a_deadline_that_is_over_still_takes_what_is_there),
         cmocka_unit_test(an_address_in_use_is_named_in_the_detail),
+        cmocka_unit_test(a_socket_that_cannot_be_bound_is_closed),
         cmocka_unit_test(what_cannot_be_opened_says_why),
         cmocka_unit_test(a_socket_does_not_block_and_is_not_inherited),
         cmocka_unit_test(a_process_that_waits_is_told_that_the_socket_was_closed),

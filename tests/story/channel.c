@@ -229,6 +229,19 @@ STORY(a_shared_end_is_used_by_many, "")
     EXPECT(sum == SHARERS * EACH);
 }
 
+SIMULATED_STORY(an_end_stays_shared_when_the_other_end_is_shared_too, "")
+{
+    es_chan(int) c = es_chan_new(int, 0);
+    int value = 0;
+    es_ref ref;
+    EXPECT(es_chan_share(es_out(c)) == ES_OK && es_chan_share(es_in(c)) == ES_OK);
+    es_spawn(sends_its_part, es_out(c));
+    es_spawn_monitor(&ref, sends_its_part, es_out(c));
+    for (int i = 0; i < 2 * EACH; i++)
+        EXPECT(es_chan_recv(c, &value) == ES_OK);
+    EXPECT(got(ES_TUPLE(es_am_DOWN, ref, ES_ANY, ES_ANY, es_am_normal)));
+}
+
 static void ends_with_a_gift(es_chan_in(void *) in)
 {
     (void)in;
@@ -302,6 +315,7 @@ int main(void)
         cmocka_unit_test(a_destructor_uses_channels_though_its_process_was_killed_at_one),
         cmocka_unit_test(an_end_on_which_another_process_waits_is_not_used),
         cmocka_unit_test(a_shared_end_is_used_by_many),
+        cmocka_unit_test(an_end_stays_shared_when_the_other_end_is_shared_too),
         cmocka_unit_test(a_shared_end_stays_open_when_a_gift_of_it_is_lost),
         cmocka_unit_test(a_number_as_an_argument_is_not_taken_for_an_end),
         cmocka_unit_test(a_thread_that_is_no_process_is_told_what_it_called),

@@ -112,6 +112,22 @@ STORY(a_servers_messages_can_be_counted, "SYS-05")
     EXPECT(es_sys_get_statistics(p, &got_it) == ES_OK && es_is(got_it, no_statistics));
 }
 
+STORY(statistics_begin_at_zero_though_events_were_logged_before, "")
+{
+    es_term counts = es_none();
+    es_pid p = started();
+    EXPECT(es_sys_log(p, 1) == ES_OK);
+    for (int i = 0; i < 2; i++) {
+        add_to(p, 1);
+        EXPECT(es_sys_statistics(p, true) == ES_OK);
+        add_to(p, 1);
+        EXPECT(es_sys_get_statistics(p, &counts) == ES_OK);
+        EXPECT(es_match(
+            counts, ES_LIST(ES_ANY, ES_ANY, ES_ANY, ES_TUPLE(messages_in, 1), ES_TUPLE(messages_out, 1))));
+        EXPECT(es_sys_statistics(p, false) == ES_OK);
+    }
+}
+
 STORY(a_servers_events_can_be_traced, "SYS-05")
 {
     es_pid p = started();
@@ -270,6 +286,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_servers_last_events_can_be_read),
         cmocka_unit_test(a_servers_messages_can_be_counted),
+        cmocka_unit_test(statistics_begin_at_zero_though_events_were_logged_before),
         cmocka_unit_test(a_servers_events_can_be_traced),
         cmocka_unit_test(a_line_of_a_trace_is_written_though_its_process_is_killed),
         cmocka_unit_test(to_have_been_suspended_costs_nothing),

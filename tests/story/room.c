@@ -500,6 +500,30 @@ STORY(a_wait_that_would_close_a_circle_is_refused, "")
     EXPECT(refused >= 1);
 }
 
+static void fills_and_waits_in_vain(es_term argument)
+{
+    es_pid parent = parent_of(argument), other;
+    es_receive {
+        es_case(ES_TUPLE(es_am_EXIT, ES_ANY, ES_TUPLE(go, &other))) {
+        }
+    }
+    send_numbers(other, LIMIT);
+    es_err error = es_send_wait(other, filler, 10);
+    es_send(parent, ES_TUPLE(room, es_self(), (int64_t)error));
+    es_trap_exit(false);
+    waits();
+}
+
+SIMULATED_STORY(a_wait_that_is_over_is_no_part_of_a_circle, "")
+{
+    es_pid one = limited(fills_and_waits_in_vain, ES_LIMIT_DROP_NEWEST);
+    es_pid two = limited(fills_and_waits_in_vain, ES_LIMIT_DROP_NEWEST);
+    es_send_exit(one, ES_TUPLE(go, two));
+    EXPECT(got(ES_TUPLE(room, one, (int64_t)ES_ETIMEOUT)));
+    es_send_exit(two, ES_TUPLE(go, one));
+    EXPECT(got(ES_TUPLE(room, two, (int64_t)ES_ETIMEOUT)));
+}
+
 static void *asks_from_a_thread(void *argument)
 {
     *(es_err *)argument = es_send_wait(ES_NO_PID, filler, 0);
@@ -534,6 +558,7 @@ int main(void)
         cmocka_unit_test(the_turn_of_a_sender_that_ended_goes_to_the_next),
         cmocka_unit_test(a_turn_that_is_never_used_goes_to_the_next),
         cmocka_unit_test(a_wait_that_would_close_a_circle_is_refused),
+        cmocka_unit_test(a_wait_that_is_over_is_no_part_of_a_circle),
         cmocka_unit_test(waiting_for_room_is_for_processes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -200,6 +200,18 @@ SIMULATED_STORY(bytes_that_trickle_do_not_give_a_reader_more_time, "")
            TIMEOUT_MS);
 }
 
+/* ------------------------------------------------------------ tries at growing intervals */
+
+SIMULATED_STORY(the_tries_to_connect_to_a_full_backlog_end_at_the_deadline, "")
+{
+    es_address at;
+    EXPECT(es_address_parse("unix:@full", &at) == ES_OK);
+    EXPECT(es_listen(&at, &(es_listen_options){.backlog = 1}) >= 0);
+    while (es_connect(&at, in_ms(1)) >= 0) {
+    }
+    EXPECT(MS_OF(EXPECT(es_connect(&at, in_ms(TIMEOUT_MS)) == ES_ETIMEOUT)) == TIMEOUT_MS);
+}
+
 int main(void)
 {
     be_quiet();
@@ -211,6 +223,7 @@ int main(void)
         cmocka_unit_test(all_nodes_have_the_time_of_one_call_together),
         cmocka_unit_test(a_task_has_no_more_time_because_another_was_done),
         cmocka_unit_test(bytes_that_trickle_do_not_give_a_reader_more_time),
+        cmocka_unit_test(the_tries_to_connect_to_a_full_backlog_end_at_the_deadline),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

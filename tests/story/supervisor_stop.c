@@ -132,6 +132,24 @@ STORY(the_end_of_all_significant_children_is_the_supervisors, "SUP-63 SUP-64")
     EXPECT(refused_with(&permanent_sup, ES_TUPLE(start_spec, ES_TUPLE(bad_combination, ES_ANY))));
 }
 
+ES_SUPERVISOR(every_later_sup, .auto_shutdown = ES_SHUTDOWN_ON_ALL, .intensity = 5,
+              ES_CHILDREN(CHILD(a, .restart = ES_TRANSIENT, .significant = true,
+                                .backoff = {.first_ms = 1000, .max_ms = 1000}),
+                          CHILD(b, .restart = ES_TRANSIENT, .significant = true)));
+
+SIMULATED_STORY(a_significant_child_that_waits_for_its_restart_keeps_the_supervisor, "")
+{
+    begin();
+    es_pid sup = up_with(&every_later_sup);
+    EXPECT(ALL_COME_UP(a, b));
+    es_cast(pid_of(sup, a), crash);
+    EXPECT(next_is(down, a));
+    while (!shows(sup, a, es_am_restarting))
+        es_yield();
+    leaves_with(sup, b, es_from_atom(es_am_normal));
+    EXPECT(next_is(up, a) && es_is_alive(sup));
+}
+
 static void spins(es_term args)
 {
     (void)args;
@@ -212,6 +230,7 @@ int main(void)
         cmocka_unit_test(a_supervisor_ends_with_its_parents_reason),
         cmocka_unit_test(the_end_of_a_significant_child_is_the_supervisors),
         cmocka_unit_test(the_end_of_all_significant_children_is_the_supervisors),
+        cmocka_unit_test(a_significant_child_that_waits_for_its_restart_keeps_the_supervisor),
         cmocka_unit_test(a_child_that_spins_is_ended_when_the_time_is_over),
         cmocka_unit_test(when_the_node_stops_no_child_is_restarted_and_no_line_is_logged),
     };

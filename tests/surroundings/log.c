@@ -126,6 +126,27 @@ static void test_a_log_that_cannot_be_opened_again_goes_on_and_says_so(void **st
     play_apart(NULL, may_not_open_it_again);
 }
 
+STORY(a_log_that_was_opened_again_reports_the_next_failure_too, "")
+{
+    open_log(at("app.log"));
+    EXPECT(es_log_add_file("errors", ES_LOG_ERROR, ES_LOG_TEXT, at("errors.log")) == ES_OK);
+    for (int failures = 1; failures <= 2; failures++) {
+        /* No user can open a folder for writing. */
+        EXPECT(rename(at("app.log"), at("app.log.1")) == 0 && mkdir(at("app.log"), 0700) == 0);
+        es_log(ES_LOG_NOTICE, "stuck");
+        EXPECT(ends_with(at("app.log.1"), failures, "stuck"));
+        EXPECT(ends_with(at("errors.log"), failures, "the file that was there, and trying"));
+        EXPECT(rmdir(at("app.log")) == 0);
+        es_log(ES_LOG_NOTICE, "free");
+        EXPECT(ends_with(at("app.log"), 1, "free"));
+    }
+    EXPECT(es_log_remove_handler("errors") == ES_OK);
+    close_log();
+    unlink(at("app.log"));
+    unlink(at("app.log.1"));
+    unlink(at("errors.log"));
+}
+
 /* ---------------------------------------------------------------- keys */
 
 STORY(a_programs_keys_are_never_taken_for_those_of_the_log, "")
@@ -238,6 +259,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         /* These run first, while there is one thread: see tests/surroundings/file.c. */
         cmocka_unit_test(test_a_log_that_cannot_be_opened_again_goes_on_and_says_so),
+        cmocka_unit_test(a_log_that_was_opened_again_reports_the_next_failure_too),
         cmocka_unit_test(after_a_rotation_lines_go_to_a_new_file),
         cmocka_unit_test(a_relative_path_stays_where_it_was),
         cmocka_unit_test(a_log_is_reopened_by_request),
