@@ -6,6 +6,7 @@ BANK is bank.c beside this file; its argument says what is wrong with it. DINING
 import os
 import re
 import shlex
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -156,6 +157,16 @@ code, out, plain = engset('test', '--replay', '17', '--strikes', 'kill@1', BANK,
 for seed_text, strikes_text in (('\ufeff17\r', 'kill@1\r\n'), (' 017 ', '\ufeffkill@1 ')):
     code, out, err = engset('test', '--replay', seed_text, '--strikes', strikes_text, BANK, 'good')
     expect(err == plain and 'seed 17:' in err, f'a seed may come out of a file that Windows has written: {seed_text!r}', plain, err)
+
+if shutil.which('openssl'):
+    with tempfile.TemporaryDirectory() as folder:
+        code, out, err = engset('certs', '--folder', folder, 'node@::1')
+        shown = subprocess.run(['openssl', 'x509', '-noout', '-text', '-in', os.path.join(folder, 'node@::1.pem')],
+                               capture_output=True, text=True, timeout=100)
+        expect(code == 0 and 'IP Address:0:0:0:0:0:0:0:1' in shown.stdout,
+               'the certificate of a node at an IPv6 address names that address', err, shown)
+else:
+    print('skipped: certificates need the program openssl')
 
 code, out, err = engset('test', './no-such-program')
 expect(code == 1 and 'cannot be run: No such file' in err, 'a program that is not there is named', out, err)

@@ -38,6 +38,25 @@ static void test_the_sides_of_each_example_agree(void **state)
     globfree(&found);
 }
 
+static uint64_t hash_of(const char *text)
+{
+    struct esi_compiler compiler = {0};
+    struct esi_file *file = compile_quietly(&compiler, text);
+    assert_non_null(file);
+    uint64_t hash = file->contracts[0]->hash;
+    esi_compiler_fini(&compiler);
+    return hash;
+}
+
+static void test_another_length_in_a_struct_makes_another_contract(void **state)
+{
+    const char *four = "struct s { string[4] name; } contract t { in X(s x); state A { X? -> end; } }";
+    const char *five = "struct s { string[5] name; } contract t { in X(s x); state A { X? -> end; } }";
+    (void)state;
+    assert_int_equal(hash_of(four), hash_of(four));
+    assert_int_not_equal(hash_of(four), hash_of(five));
+}
+
 struct dice {
     unsigned bits;
 };
@@ -141,6 +160,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_sides_of_each_example_agree),
+        cmocka_unit_test(test_another_length_in_a_struct_makes_another_contract),
         cmocka_unit_test(test_the_rules_for_races_are_enough),
         cmocka_unit_test(test_a_race_without_its_steps_is_found),
     };

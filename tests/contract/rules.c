@@ -80,6 +80,16 @@ static void test_an_optional_message_can_be_dropped(void **state)
         "'end'\n");
 }
 
+static void test_what_follows_an_optional_message_leads_to_the_same_state_without_it(void **state)
+{
+    (void)state;
+    expect_errors(
+        "contract t { in X(); in Y(); optional in H(); state A { X? -> end; H? -> B; } state B { X? -> C; } "
+        "state C { Y? -> end; } }",
+        "1:74: a peer that does not know the optional message 'H' stays in 'A', where 'X' does not lead to "
+        "'C'\n");
+}
+
 static void test_no_endpoint_gets_into_its_own_queue(void **state)
 {
     (void)state;
@@ -121,6 +131,7 @@ int main(void)
         cmocka_unit_test(test_a_state_ends_or_is_marked),
         cmocka_unit_test(test_a_timeout_changes_no_state),
         cmocka_unit_test(test_an_optional_message_can_be_dropped),
+        cmocka_unit_test(test_what_follows_an_optional_message_leads_to_the_same_state_without_it),
         cmocka_unit_test(test_no_endpoint_gets_into_its_own_queue),
         cmocka_unit_test(test_the_room_is_the_longest_run_of_messages),
     };

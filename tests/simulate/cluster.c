@@ -286,6 +286,21 @@ static void test_a_failure_on_one_machine_is_one_of_the_cluster(void **state)
     assert_int_equal(es_simulate_cluster(17, waits_for_ever, 0, NULL), 70);
 }
 
+static void kills_the_machine(void *shared)
+{
+    (void)shared;
+    es_sleep(10);
+    if (es_simulated_machine() == 0)
+        raise(SIGKILL);
+    es_sleep(ES_INFINITY);
+}
+
+static void test_a_machine_that_a_signal_ends_gives_128_and_the_signals_number(void **state)
+{
+    (void)state;
+    assert_int_equal(run(kills_the_machine, (es_simulation){0}), 128 + SIGKILL);
+}
+
 /* ---- the end ---- */
 
 static _Atomic bool is_held;
@@ -333,6 +348,7 @@ int main(void)
         cmocka_unit_test(test_bytes_reach_another_machine_whole_and_in_order),
         cmocka_unit_test(test_a_client_outlives_partitions_and_power_cuts),
         cmocka_unit_test(test_a_failure_on_one_machine_is_one_of_the_cluster),
+        cmocka_unit_test(test_a_machine_that_a_signal_ends_gives_128_and_the_signals_number),
         cmocka_unit_test(test_the_clock_stands_until_the_processes_are_told_to_end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -91,6 +91,20 @@ static void test_a_list_strikes_what_it_names_and_nothing_else(void **state)
     esi_plan_fini(&plan);
 }
 
+static void test_a_listed_fault_strikes_only_its_own_machine(void **state)
+{
+    (void)state;
+    for (int machine = 0; machine < 3; machine++) {
+        struct esi_plan plan;
+        esi_plan_init(&plan, 1, ALL);
+        assert_int_equal(esi_plan_list(&plan, "cut@1,1:cut@2,2:cut@3", machine), ES_OK);
+        play(&plan, ESI_INJECTION_CUT, first_time);
+        esi_plan_fini(&plan);
+        assert_int_equal(count(first_time), 1);
+        assert_true(first_time[machine]);
+    }
+}
+
 static void test_a_list_of_what_struck_strikes_it_again(void **state)
 {
     (void)state;
@@ -154,6 +168,7 @@ int main(void)
         cmocka_unit_test(test_seeds_differ_and_some_leave_a_kind_out),
         cmocka_unit_test(test_a_fault_that_is_not_asked_for_is_never_injected),
         cmocka_unit_test(test_a_list_strikes_what_it_names_and_nothing_else),
+        cmocka_unit_test(test_a_listed_fault_strikes_only_its_own_machine),
         cmocka_unit_test(test_a_list_of_what_struck_strikes_it_again),
         cmocka_unit_test(test_kinds_are_named),
         cmocka_unit_test(test_other_words_are_refused),

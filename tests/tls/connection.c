@@ -208,6 +208,20 @@ REAL_STORY(both_ends_see_what_was_agreed_and_the_name_of_the_peer, 1, "")
     EXPECT(es_tls_fd(tls) >= 0);
 }
 
+REAL_STORY(a_certificate_that_was_not_checked_is_not_called_verified, 1, "")
+{
+    es_address at;
+    es_tls *tls;
+    es_tls_info info;
+    int listener = listen_any(&at);
+    int64_t client = es_tls_client_context(&(es_tls_options){.verify = ES_TLS_VERIFY_NONE});
+    echo_server(listener, server_with("server", (es_tls_options){0}), 5000);
+    EXPECT(es_tls_connect((int)es_connect(&at, in_ms(5000)), "localhost", client, in_ms(5000), &tls) ==
+           ES_OK);
+    EXPECT(es_tls_info_get(tls, &info) == ES_OK);
+    EXPECT(strcmp(info.subject, "CN=server") == 0 && !info.is_verified);
+}
+
 REAL_STORY(without_a_protocol_in_common_there_is_no_connection, 1, "")
 {
     es_address at;
@@ -826,6 +840,7 @@ int main(void)
         cmocka_unit_test(the_server_hears_why_the_client_refused),
         cmocka_unit_test(a_server_may_let_in_only_clients_that_its_authority_knows),
         cmocka_unit_test(both_ends_see_what_was_agreed_and_the_name_of_the_peer),
+        cmocka_unit_test(a_certificate_that_was_not_checked_is_not_called_verified),
         cmocka_unit_test(without_a_protocol_in_common_there_is_no_connection),
         cmocka_unit_test(a_peer_that_does_not_speak_tls_is_named),
         cmocka_unit_test(a_peer_that_sends_nothing_costs_the_deadline_and_no_more),
