@@ -183,7 +183,7 @@ SWEEP(es_tls_info_get, REAL | MAY_END | KEEPS_BLOCKS)
     EXPECT(info.is_verified);
 }
 
-SWEEP(es_tls_fd, REAL | TAKES_NOTHING)
+SWEEP(es_tls_fd, REAL | TAKES_NOTHING | KEEPS_BLOCKS)
 {
     start_server();
     es_tls *tls = connected();
