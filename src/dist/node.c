@@ -337,7 +337,8 @@ static void net_kernel(es_term unused)
             }
             es_case_call(from, ES_TUPLE(leave, &deadline_ns)) {
                 if (is_here(from)) {
-                    forget_membership();
+                    /* The name stays until this process ends: signals that wait are written with it. */
+                    esi_is_member = false;
                     unregister(deadline_ns);
                     es_exit(ES_TUPLE(es_am_shutdown, (int)end_connections(deadline_ns))); /* the answer */
                 }
