@@ -102,3 +102,10 @@ executable('cluster_chat', 'cluster_chat.c', dependencies: engset_dep)
 
 subdir('exchange')
 subdir('deploy')
+
+# Three versions of a module: docs/tutorial/13-upgrade.md. tests/code/test_command.py runs them.
+counter_versions = []
+foreach version : ['1', '2', '3']
+  counter_versions += shared_module('counter_' + version, 'upgrade/counter_' + version + '.c', name_prefix: '',
+    dependencies: engset_module_dep)
+endforeach

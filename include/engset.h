@@ -34,6 +34,8 @@
 #include <engset/statem.h>
 #include <engset/supervisor.h>
 #include <engset/application.h>
+#include <engset/code.h>
+#include <engset/release.h>
 #include <engset/cluster.h>
 #include <engset/global.h>
 #include <engset/sys.h>

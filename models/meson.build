@@ -2,6 +2,7 @@
 models = {
   'inbox_park': ['BUG'],
   'alt': ['BUG=1', 'BUG=2', 'BUG=3'],
+  'changeover': ['BUG=1', 'BUG=2', 'BUG=3', 'BUG=4'],
   'direct': ['BUG=1', 'BUG=2', 'BUG=3'],
   'far_link': ['BUG=1', 'BUG=2', 'BUG=3', 'BUG=4'],
   'hand_over': ['BUG=1', 'BUG=2', 'BUG=3'],

@@ -1,6 +1,6 @@
 # The modules, from the lowest layer up. Calls go down only: each module is a static library that
 # depends on the modules before it in this list, and a module's tests link that module and the layers below it alone.
-module_names = ['base', 'platform', 'term', 'backtrace', 'proc', 'link', 'log', 'port', 'chan', 'behaviour', 'supervise', 'dist', 'simulate']
+module_names = ['base', 'platform', 'term', 'backtrace', 'proc', 'link', 'log', 'port', 'chan', 'behaviour', 'supervise', 'dist', 'simulate', 'code']
 
 lower_layers = []           # the modules that stand so far, as libraries
 module_dependencies = {}  # module -> what its tests link: itself and the layers below it
@@ -38,6 +38,11 @@ engset_dep = declare_dependency(
   compile_args: consumer_cflags)
 meson.override_dependency('engset', engset_dep)
 
+# For a version of an application (engset/code.h): a module calls its own functions, never those of another version.
+module_link_args = ['-Wl,-Bsymbolic']
+engset_module_dep = declare_dependency(dependencies: engset_dep, link_args: module_link_args)
+meson.override_dependency('engset-module', engset_module_dep)
+
 # Turns also for code that calls nothing: its user compiles with -fsanitize-coverage=trace-pc.
 preempt_cflags = ['-fsanitize-coverage=trace-pc']
 # clang leaves out edges that others imply, the only one of a short loop, too, unless it is told; gcc has neither this behaviour nor the flag.
@@ -68,3 +73,9 @@ pkg.generate(libengset_preempt,
   description: 'Turns for code that calls nothing: compile it with these flags, too',
   requires: 'engset',
   extra_cflags: preempt_cflags)
+pkg.generate(
+  name: 'engset-module',
+  description: 'A version of an application, which a node of Engset loads while it runs',
+  requires: 'engset',
+  extra_cflags: '-fPIC',
+  libraries: ['-shared'] + module_link_args)

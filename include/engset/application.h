@@ -60,6 +60,9 @@ typedef struct es_application {
     /* The type with which main() starts it. For the program's own application, main() treats temporary as
      * permanent. */
     es_start_type type;
+    /* Called every 100 ms in an OS process whose successor runs (engset/release.h, `restart`). It lets the
+     * application take no new work, and returns true when the old work is done. NULL: it is done at once. */
+    bool (*drain)(void);
 } es_application;
 
 /* ------------------------ running */

@@ -48,6 +48,52 @@ ES_API void esi_begins(void (*place)(int, char **, char **), int count, char **a
         esi_closes((const void *)(uintptr_t)&esi_closes_##name);                            \
     }
 
+/* What a module declares under a name, so that an upgrade finds the same in another version (engset/code.h).
+ * Static data; its fields are private to the library. */
+enum {
+    ESI_PART_SERVER,
+    ESI_PART_STATEM,
+    ESI_PART_SUPERVISOR,
+    ESI_PART_POOL,
+    ESI_PART_HANDLER,
+    ESI_PART_FUNCTION,
+    ESI_PART_FROM, /* a conversion from `version` */
+    ESI_PART_BACK  /* one back to it */
+};
+struct es_struct_descriptor;
+struct esi_part {
+    int kind;
+    const char *name;
+    const void *what;    /* the behaviour, the event handler or the function */
+    const void *current; /* that of the current version; NULL: `what` */
+    const char *state_name;
+    size_t state_bytes; /* of a conversion: in `version` */
+    const struct es_struct_descriptor *const *layout;
+    const void *code_change; /* the address of the pointer to that callback */
+    const char *version;
+    es_err (*convert)(void *to, const void *from, es_term extra);
+    struct esi_part *next;
+};
+ES_API void esi_part_add(struct esi_part *part);
+ES_API const void *esi_part_current(const struct esi_part *part);
+
+/* Defines the part `variable`, and the constructor that adds it. */
+#define ESI_PART(variable, ...)                                        \
+    struct esi_part variable = {__VA_ARGS__};                          \
+    __attribute__((constructor(200))) static void variable##_add(void) \
+    {                                                                  \
+        esi_part_add(&variable);                                       \
+    }
+
+/* The same for a behaviour or event handler without a state of the program's, and with one of the type S. */
+#define ESI_PART_OF(name_, kind_) \
+    static ESI_PART(esi_part_of_##name_, .kind = (kind_), .name = #name_, .what = &name_)
+#define ESI_PART_WITH_STATE(name_, kind_, S)                                                                \
+    typedef __typeof__(S) esi_state_of_##name_;                                                             \
+    static ESI_PART(esi_part_of_##name_, .kind = (kind_), .name = #name_, .what = &name_, .state_name = #S, \
+                    .state_bytes = sizeof(S), .layout = &name_##_has.state,                                 \
+                    .code_change = &name_##_has.code_change)
+
 /* The caller that waits for a reply. Valid during the callback that received it; es_keep() keeps it longer.
  */
 typedef es_term es_from;
@@ -197,7 +243,6 @@ ES_API ES_NORETURN void es_answer_now(es_answer answer);
 /* Converts a state that is a struct message to a term that the process owns, and back, for the field .state.
  * With `type` NULL the results are es_none() and ES_EINVAL. Without memory the first function ends the
  * process with system_limit; the second returns ES_ENOMEM and leaves `state` as it was. */
-struct es_struct_descriptor;
 ES_API es_term esi_state_term(const struct es_struct_descriptor *type, const void *state);
 ES_API es_err esi_state_from_term(const struct es_struct_descriptor *type, es_term term, void *state);
 

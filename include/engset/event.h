@@ -240,6 +240,7 @@ ES_END_DECLS
     {                                                                                                      \
         esi_event_announce(&handler);                                                                      \
     }                                                                                                      \
+    ESI_PART_WITH_STATE(handler, ESI_PART_HANDLER, S)                                                      \
     ESI_CLOSES(handler)                                                                                    \
     _Static_assert(1, "")
 #endif

@@ -68,6 +68,7 @@ ES_END_DECLS
     static const es_pool_spec pool##_spec = {__VA_ARGS__};           \
     static void pool##_main(es_term args);                           \
     const es_behaviour pool = {#pool, pool##_main, 0, &pool##_spec}; \
+    ESI_PART_OF(pool, ESI_PART_POOL)                                 \
     ESI_CLOSES(pool)                                                 \
     static void pool##_main(es_term args)                            \
     {                                                                \

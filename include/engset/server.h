@@ -55,6 +55,8 @@ struct esi_server_calls {
     es_err (*code_change)(void *self, es_term old, es_term extra);
     es_term (*format_status)(void *self, es_atom why); /* es_none(): the state cannot be shown as a term */
     es_err (*replace_state)(void *self, es_term state);
+    /* Of the library's own servers, whose state has one type: the server is one of `behaviour` from now on. */
+    void (*renew)(void *self, const es_behaviour *behaviour);
 };
 
 /* The function that a server's process runs. Process only. */
@@ -127,11 +129,19 @@ ES_END_DECLS
         return esi_state_from_term(server##_has.state, state, self);                                   \
     }                                                                                                  \
     static void server##_main(es_term args);                                                           \
-    static const struct esi_server_calls server##_calls = {                                            \
-        server##_init_,          server##_call_,         server##_cast_,      server##_info_,          \
-        server##_continued_,     server##_timeout_,      server##_terminate_, server##_code_change_,   \
-        server##_format_status_, server##_replace_state_};                                             \
+    static const struct esi_server_calls server##_calls = {server##_init_,                             \
+                                                           server##_call_,                             \
+                                                           server##_cast_,                             \
+                                                           server##_info_,                             \
+                                                           server##_continued_,                        \
+                                                           server##_timeout_,                          \
+                                                           server##_terminate_,                        \
+                                                           server##_code_change_,                      \
+                                                           server##_format_status_,                    \
+                                                           server##_replace_state_,                    \
+                                                           NULL};                                      \
     const es_behaviour server = {#server, server##_main, sizeof(S), &server##_calls};                  \
+    ESI_PART_WITH_STATE(server, ESI_PART_SERVER, S)                                                    \
     ESI_CLOSES(server)                                                                                 \
     static void server##_main(es_term args)                                                            \
     {                                                                                                  \

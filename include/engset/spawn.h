@@ -61,6 +61,7 @@ typedef struct esi_argument {
 } esi_argument;
 
 ES_API es_pid esi_spawn(const es_spawn_options *options, void (*function)(void), esi_argument argument);
+ES_API ES_NORETURN void esi_become(void (*function)(void), esi_argument argument);
 
 #ifndef __cplusplus
 /* Starts a process that runs `function`. The process ends with the reason `normal` when the function returns.

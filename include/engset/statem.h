@@ -300,6 +300,7 @@ static inline __attribute__((unused)) es_literal esi_t_function(esi_cell *cell, 
         machine##_code_change_, machine##_format_status_, machine##_replace_state_, machine##_names,        \
         &machine##_has.enter,   &machine##_has_handler};                                                    \
     const es_behaviour machine = {#machine, machine##_main, sizeof(es_term) + sizeof(S), &machine##_calls}; \
+    ESI_PART_WITH_STATE(machine, ESI_PART_STATEM, S)                                                        \
     ESI_CLOSES(machine)                                                                                     \
     static void machine##_main(es_term args)                                                                \
     {                                                                                                       \

@@ -244,6 +244,7 @@ ES_END_DECLS
     static const es_supervisor_spec supervisor##_spec = {__VA_ARGS__};                                    \
     static void supervisor##_main(es_term args);                                                          \
     const es_behaviour supervisor = {#supervisor, supervisor##_main, sizeof(void *), &supervisor##_spec}; \
+    ESI_PART_OF(supervisor, ESI_PART_SUPERVISOR)                                                          \
     ESI_CLOSES(supervisor)                                                                                \
     static void supervisor##_main(es_term args)                                                           \
     {                                                                                                     \

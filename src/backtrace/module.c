@@ -9,6 +9,7 @@
 #include <stdatomic.h>
 #include <stddef.h>
 #include <string.h>
+#include <unistd.h>
 #include "base/alloc.h"
 
 struct range {
@@ -20,13 +21,15 @@ struct table {
     struct table *older;
     int module_count, range_count;
     int modules_max, ranges_max;
-    unsigned generation;
+    unsigned unloads; /* when it was built */
     esi_module_describe *describe;
     struct esi_module *modules;
     struct range *ranges; /* sorted, not overlapping */
 };
 
 static struct table *_Atomic current;
+static struct table *newest;        /* all tables, through `older` */
+static _Atomic unsigned generation; /* relaxed: as `has_loaded` */
 static unsigned long long
     loads_at_start;             /* how many modules were loaded before the program, or this library */
 static _Atomic bool has_loaded; /* relaxed: code in a new module runs after a table was built for it */
@@ -44,6 +47,19 @@ static void copy_cut(char *to, size_t size, const char *from)
     size_t length = strnlen(from, size - 1);
     memcpy(to, from, length);
     to[length] = '\0';
+}
+
+/* A module that was loaded from a copy in memory has the name of that copy: the link reads
+ * "/memfd:NAME (deleted)". */
+static void name_after_copy(struct esi_module *module)
+{
+    static const char descriptors[] = "/proc/self/fd/", copy[] = "/memfd:";
+    char target[sizeof copy + sizeof module->name] = "";
+    if (strncmp(module->path, descriptors, strlen(descriptors)) != 0 ||
+        readlink(module->path, target, sizeof target - 1) < 0 || strncmp(target, copy, strlen(copy)) != 0)
+        return;
+    target[strcspn(target, " ")] = '\0';
+    copy_cut(module->name, sizeof module->name, target + strlen(copy));
 }
 
 static void add_range(struct table *table, uintptr_t start, size_t bytes, const struct esi_module *module)
@@ -65,18 +81,17 @@ static int add_module(struct dl_phdr_info *info, size_t size, void *argument)
         return 0;
     bool is_executable = table->module_count == 0;
     struct esi_module *module = &table->modules[table->module_count++];
-    table->generation = (unsigned)info->dlpi_subs;
+    table->unloads = (unsigned)info->dlpi_subs;
     atomic_store_explicit(&has_loaded, info->dlpi_adds != loads_at_start, memory_order_relaxed);
-    *module = (struct esi_module){
-        .base = info->dlpi_addr,
-        .phdrs = info->dlpi_phdr,
-        .phdrs_hash = esi_phdrs_hash(info->dlpi_phdr, info->dlpi_phnum * sizeof(ElfW(Phdr))),
-        .phdr_count = info->dlpi_phnum,
-        .is_lasting = is_executable,
-    };
+    module->base = info->dlpi_addr;
+    module->phdrs = info->dlpi_phdr;
+    module->phdrs_hash = esi_phdrs_hash(info->dlpi_phdr, info->dlpi_phnum * sizeof(ElfW(Phdr)));
+    module->phdr_count = info->dlpi_phnum;
+    module->is_lasting = is_executable;
     copy_cut(module->path, sizeof module->path, is_executable ? "/proc/self/exe" : info->dlpi_name);
     copy_cut(module->name, sizeof module->name,
              is_executable ? program_invocation_short_name : last_part(info->dlpi_name));
+    name_after_copy(module);
     module->is_loader = strncmp(module->name, "ld-linux", 8) == 0;
     for (int i = 0; i < info->dlpi_phnum; i++) {
         const ElfW(Phdr) *p = &info->dlpi_phdr[i];
@@ -107,6 +122,18 @@ static void free_table(struct table *table)
         esi_free(table->ranges);
     }
     esi_free(table);
+}
+
+/* Returns an earlier table of the same modules at the same addresses, or NULL. A program that loads and unloads
+ * a module again and again so needs no more memory. The entries were zeroed, with their padding. */
+static struct table *find_equal(const struct table *table)
+{
+    struct table *other = newest;
+    while (other && (other->module_count != table->module_count || other->range_count != table->range_count ||
+                     memcmp(other->modules, table->modules,
+                            (size_t)table->module_count * sizeof *table->modules) != 0))
+        other = other->older;
+    return other;
 }
 
 static int note_loads(struct dl_phdr_info *info, size_t size, void *unused)
@@ -140,7 +167,15 @@ bool esi_modules_build(esi_module_describe *describe)
         return false;
     }
     dl_iterate_phdr(add_module, table);
-    table->older = atomic_load_explicit(&current, memory_order_relaxed); /* only this function writes it */
+    atomic_store_explicit(&generation, table->unloads, memory_order_relaxed);
+    struct table *equal = find_equal(table);
+    if (equal) {
+        free_table(table);
+        table = equal;
+    } else {
+        table->older = newest;
+        newest = table;
+    }
     /* release: pairs with the acquire of the readers, which then see the table's contents. */
     atomic_store_explicit(&current, table, memory_order_release);
     return true;
@@ -148,11 +183,11 @@ bool esi_modules_build(esi_module_describe *describe)
 
 void esi_modules_free(void)
 {
-    struct table *table = atomic_exchange_explicit(&current, NULL, memory_order_relaxed);
-    while (table) {
-        struct table *older = table->older;
-        free_table(table);
-        table = older;
+    atomic_store_explicit(&current, NULL, memory_order_relaxed);
+    while (newest) {
+        struct table *older = newest->older;
+        free_table(newest);
+        newest = older;
     }
 }
 
@@ -212,6 +247,5 @@ bool esi_modules_change(void)
 
 unsigned esi_modules_generation(void)
 {
-    const struct table *table = atomic_load_explicit(&current, memory_order_acquire);
-    return table ? table->generation : 0;
+    return atomic_load_explicit(&generation, memory_order_relaxed);
 }

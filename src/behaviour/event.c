@@ -14,6 +14,7 @@
 #include "behaviour/closed.h"
 #include "behaviour/event.h"
 #include "behaviour/gen.h"
+#include "behaviour/move.h"
 #include "behaviour/retry.h"
 #include "behaviour/say.h"
 #include "behaviour/unknown.h"
@@ -35,6 +36,7 @@ struct handler {
     es_term which;             /* its name; a copy of its own if it is no atom */
     es_pid owner;              /* the process that supervises it, or none */
     bool is_due;               /* it has not seen the current event yet */
+    struct handler *successor; /* from prepare to commit: it has the converted state */
     _Alignas(8) char state[];
 };
 
@@ -800,6 +802,48 @@ static es_err event_code_change(struct esi_gen *gen, es_term old, es_term extra)
     return worst;
 }
 
+/* ------------------------------------------------------------ another version */
+
+static es_err event_prepare_one(struct handler *h, struct esi_move *move, const struct esi_route *route)
+{
+    const es_event_handler *changer = esi_route_changer(route);
+    if (route->step_count == 0)
+        return esi_move_in_place(move, route, h->state, changer->code_change);
+    h->successor = open_handler(route->to->what, h->which, h->owner);
+    if (!h->successor)
+        return es_fail(ES_ENOMEM, "there is no memory for the new state");
+    return esi_move_convert(move, route, h->successor->state, h->state);
+}
+
+static es_err event_prepare(struct esi_gen *gen, struct esi_move *move)
+{
+    ESI_LIST_EACH(it, &manager_of(gen)->handlers)
+    {
+        const struct esi_route *route = esi_route_from(move->routes, handler_at(it)->kind);
+        es_err error = route ? event_prepare_one(handler_at(it), move, route) : ES_OK;
+        if (error != ES_OK)
+            return error;
+    }
+    return ES_OK;
+}
+
+static void event_commit(struct esi_gen *gen, struct esi_move *move)
+{
+    ESI_LIST_EACH_SAFE(it, &manager_of(gen)->handlers)
+    {
+        struct handler *h = handler_at(it);
+        const struct esi_route *route = esi_route_from(move->routes, h->kind);
+        if (route && route->step_count == 0) {
+            h->kind = route->to->what;
+            h->stamp = esi_closed_stamp();
+        } else if (route) {
+            esi_list_push_front(it, &h->successor->in_handlers);
+            esi_list_remove(it);
+            close_handler(h);
+        }
+    }
+}
+
 static const struct esi_gen_kind event_kind = {
     .name = "gen_event",
     .handle = event_handle,
@@ -810,6 +854,8 @@ static const struct esi_gen_kind event_kind = {
     .code_change = event_code_change,
     .crashed = crashed,
     .go_on = event_run,
+    .prepare = event_prepare,
+    .commit = event_commit,
 };
 
 static void event_main(es_term args)

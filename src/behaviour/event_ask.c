@@ -7,6 +7,7 @@
 #include "behaviour/answer.h"
 #include "behaviour/closed.h"
 #include "behaviour/event.h"
+#include "behaviour/part.h"
 #include "behaviour/why.h"
 #include "proc/call/call.h"
 #include "proc/node/hooks.h"
@@ -28,6 +29,7 @@ static bool event_ask_is_known(const es_event_handler *handler)
 
 void esi_event_announce(es_event_handler *handler)
 {
+    esi_declares();
     uint32_t before = esi_uninterrupted_lock(&lock);
     if (!event_ask_is_known(handler)) {
         handler->next = known;
@@ -61,10 +63,10 @@ const es_event_handler *esi_event_known(const char *name)
     uint32_t before = esi_uninterrupted_lock(&lock);
     /* The oldest handler with that name counts; which_term() refuses the others. */
     for (const es_event_handler *h = known; h; h = h->next)
-        if (strcmp(h->name, name) == 0)
+        if (strcmp(h->name, name) == 0 && esi_is_current(h))
             found = h;
     esi_uninterrupted_unlock(&lock, before);
-    return found;
+    return esi_current(found);
 }
 
 /* Returns the name of a handler: Name, or {Name, Id}. The caller owns it. */
@@ -74,7 +76,7 @@ static es_err which_term(es_event_which which, es_term *out)
     es_err error = es_atom_make(which.handler->name, strlen(which.handler->name), &name);
     if (error != ES_OK)
         return es_fail(error, "event: no atom for the handler's name");
-    if (esi_event_known(which.handler->name) != which.handler)
+    if (esi_event_known(which.handler->name) != esi_current(which.handler))
         return es_fail(ES_ETAKEN, "event: the program has another handler %s", which.handler->name);
     *out = es_is_none(which.id) ? es_from_atom(name) : es_keep(ES_TUPLE(name, which.id));
     return ES_OK;

@@ -5,6 +5,7 @@
 #include <engset/link.h>
 #include <engset/receive.h>
 #include "behaviour/debug.h"
+#include "behaviour/part.h"
 #include "proc/call/call.h"
 #include "proc/node/hooks.h"
 #include "proc/process/end.h"
@@ -59,6 +60,10 @@ static void come_again(struct esi_gen *gen)
 static bool gen_terminate_hook(struct esi_process *self, es_term reason)
 {
     struct esi_gen *gen = self->react_state;
+    if (self->defers_frees) { /* in esi_move_prepare() */
+        esi_version_hooks->conversion_failed(self, reason);
+        return true;
+    }
     esi_leave();
     bool goes_on = gen->kind->crashed && gen->kind->crashed(gen, reason);
     if (goes_on)

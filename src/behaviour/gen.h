@@ -18,6 +18,7 @@
 #include "term/tag.h"
 
 struct esi_gen;
+struct esi_move;
 
 /* The functions of a kind of behaviour. They run in the process, outside the runtime. */
 struct esi_gen_kind {
@@ -40,6 +41,9 @@ struct esi_gen_kind {
     /* Frees what the state has outside the process's memory. Called on behalf of the process, in the runtime,
      * when the process has ended and its memory is gone. NULL: nothing to free. */
     void (*forget)(struct esi_gen *gen);
+    /* The kind's part of esi_move_prepare() and esi_move_commit(). */
+    es_err (*prepare)(struct esi_gen *gen, struct esi_move *move);
+    void (*commit)(struct esi_gen *gen, struct esi_move *move);
 };
 
 enum esi_gen_phase { ESI_GEN_NEW, ESI_GEN_UP, ESI_GEN_ENDING };
@@ -97,6 +101,7 @@ struct esi_gen_more {
     struct esi_machine *machine; /* events and time-outs of a state machine, from es_alloc(); NULL: none */
     uint64_t unknown_kinds[8];   /* tags of the unknown messages that were logged already */
     int64_t unknown_count;
+    struct esi_gen *successor; /* the block with the converted state (move.h); NULL: none */
 };
 
 /* The state. Its alignment suits every C struct without vectors. */
@@ -105,8 +110,8 @@ static inline void *esi_gen_state(struct esi_gen *gen)
     return gen->state;
 }
 
-/* Makes the calling process one of `behaviour`. Does not fail: without memory the process ends with
- * system_limit. */
+/* Makes the calling process one of `behaviour`, in its current version. Does not fail: without memory the
+ * process ends with system_limit. */
 struct esi_gen *esi_gen_open(const es_behaviour *behaviour, const struct esi_gen_kind *kind);
 
 /* From now on an error in a callback calls `crashed` and `terminate` of the kind. */

@@ -9,6 +9,8 @@ module_sources = files(
   'interface.c',
   'isolated.c',
   'machine.c',
+  'move.c',
+  'part.c',
   'phase.c',
   'pool.c',
   'request.c',

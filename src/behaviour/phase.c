@@ -3,6 +3,7 @@
 
 #include <string.h>
 #include "behaviour/answer.h"
+#include "behaviour/part.h"
 #include "proc/call/call.h"
 #include "proc/process/end.h"
 #include "proc/process/table.h"
@@ -25,6 +26,7 @@ struct esi_gen *esi_gen_self(void)
 
 struct esi_gen *esi_gen_open(const es_behaviour *behaviour, const struct esi_gen_kind *kind)
 {
+    behaviour = esi_behaviour_begins(behaviour);
     struct esi_process *self = esi_enter();
     size_t bytes = sizeof(struct esi_gen) + behaviour->state_bytes;
     struct esi_gen *gen = esi_block_alloc_zeroed(bytes);
@@ -50,6 +52,8 @@ void esi_gen_forget(struct esi_process *self)
     self->has_behaviour = false;
     if (gen->kind->forget)
         gen->kind->forget(gen);
+    if (gen->more && gen->more->successor)
+        esi_block_free(gen->more->successor, gen->more->successor->bytes);
     if (gen->more)
         esi_block_free(gen->more, sizeof *gen->more);
     esi_block_free(gen, gen->bytes);

@@ -11,6 +11,7 @@
 #include <engset/server.h>
 #include "base/list.h"
 #include "behaviour/gen.h"
+#include "behaviour/part.h"
 #include "behaviour/retry.h"
 #include "link/monitor.h"
 #include "platform/clock.h"
@@ -366,14 +367,35 @@ static es_err pool_replace_state(void *self, es_term state)
     return ES_EINVAL;
 }
 
+static void pool_describe(struct pool_server *server, const es_behaviour *pool)
+{
+    server->behaviour.name = pool->name;
+    server->behaviour.main = pool->main;
+    server->spec = pool->calls;
+}
+
+/* The workers that run stay. Later ones get the new arguments. */
+static void pool_renew(void *self, const es_behaviour *pool)
+{
+    pool_state *p = self;
+    es_term args = es_nil();
+    pool_describe((struct pool_server *)(uintptr_t)esi_gen_self()->behaviour, pool);
+    p->spec = pool->calls;
+    if (p->spec->args && es_parse_term(p->spec->args, &args) != ES_OK)
+        return;
+    es_drop(p->args);
+    p->args = args;
+}
+
 static const struct esi_server_calls pool_calls = {
-    pool_init, pool_call,      pool_cast,        pool_info,     pool_cast,
-    nothing,   pool_terminate, pool_code_change, format_status, pool_replace_state};
+    pool_init,      pool_call,        pool_cast,     pool_info,          pool_cast, nothing,
+    pool_terminate, pool_code_change, format_status, pool_replace_state, pool_renew};
 
 ES_NORETURN void esi_pool_main(const es_behaviour *pool, es_term args)
 {
     struct pool_server *server = es_alloc(sizeof *server); /* for the lifetime of the process */
-    *server = (struct pool_server){{pool->name, pool->main, sizeof(pool_state), &pool_calls}, pool->calls};
+    server->behaviour = (es_behaviour){.state_bytes = sizeof(pool_state), .calls = &pool_calls};
+    pool_describe(server, esi_behaviour_begins(pool));
     esi_server_main(&server->behaviour, args);
 }
 

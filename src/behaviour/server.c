@@ -6,6 +6,7 @@
 
 #include "behaviour/answer.h"
 #include "behaviour/gen.h"
+#include "behaviour/move.h"
 #include "behaviour/unknown.h"
 
 ES_ATOMS(bad_return_value, ignore);
@@ -240,6 +241,24 @@ static es_err server_code_change(struct esi_gen *gen, es_term old, es_term extra
     return server_calls_of(gen)->code_change(esi_gen_state(gen), old, extra);
 }
 
+/* ------------------------------------------------------------ another version */
+
+static es_err server_prepare(struct esi_gen *gen, struct esi_move *move)
+{
+    if (server_calls_of(gen)->renew)
+        return ES_OK;
+    const es_behaviour *changer = esi_route_changer(move->route);
+    return esi_move_state(gen, move, 0, ((const struct esi_server_calls *)changer->calls)->code_change);
+}
+
+static void server_commit(struct esi_gen *gen, struct esi_move *move)
+{
+    if (server_calls_of(gen)->renew)
+        server_calls_of(gen)->renew(esi_gen_state(gen), move->route->to->what);
+    else
+        gen->behaviour = move->route->to->what;
+}
+
 /* es_answer_now() left a callback with `answer`. */
 static void server_after(struct esi_gen *gen, es_answer answer)
 {
@@ -255,4 +274,6 @@ static const struct esi_gen_kind server_kind = {
     .state = server_state,
     .replace_state = server_replace_state,
     .code_change = server_code_change,
+    .prepare = server_prepare,
+    .commit = server_commit,
 };

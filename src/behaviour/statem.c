@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "behaviour/gen.h"
 #include "behaviour/machine.h"
+#include "behaviour/move.h"
 #include "behaviour/unknown.h"
 #include "link/exit_signal.h"
 #include "proc/process/memory.h"
@@ -391,6 +392,35 @@ static es_err statem_code_change(struct esi_gen *gen, es_term old, es_term extra
     return statem_calls_of(gen)->code_change(here_of(gen)->data, old, extra);
 }
 
+/* ------------------------------------------------------------ another version */
+
+/* Returns the place of the machine's state among the functions of `to`. -1: it has none of that name. */
+static int statem_place_in(struct esi_gen *gen, const es_behaviour *to)
+{
+    const es_atom *names = ((const struct esi_statem_calls *)to->calls)->names;
+    for (int i = 0; names[i].w; i++)
+        if (es_is(statem_shown(gen, here_of(gen)->state), names[i]))
+            return i;
+    return -1;
+}
+
+static es_err statem_prepare(struct esi_gen *gen, struct esi_move *move)
+{
+    const es_behaviour *changer = esi_route_changer(move->route);
+    if (has_functions(gen) && statem_place_in(gen, move->route->to->what) < 0)
+        return es_fail(ES_EINVAL, "it is in the state %s, which the other version lacks",
+                       es_atom_text(statem_calls_of(gen)->names[esi_small(here_of(gen)->state.w)]));
+    return esi_move_state(gen, move, sizeof(struct here),
+                          ((const struct esi_statem_calls *)changer->calls)->code_change);
+}
+
+static void statem_commit(struct esi_gen *gen, struct esi_move *move)
+{
+    if (has_functions(gen))
+        here_of(gen)->state = place_term(statem_place_in(gen, move->route->to->what));
+    gen->behaviour = move->route->to->what;
+}
+
 static const struct esi_gen_kind statem_kind = {
     .name = "gen_statem",
     .handle = statem_handle,
@@ -399,6 +429,8 @@ static const struct esi_gen_kind statem_kind = {
     .state = statem_state,
     .replace_state = statem_replace_state,
     .code_change = statem_code_change,
+    .prepare = statem_prepare,
+    .commit = statem_commit,
 };
 
 /* ------------------------------------------------------------ functions for callbacks */

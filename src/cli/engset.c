@@ -15,7 +15,14 @@ static const struct {
 } verbs[] = {
     {"certs", esi_verb_certs, "make the certificates of nodes with encrypted connections"},
     {"contract", esi_verb_contract, "write the C files of a contract between two processes"},
+    {"load", esi_verb_of_node, "check a version of a node's release folder, and load it"},
+    {"promote", esi_verb_of_node, "make the version that a node runs its known good one"},
+    {"purge", esi_verb_of_node, "unload a node's old versions, or list what holds them"},
+    {"rollback", esi_verb_of_node, "take a node back to its known good version"},
+    {"run", esi_verb_of_node, "start an application from its release folder"},
+    {"status", esi_verb_of_node, "show the versions of a node"},
     {"test", esi_verb_test, "run a program under many seeds, and find the few faults that make one fail"},
+    {"upgrade", esi_verb_of_node, "change a node to another version while it runs"},
 };
 enum { VERBS = sizeof verbs / sizeof verbs[0] };
 

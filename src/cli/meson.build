@@ -5,6 +5,7 @@ cli_files = files(
   'shrink.c',
   'verb_certs.c',
   'verb_contract.c',
+  'verb_of_node.c',
   'verb_test.c',
 )
 engset_command = executable('engset', cli_files,
@@ -12,3 +13,11 @@ engset_command = executable('engset', cli_files,
   dependencies: contract_dep,
   install: true)
 meson.override_find_program('engset', engset_command)
+
+# The verbs that need the library are a program of their own, so that `engset contract` can run before the library is built.
+engset_node = executable('engset-node', 'node/main.c', 'node/options.c',
+  include_directories: source_include,
+  c_args: openssl.found() ? '-DESI_HAS_TLS' : [],
+  dependencies: openssl.found() ? engset_tls_dep : engset_dep,
+  install_rpath: '$ORIGIN/..' / get_option('libdir'),
+  install: true)

@@ -10,4 +10,7 @@ int esi_verb_certs(int argc, char **argv);
 int esi_verb_contract(int argc, char **argv);
 int esi_verb_test(int argc, char **argv);
 
+/* The verbs that are a node, or speak with one. */
+int esi_verb_of_node(int argc, char **argv);
+
 #endif

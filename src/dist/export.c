@@ -4,43 +4,61 @@
 #include <engset/logger.h>
 #include <engset/match.h>
 #include <engset/process.h>
-#include <stdatomic.h>
 #include <string.h>
+#include "base/uninterrupted.h"
+#include "behaviour/closed.h"
+#include "behaviour/part.h"
 
 ES_ATOMS(erpc, execute_call, execute_cast, return_);
 
-/* The program's constructors add to this list; it does not change afterwards, except when a module is
- * loaded. */
-static _Atomic(struct esi_exported *) exports;
+/* Newest first. `lock` guards the list and its links. Each entry lies in its module, which may be closed. */
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+static struct esi_exported *exports;
 
 void esi_export_add(struct esi_exported *exported)
 {
-    exported->next = atomic_load_explicit(&exports, memory_order_relaxed);
-    /* release: pairs with the acquire in find(), which then sees *exported. relaxed on failure: the value is
-     * only compared. */
-    while (!atomic_compare_exchange_weak_explicit(&exports, &exported->next, exported, memory_order_release,
-                                                  memory_order_relaxed)) {
-    }
+    esi_declares();
+    uint32_t before = esi_uninterrupted_lock(&lock);
+    exported->next = exports;
+    exports = exported;
+    esi_uninterrupted_unlock(&lock, before);
 }
 
+static void export_forget(uintptr_t start, uintptr_t end)
+{
+    uint32_t before = esi_uninterrupted_lock(&lock);
+    for (struct esi_exported **link = &exports; *link;) {
+        if ((uintptr_t)*link >= start && (uintptr_t)*link < end)
+            *link = (*link)->next;
+        else
+            link = &(*link)->next;
+    }
+    esi_uninterrupted_unlock(&lock, before);
+}
+
+__attribute__((constructor(150))) static void export_register(void)
+{
+    static struct esi_closed_hook hook = {.forget = export_forget};
+    esi_closed_tell(&hook);
+}
+
+/* `function` with w 0: any function of the module. */
 static const struct esi_exported *find(es_atom module, es_atom function, int64_t arity)
 {
-    const char *module_text = es_atom_text(module), *function_text = es_atom_text(function);
-    const struct esi_exported *e = atomic_load_explicit(&exports, memory_order_acquire);
-    while (e && (e->arity != arity || strcmp(e->function, function_text) != 0 ||
-                 strcmp(e->module, module_text) != 0))
+    const char *module_text = es_atom_text(module),
+               *function_text = function.w ? es_atom_text(function) : NULL;
+    uint32_t before = esi_uninterrupted_lock(&lock);
+    const struct esi_exported *e = exports;
+    while (e && ((function_text && (e->arity != arity || strcmp(e->function, function_text) != 0)) ||
+                 strcmp(e->module, module_text) != 0 || !esi_is_current(e)))
         e = e->next;
+    esi_uninterrupted_unlock(&lock, before);
     return e;
 }
 
 bool esi_export_exists(es_atom module, es_atom function, int64_t arity)
 {
-    const struct esi_exported *e = atomic_load_explicit(&exports, memory_order_acquire);
-    if (function.w)
-        return find(module, function, arity);
-    while (e && strcmp(e->module, es_atom_text(module)) != 0)
-        e = e->next;
-    return e;
+    return find(module, function, arity);
 }
 
 bool esi_export_run(es_atom module, es_atom function, es_term arguments, es_term *out)

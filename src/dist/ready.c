@@ -1,9 +1,12 @@
 /* ready.c - tells the service manager whether the program can be used: es_ready(). */
-#include <engset/cluster.h>
+#include "dist/ready.h"
 
+#include <engset/cluster.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <stdatomic.h>
 #include <stddef.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -48,8 +51,20 @@ static es_err tell_by_file(bool is_ready)
     return ES_OK;
 }
 
+static _Atomic(bool) is_handed_over;
+
+es_err esi_ready_hand_over(int pid)
+{
+    char text[32];
+    snprintf(text, sizeof text, "MAINPID=%d", pid);
+    is_handed_over = true;
+    return tell_systemd(text);
+}
+
 es_err es_ready(bool is_ready)
 {
+    if (is_handed_over)
+        return ES_OK;
     es_err error = tell_systemd(is_ready ? "READY=1" : "STOPPING=1"), other = tell_by_file(is_ready);
     return error != ES_OK ? error : other;
 }

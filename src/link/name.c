@@ -154,6 +154,29 @@ es_err es_unregister(es_atom name)
     return error;
 }
 
+es_err esi_name_move(es_atom name, es_pid to)
+{
+    esi_enter();
+    pthread_mutex_lock(&lock);
+    uint64_t from = esi_name_find(name);
+    struct esi_process *p = esi_known_alive(to.id);
+    es_err error = ES_OK;
+    if (!p) {
+        error = ES_ENOPROC;
+    } else if (!from) {
+        error = name_give(name, p);
+    } else if (atomic_load_explicit(&p->name, memory_order_relaxed)) {
+        error = from == to.id ? ES_OK : ES_ETAKEN;
+    } else { /* the orders are those of name_give() */
+        atomic_store_explicit(&esi_process_slot(from)->name, 0, memory_order_relaxed);
+        atomic_store_explicit(&p->name, name.w, memory_order_relaxed);
+        atomic_store_explicit(name_entry_of(name), to.id, memory_order_release);
+    }
+    pthread_mutex_unlock(&lock);
+    esi_leave();
+    return error;
+}
+
 es_pid es_whereis(es_atom name)
 {
     return (es_pid){.id = esi_name_find(name)};

@@ -14,4 +14,8 @@ ES_CHECKED es_err esi_name_give(es_atom name, struct esi_process *p);
 /* `self` ends: its name is free. */
 void esi_name_forget(struct esi_process *self);
 
+/* Gives `name` to the local process `to`, and takes it from the process that has it, in one step. The errors are
+ * those of es_register(). Process only, outside the runtime. */
+es_err esi_name_move(es_atom name, es_pid to);
+
 #endif

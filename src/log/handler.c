@@ -572,3 +572,8 @@ __attribute__((constructor(140))) static void init_handlers(void)
     /* it fails only without memory, which a program has at its start */
     (void)pthread_atfork(NULL, NULL, handler_forked);
 }
+
+const struct esi_log_handler *esi_handler_at(const void *owned)
+{
+    return (uintptr_t)owned - (uintptr_t)handlers < sizeof handlers ? owned : NULL;
+}

@@ -113,6 +113,9 @@ bool esi_handler_is_gone(struct esi_log_handler *handler, bool is_enough);
 /* The open handler with that name, or NULL. */
 struct esi_log_handler *esi_handler_find(const char *id);
 
+/* Returns the handler that is the resource `owned` of its process; NULL: it is something else. */
+const struct esi_log_handler *esi_handler_at(const void *owned);
+
 /* Takes the next event into `record`. False: there is none, and the reader sleeps from now on. `*is_over`:
  * the handler is closed, and the reader ends. */
 bool esi_handler_next(struct esi_log_handler *handler, bool *is_over);

@@ -290,6 +290,7 @@ void esi_job_free(struct esi_process *self, void *block)
 /* ---------------------------------------------------------------- es_blocking() */
 
 struct call {
+    struct esi_list in_calls;
     void (*function)(void *block);
     _Alignas(16) char copy[];
 };
@@ -300,13 +301,37 @@ static void run_call(void *block)
     call->function(call->copy);
 }
 
+/* The calls whose function runs or may still run. The lock guards the list. */
+static pthread_mutex_t calls_lock = PTHREAD_MUTEX_INITIALIZER;
+static struct esi_list calls = {&calls, &calls};
+
+static void call_release(void *block)
+{
+    pthread_mutex_lock(&calls_lock);
+    esi_list_remove(&((struct call *)block)->in_calls);
+    pthread_mutex_unlock(&calls_lock);
+}
+
+bool esi_blocking_runs_within(uintptr_t start, uintptr_t end)
+{
+    bool runs = false;
+    pthread_mutex_lock(&calls_lock);
+    ESI_LIST_EACH(it, &calls)
+    {
+        uintptr_t function = (uintptr_t)ESI_CONTAINER_OF(it, struct call, in_calls)->function;
+        runs |= function >= start && function < end;
+    }
+    pthread_mutex_unlock(&calls_lock);
+    return runs;
+}
+
 es_err es_blocking(void (*function)(void *block), void *block, size_t size_bytes, int64_t deadline_ns)
 {
     struct esi_process *self = esi_enter();
     if (!self)
         return esi_fail(NULL, ES_ENOPROC, "blocking: called in a thread that is no process");
     size_t bytes = size_bytes < SIZE_MAX / 2 ? sizeof(struct call) + size_bytes : SIZE_MAX;
-    struct call *call = function ? esi_job_new(self, bytes, run_call, NULL) : NULL;
+    struct call *call = function ? esi_job_new(self, bytes, run_call, call_release) : NULL;
     if (!call) {
         es_err error = esi_fail(self, function ? ES_ENOMEM : ES_EINVAL, "blocking: %s",
                                 function ? "no memory" : "no function");
@@ -314,6 +339,9 @@ es_err es_blocking(void (*function)(void *block), void *block, size_t size_bytes
         return error;
     }
     call->function = function;
+    pthread_mutex_lock(&calls_lock);
+    esi_list_push_back(&calls, &call->in_calls);
+    pthread_mutex_unlock(&calls_lock);
     /* Copies outside the runtime, so that a bad pointer ends only the calling process. That process owns the
      * job in the meantime. */
     esi_leave();

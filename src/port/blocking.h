@@ -37,4 +37,7 @@ ES_CHECKED es_err esi_job_do(struct esi_process *self, enum esi_job_kind kind, v
 /* Releases and frees a job that has run or will not be run. Call on behalf of `self`. */
 void esi_job_free(struct esi_process *self, void *block);
 
+/* May a thread run a function of es_blocking() that lies from `start` to below `end`? In the runtime. */
+bool esi_blocking_runs_within(uintptr_t start, uintptr_t end);
+
 #endif

@@ -12,7 +12,7 @@
 #include "proc/node/node.h"
 
 ES_ATOMS(already_loaded, env, set_env, runs, stop_all, start_up, of, not_running, give_up, node_ends,
-         start_failed);
+         start_failed, renew);
 
 /* ------------------------------------------------------------ requests to the controller */
 
@@ -128,6 +128,13 @@ es_atom es_application_of(es_pid pid)
         return (es_atom){0};
     (void)es_get_atom(answer, &name);
     return name;
+}
+
+void esi_applications_renew(void)
+{
+    es_term answer = es_none();
+    ESI_RETRY(application_ask(ES_T(renew), ES_INFINITY, &answer));
+    es_drop(answer);
 }
 
 /* ------------------------------------------------------------ settings */

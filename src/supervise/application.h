@@ -9,6 +9,14 @@
 /* Finds the application `name` that is linked into the program. NULL: there is none. */
 const es_application *esi_application_find(const char *name);
 
+/* Finds an application that is defined from `start` to below `end`; if there are several, one with `version`.
+ * NULL: there is none. */
+const es_application *esi_application_within(uintptr_t start, uintptr_t end, const char *version);
+
+/* Another version is the current one: the controller takes the descriptions and default settings from there.
+ * Waits for that. */
+void esi_applications_renew(void);
+
 /* The first process of a program that is `application`. It starts the application with all its needs. It
  * waits until it is told to end, or until an application ends whose start type ends the node. Then it stops
  * all. */

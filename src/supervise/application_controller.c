@@ -30,7 +30,7 @@
 #include "supervise/application.h"
 
 ES_ATOMS(ended, already_loaded, env, set_env, runs, stop_all, start_up, of, not_running,
-         application_controller, give_up, node_ends, start_failed, top_is_up, go_on);
+         application_controller, give_up, node_ends, start_failed, top_is_up, go_on, renew);
 
 enum app_state {
     APP_LOADED,
@@ -200,6 +200,24 @@ static void unload_closed(controller *c)
         if (app->state == APP_LOADED && esi_closed_since(app->about, app->stamp))
             unload(c, app);
     }
+}
+
+static es_answer controller_renew(controller *c)
+{
+    for (struct app *app = c->apps; app; app = app->next) {
+        const es_application *about = esi_application_find(es_atom_text(app->name));
+        es_term env_map = es_none(), fault = es_none();
+        if (!about || about == app->about)
+            continue;
+        app->about = about;
+        app->stamp = esi_closed_stamp();
+        if (reads_env(app->name, about->env, &env_map, &fault)) {
+            es_drop(app->env);
+            app->env = env_map;
+        }
+        es_drop(fault);
+    }
+    return es_reply(es_am_ok);
 }
 
 /* Replies {error, Fault} and frees `fault`. */
@@ -558,6 +576,8 @@ static es_answer controller_call(controller *c, es_term request, es_from from)
         return load_only(c, name);
     if (es_match(request, ES_TUPLE(es_am_unload, &name)))
         return unload_one(c, name);
+    if (es_is(request, renew))
+        return controller_renew(c);
     if (es_is(request, stop_all)) {
         add_stopper(c, from);
         controller_stop_next(c);

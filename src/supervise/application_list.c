@@ -7,6 +7,7 @@
 #include <string.h>
 #include "base/uninterrupted.h"
 #include "behaviour/closed.h"
+#include "behaviour/part.h"
 
 /* Newest first. `lock` guards the list and its links. Each link lies in its application's module, which may
  * be closed. */
@@ -15,6 +16,7 @@ static struct esi_application_link *known;
 
 void esi_application_known(struct esi_application_link *link)
 {
+    esi_declares();
     uint32_t before = esi_uninterrupted_lock(&lock);
     link->next = known;
     known = link;
@@ -26,8 +28,22 @@ const es_application *esi_application_find(const char *name)
     const es_application *found = NULL;
     uint32_t before = esi_uninterrupted_lock(&lock);
     for (const struct esi_application_link *link = known; link && !found; link = link->next)
-        if (strcmp(link->application->name, name) == 0)
+        if (strcmp(link->application->name, name) == 0 && esi_is_current(link))
             found = link->application;
+    esi_uninterrupted_unlock(&lock, before);
+    return found;
+}
+
+const es_application *esi_application_within(uintptr_t start, uintptr_t end, const char *version)
+{
+    const es_application *found = NULL;
+    uint32_t before = esi_uninterrupted_lock(&lock);
+    for (const struct esi_application_link *link = known; link; link = link->next) {
+        const char *its = link->application->version;
+        if ((uintptr_t)link >= start && (uintptr_t)link < end &&
+            (!found || (its && strcmp(its, version) == 0)))
+            found = link->application;
+    }
     esi_uninterrupted_unlock(&lock, before);
     return found;
 }

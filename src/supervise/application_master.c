@@ -22,8 +22,7 @@
 ES_ATOMS(go_on, top_is_up, phases_are_over, phases_failed, ended, phase, no_such_application);
 
 struct master {
-    const es_application *about;
-    es_atom name;
+    es_atom name; /* the description is looked up at each use: an upgrade replaces it */
     es_pid controller, top, phases;
     es_ref controller_watch, phases_watch;
     bool is_up;      /* go_on has arrived */
@@ -115,13 +114,13 @@ static void prepare_stop(const struct master *m)
 {
     es_ref monitor;
     es_term reason;
-    if (!m->about->prep_stop)
+    if (!application_of(m->name)->prep_stop)
         return;
     esi_reserve_use(true);
     es_pid pid = es_spawn_monitor(&monitor, master_prepare, m->name);
     esi_reserve_use(false);
     if (es_pid_is_none(pid)) {
-        m->about->prep_stop();
+        application_of(m->name)->prep_stop();
         return;
     }
     es_receive {
@@ -131,7 +130,7 @@ static void prepare_stop(const struct master *m)
             char why[128];
             es_print(why, sizeof why, reason);
             ESI_SAY(ESI_LOG_WARNING, "application %s: prep_stop ended, and the stop goes on: %s",
-                    m->about->name, why);
+                    es_atom_text(m->name), why);
         }
     }
 }
@@ -144,8 +143,8 @@ static ES_NORETURN void master_stop(const struct master *m)
     }
     prepare_stop(m);
     shut_down(m->top);
-    if (m->about->stop)
-        m->about->stop();
+    if (application_of(m->name)->stop)
+        application_of(m->name)->stop();
     es_exit(es_am_shutdown);
 }
 
@@ -154,8 +153,8 @@ static ES_NORETURN void master_stop(const struct master *m)
 static ES_NORETURN void top_ended(const struct master *m)
 {
     prepare_stop(m);
-    if (m->about->stop)
-        m->about->stop();
+    if (application_of(m->name)->stop)
+        application_of(m->name)->stop();
     es_exit(ES_TUPLE(ended, m->reason));
 }
 
@@ -222,7 +221,7 @@ static void phases_main(es_term told)
  * never up. */
 static void go_through_phases(struct master *m)
 {
-    if (!m->about->phase_count)
+    if (!application_of(m->name)->phase_count)
         return;
     esi_reserve_use(true);
     m->phases = es_spawn_opt(ES_WITH(.link = true, .monitor = &m->phases_watch), phases_main,
@@ -247,12 +246,11 @@ void esi_application_master(es_term args)
 {
     struct master m = {.name = es_am_undefined, .reason = es_none()};
     (void)!es_match(args, ES_TUPLE(&m.name, &m.controller));
-    m.about = application_of(m.name);
     es_trap_exit(true);
-    es_label("application %.16s", m.about->name);
+    es_label("application %.16s", es_atom_text(m.name));
     es_set_group_leader(es_self(), es_self());
     m.controller_watch = es_monitor(m.controller);
-    m.top = start_top(m.about);
+    m.top = start_top(application_of(m.name));
     ESI_RETRY(es_cast(m.controller, ES_TUPLE(top_is_up, m.name)));
     if (master_next_event(&m) != GOES_ON)
         master_stop(&m);

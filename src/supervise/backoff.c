@@ -5,6 +5,7 @@
 #include <engset/link.h>
 #include <engset/receive.h>
 #include <string.h>
+#include "behaviour/part.h"
 #include "behaviour/retry.h"
 #include "proc/node/node.h"
 #include "proc/process/memory.h"
@@ -169,14 +170,43 @@ static ES_NORETURN void too_often(struct esi_gen *gen, struct esi_supervisor *s,
     backoff_give_up(gen);
 }
 
+void esi_sup_start_soon(struct esi_supervisor *s, struct esi_child *child)
+{
+    esi_child_go(&s->children, child, ESI_CHILD_RESTARTING, ES_NO_PID);
+    child->waits_for_room = true;
+    try_again(child);
+}
+
+enum { GOING_BACK_MS = 20 };
+
+/* True: the restarts are too many, but the node goes back to another version. The child waits for that. */
+static bool waits_for_other_version(struct esi_gen *gen, struct esi_supervisor *s, struct esi_child *child,
+                                    const struct esi_ended *ended)
+{
+    const struct esi_version_hooks *hooks = esi_version_hooks;
+    if (!hooks ||
+        !(hooks->goes_back(gen->behaviour) || hooks->goes_back(esi_current(child->spec->behaviour))))
+        return false;
+    if (ended)
+        esi_sup_decided(s, child, ended, "is restarted when the node is back at its known good version");
+    s->intensity.count = 0;
+    if (child->state != ESI_CHILD_RESTARTING)
+        esi_child_go(&s->children, child, ESI_CHILD_RESTARTING, ES_NO_PID);
+    tries_again_in(child, GOING_BACK_MS);
+    return true;
+}
+
 void esi_sup_restart(struct esi_gen *gen, struct esi_supervisor *s, struct esi_child *child,
                      struct esi_ended *ended)
 {
     esi_child_forget_timer(child);
     int64_t now_ns = es_now_ns();
     bool goes_on = child->waits_for_room; /* the restart was counted when it began */
-    if (!goes_on && !esi_intensity_admits(&s->intensity, now_ns))
+    if (!goes_on && !esi_intensity_admits(&s->intensity, now_ns)) {
+        if (waits_for_other_version(gen, s, child, ended))
+            return;
         too_often(gen, s, child, ended);
+    }
     if (!goes_on)
         note_restart(s, now_ns);
     if (ended)

@@ -54,9 +54,13 @@ void esi_child_forget_timer(struct esi_child *child)
     esi_child_note_timer(child, (es_ref){0});
 }
 
-static es_err child_start_behaviour(const es_child_spec *spec, es_term args, es_pid *out, es_term *why)
+static es_err child_start_behaviour(const struct esi_child *child, es_pid *out, es_term *why)
 {
-    es_spawn_options options = {.name = spec->name, .link = true, .start_timeout_ms = spec->start_timeout_ms};
+    const es_child_spec *spec = child->spec;
+    es_term args = child->args;
+    es_spawn_options options = {.name = child->is_proxied ? NULL : spec->name,
+                                .link = true,
+                                .start_timeout_ms = spec->start_timeout_ms};
     if (!spec->isolated || esi_node.is_sim)
         return esi_start_child_of_mine(&options, spec->behaviour, args, out, why);
     const es_isolation *limits = &spec->isolation;
@@ -123,7 +127,7 @@ static es_err child_do_start(struct esi_supervisor *s, struct esi_child *child, 
         return ES_ECLOSED;
     }
     return child->spec->start ? start_by_function(s, child, out, why)
-                              : child_start_behaviour(child->spec, child->args, out, why);
+                              : child_start_behaviour(child, out, why);
 }
 
 enum esi_lack esi_sup_lack_of(es_term why)

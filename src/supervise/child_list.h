@@ -35,6 +35,7 @@ struct esi_child {
     bool is_named : 1;     /* it is the first member of a struct esi_named_child */
     /* Its last start found no place or no memory. The next try does not count as another restart. */
     bool waits_for_room : 1;
+    bool is_proxied : 1; /* a proxy has its name: proxied.h */
 };
 _Static_assert(sizeof(struct esi_child) <= 128, "a million of them are to be small");
 

@@ -40,6 +40,17 @@ bool esi_partitions_admit(struct esi_supervisor *s, const es_behaviour *behaviou
     return true;
 }
 
+void esi_partitions_renew(struct esi_supervisor *s, const es_behaviour *behaviour)
+{
+    ESI_LIST_EACH(node, &s->children.order)
+    {
+        struct esi_child *child = ESI_CHILD_OF(node);
+        es_term before = child->args;
+        child->args = es_keep(ES_TUPLE((int64_t)(uintptr_t)behaviour, es_tuple_get(before, 1), s->args));
+        es_drop(before);
+    }
+}
+
 /* ------------------------------------------------------------ from a key to a partition */
 
 static uint64_t hash_bytes(const void *data, size_t size)

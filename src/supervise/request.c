@@ -312,7 +312,7 @@ void esi_sup_call(struct esi_gen *gen, es_term request, es_from from)
         which_children(gen, s);
     } else if (es_is(request, es_am_count_children)) {
         count_children(gen, s);
-    } else {
+    } else if (!esi_sup_serve_proxy(s, request, from)) {
         esi_refuse_call(from, es_lend(ES_TUPLE(es_am_undef, request)));
     }
     gen->at = ESI_AT_NOTHING;

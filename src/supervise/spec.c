@@ -8,6 +8,7 @@
 #include "base/list.h"
 #include "base/uninterrupted.h"
 #include "behaviour/closed.h"
+#include "behaviour/part.h"
 #include "behaviour/isolated.h"
 #include "proc/process/memory.h"
 
@@ -225,6 +226,15 @@ bool esi_spec_is_closed(const es_child_spec *spec)
     uint32_t stamp = ((const struct packed *)(const void *)spec)->stamp;
     return esi_closed_since(spec->behaviour, stamp) ||
            esi_closed_since((const void *)(uintptr_t)spec->start, stamp);
+}
+
+void esi_spec_renew(es_child_spec *spec)
+{
+    if (esi_spec_is_closed(spec))
+        return;
+    spec->behaviour = esi_current(spec->behaviour);
+    spec->start = (__typeof__(spec->start))(uintptr_t)esi_current((const void *)(uintptr_t)spec->start);
+    ((struct packed *)(void *)spec)->stamp = esi_closed_stamp();
 }
 
 /* ------------------------------------------------------------ the whole spec */

@@ -38,6 +38,9 @@ es_child_spec *esi_spec_unpack(es_bin bytes);
 /* True: the module that held the behaviour or the start function of `unpacked` has been closed. */
 bool esi_spec_is_closed(const es_child_spec *unpacked);
 
+/* `unpacked` has the behaviour and the start function of the current version from now on. */
+void esi_spec_renew(es_child_spec *unpacked);
+
 /* Checks the whole spec. Returns the fault as the reason for a failed start: {supervisor_data, _},
  * {start_spec, _}. */
 es_term esi_spec_fault(const es_supervisor_spec *spec);

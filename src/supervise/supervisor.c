@@ -134,20 +134,9 @@ static struct esi_supervisor *open_supervisor(struct esi_gen *gen, int64_t parti
     return s;
 }
 
-/* Fills in the flags and children of `behaviour`, as its init returns them. */
-static es_answer wanted_spec(const es_behaviour *behaviour, const struct esi_supervisor *s,
-                             es_supervisor_spec *spec)
-{
-    const es_supervisor_spec *written = behaviour->calls;
-    *spec = *written;
-    es_answer a = spec->init ? spec->init(spec, s->args) : es_ok();
-    spec->partitions = written->partitions; /* es_partition() reads the static value */
-    return a;
-}
-
 static void ask_init(struct esi_supervisor *s, const es_behaviour *behaviour)
 {
-    es_answer a = wanted_spec(behaviour, s, &s->spec);
+    es_answer a = esi_sup_wanted_spec(behaviour, s, &s->spec);
     if (a.what == ESI_ANSWER_IGNORE) {
         es_init_ack(ignore);
         es_exit(es_am_normal);
@@ -156,12 +145,6 @@ static void ask_init(struct esi_supervisor *s, const es_behaviour *behaviour)
         supervisor_not_up(a.term);
     if (a.what != ESI_ANSWER_OK)
         supervisor_not_up(es_lend(ES_TUPLE(bad_return, ES_TUPLE(es_am_init, (int)a.what))));
-}
-
-static void take_flags(struct esi_supervisor *s)
-{
-    s->intensity.limit = esi_intensity_of(&s->spec);
-    s->intensity.period_ns = esi_period_ns_of(&s->spec);
 }
 
 static ES_NORETURN void supervise(const es_behaviour *behaviour, int64_t partition, es_term args);
@@ -234,57 +217,6 @@ static void start_all(struct esi_gen *gen, struct esi_supervisor *s)
     }
 }
 
-/* ------------------------------------------------------------ code change */
-
-/* Children that run stay; their new spec holds from the next restart on. A new child is down. A child that
- * the new spec does not name stays. */
-static void take_children(struct esi_supervisor *s)
-{
-    es_term fault = es_none();
-    if (esi_sup_is_simple(s)) {
-        ESI_LIST_EACH(node, &s->children.order)
-        {
-            ESI_CHILD_OF(node)->spec = s->spec.children;
-        }
-        return;
-    }
-    for (int64_t i = 0; i < s->spec.child_count; i++) {
-        const es_child_spec *spec = &s->spec.children[i];
-        es_atom id = es_am_undefined;
-        (void)!es_atom_make(spec->id, strlen(spec->id), &id);
-        struct esi_child *child = esi_child_list_by_id(&s->children, es_from_atom(id));
-        if (child)
-            esi_child_list_describe(&s->children, child, spec);
-        else
-            (void)!esi_sup_admit(s, spec, &fault);
-    }
-}
-
-/* Calls init again. Source: OTP supervisor:code_change/3. */
-static es_err supervisor_code_change(struct esi_gen *gen, es_term old, es_term extra)
-{
-    struct esi_supervisor *s = esi_sup_of(gen);
-    es_supervisor_spec spec;
-    (void)old, (void)extra;
-    es_answer a = wanted_spec(gen->behaviour, s, &spec);
-    if (a.what != ESI_ANSWER_OK)
-        return a.what == ESI_ANSWER_IGNORE ? ES_OK : ES_EINVAL;
-    bool is_on_top = esi_sup_is_on_top(&spec, s->partition);
-    bool is_simple = spec.strategy == ES_SIMPLE_ONE_FOR_ONE && !is_on_top;
-    es_term fault = esi_spec_fault(&spec);
-    if (!es_is_none(fault) || is_simple != esi_sup_is_simple(s)) {
-        es_drop(fault);
-        return ES_EINVAL;
-    }
-    s->spec = spec;
-    take_flags(s);
-    if (is_on_top)
-        s->spec.strategy = ES_ONE_FOR_ONE; /* each partition gets its own code change */
-    else
-        take_children(s);
-    return ES_OK;
-}
-
 static const struct esi_gen_kind supervisor_kind = {
     .name = "supervisor",
     .handle = supervisor_handle,
@@ -292,10 +224,12 @@ static const struct esi_gen_kind supervisor_kind = {
     .terminate = supervisor_terminate,
     .state = supervisor_state,
     .replace_state = supervisor_replace_state,
-    .code_change = supervisor_code_change,
+    .code_change = esi_sup_code_change,
     .crashed = esi_sup_start_crashed,
     .go_on = esi_sup_start_failed,
     .forget = supervisor_forget,
+    .prepare = esi_sup_prepare,
+    .commit = esi_sup_commit,
 };
 
 ES_NORETURN void esi_supervisor_main(const es_behaviour *behaviour, es_term args)
@@ -306,6 +240,7 @@ ES_NORETURN void esi_supervisor_main(const es_behaviour *behaviour, es_term args
 static ES_NORETURN void supervise(const es_behaviour *behaviour, int64_t partition, es_term args)
 {
     struct esi_gen *gen = esi_gen_open(behaviour, &supervisor_kind);
+    behaviour = gen->behaviour;
     esi_gen_heeds(gen);
     es_trap_exit(true);
     struct esi_supervisor *s = open_supervisor(gen, partition, args);
@@ -313,7 +248,7 @@ static ES_NORETURN void supervise(const es_behaviour *behaviour, int64_t partiti
     es_term fault = esi_spec_fault(&s->spec);
     if (!es_is_none(fault))
         supervisor_not_up(fault);
-    take_flags(s);
+    esi_sup_take_flags(s);
     admit_all(s, behaviour);
     esi_gen_has_terminate_hook(true);
     if (!esi_sup_is_simple(s))

@@ -56,6 +56,9 @@ es_err esi_partition_name(const es_behaviour *supervisor, int64_t number, es_ato
  * a name. */
 bool esi_partitions_admit(struct esi_supervisor *s, const es_behaviour *behaviour, const es_child_spec *spec);
 
+/* From now on a partition that is started is one of `behaviour`. */
+void esi_partitions_renew(struct esi_supervisor *s, const es_behaviour *behaviour);
+
 /* ---- decision.c ---- */
 
 enum { ESI_CHILD_TEXT = 96 };
@@ -163,6 +166,28 @@ void esi_sup_child_ended(struct esi_gen *gen, struct esi_supervisor *s, struct e
  * report, or NULL. Does not return if there were too many restarts. */
 void esi_sup_restart(struct esi_gen *gen, struct esi_supervisor *s, struct esi_child *child,
                      struct esi_ended *ended);
+
+/* Has a child that is down started as soon as the messages that wait are handled. That is no restart. */
+void esi_sup_start_soon(struct esi_supervisor *s, struct esi_child *child);
+
+/* ---- respec.c ---- */
+
+/* Writes the flags and children of `behaviour` to `spec`, and returns the answer of its init. */
+es_answer esi_sup_wanted_spec(const es_behaviour *behaviour, const struct esi_supervisor *s,
+                              es_supervisor_spec *spec);
+
+/* Takes the restart intensity from s->spec. */
+void esi_sup_take_flags(struct esi_supervisor *s);
+
+/* For struct esi_gen_kind. */
+es_err esi_sup_code_change(struct esi_gen *gen, es_term old, es_term extra);
+es_err esi_sup_prepare(struct esi_gen *gen, struct esi_move *move);
+void esi_sup_commit(struct esi_gen *gen, struct esi_move *move);
+
+/* ---- proxied.c ---- */
+
+/* Answers a request of proxied.h. False: `request` is none. */
+bool esi_sup_serve_proxy(struct esi_supervisor *s, es_term request, es_from from);
 
 /* ---- request.c ---- */
 

@@ -48,6 +48,13 @@ fuzz_of += {'contract': {
   'dependencies': threads,
   'with_bug': meson.project_source_root() / 'tools/contract/lexer.c',
 }}
+fuzz_of += {'release': {
+  'sources': files('../../src/code/record.c', '../../src/code/folder.c', '../../src/code/sha256.c'),
+  'include': [public_include, source_include],
+  'dependencies': threads,
+  'modules': 'dist',
+  'seconds': 3,
+}}
 fuzz_osip = dependency('libosip2', required: get_option('sip'))
 if fuzz_osip.found()
   fuzz_of += {'sip': {
@@ -84,7 +91,7 @@ if has_fuzzer
   foreach name, what : fuzz_of
     dictionary = files(name + '.dict')
     modules = fuzzed_up_to[what.get('modules', 'none')]
-    seconds = name in ['parse', 'sip', 'contract'] ? 8 : 30
+    seconds = what.get('seconds', name in ['parse', 'sip', 'contract'] ? 8 : 30)
     if is_long
       seconds = 3600
     endif
@@ -94,7 +101,7 @@ if has_fuzzer
       args: [program, meson.current_source_dir() / 'seeds' / name, dictionary,
         meson.current_build_dir() / 'found' / name, seconds.to_string()],
       suite: 'fuzz', env: test_env, timeout: seconds + 120)
-    if patch_program.found()
+    if patch_program.found() and 'with_bug' in what
       wrong = custom_target(name + '_with_a_bug', input: [what['with_bug'], 'bugs' / name + '.patch'],
         output: name + '_with_a_bug.c', command: [patch_program, '-s', '-F0', '-o', '@OUTPUT@', '@INPUT0@', '@INPUT1@'])
       others = []

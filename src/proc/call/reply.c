@@ -16,6 +16,12 @@ static bool is_from_call(es_term from, es_pid *pid, es_ref *ref)
            es_get_ref(tail, ref);
 }
 
+/* Has a proxy of this node passed the call on? The reference is then an alias of the proxy. */
+static bool is_passed_on(es_pid caller, es_ref ref)
+{
+    return (ref.pid != caller.id || caller.node) && ref.pid;
+}
+
 es_err esi_refuse_call(es_term from, es_term reason)
 {
     es_pid pid;
@@ -27,6 +33,8 @@ es_err esi_refuse_call(es_term from, es_term reason)
             esi_far_hooks.refuse_call(ref, reason);
         return ES_OK;
     }
+    if (is_passed_on(pid, ref))
+        return es_send(ref, ES_TUPLE(es_am_DOWN, ref, es_am_process, es_self(), reason));
     es_err error = esi_call_answer(esi_enter_here(), pid.id, ref.id, reason, true);
     esi_leave_here();
     return error;
@@ -37,10 +45,10 @@ static es_err reply_reply(struct esi_process *self, es_term from, es_term term)
     es_pid pid;
     es_ref ref;
     es_term tag;
-    if (is_from_call(from, &pid, &ref) && ref.node)
-        return esi_send_ref(ref, es_lend(ES_TUPLE(es_tuple_get(from, 1), term)));
     if (is_from_call(from, &pid, &ref))
-        return esi_call_answer(self, pid.id, ref.id, term, false);
+        return ref.node || is_passed_on(pid, ref)
+                   ? esi_send_ref(ref, es_lend(ES_TUPLE(es_tuple_get(from, 1), term)))
+                   : esi_call_answer(self, pid.id, ref.id, term, false);
     if (es_match(from, ES_TUPLE(&pid, &tag)))
         return esi_send_pid(pid, es_lend(ES_TUPLE(tag, term)));
     return ES_EINVAL;

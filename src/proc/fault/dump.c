@@ -19,6 +19,7 @@
 #include "base/text.h"
 #include "platform/thread.h"
 #include "proc/fault/dump.h"
+#include "proc/node/hooks.h"
 #include "proc/process/label.h"
 #include "term/print.h"
 
@@ -383,6 +384,8 @@ bool esi_dump_write(const struct esi_dump_cause *cause)
     if (!atomic_compare_exchange_strong_explicit(&dump.writer, &nobody, esi_thread_id(), memory_order_relaxed,
                                                  memory_order_relaxed))
         return dump.is_over || nobody == esi_thread_id();
+    if (esi_code_hooks.node_crashes)
+        esi_code_hooks.node_crashes();
     dump_open_file();
     if (dump.descriptor >= 0)
         put_parts(cause);

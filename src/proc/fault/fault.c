@@ -24,6 +24,7 @@
 #include "platform/barrier.h"
 #include "platform/fiber.h"
 #include "proc/process/end.h"
+#include "proc/node/hooks.h"
 #include "proc/fault/dump.h"
 #include "proc/fault/fault.h"
 #include "proc/fault/leaf.h"
@@ -404,6 +405,8 @@ void esi_fault_landed(struct esi_worker *w, struct esi_process *p)
     const struct esi_where *where = esi_where_of(fault->known, fault_place_of(fault), p->function);
     es_term reason =
         es_lend(ES_TUPLE(es_am_signal, fault_atom_of(fault->kind), es_bytes(where->text, where->length)));
+    if (esi_code_hooks.crashed)
+        esi_code_hooks.crashed(p, reason);
     if (!has_more_to_say(p, reason))
         esi_process_doom(p, reason);
     if (fault->is_admitted)

@@ -62,6 +62,8 @@ struct esi_message {
     uint8_t is_counted : 1;   /* counts against the message limit; of an owned block: it is an answer held */
     uint8_t has_priority : 1; /* stands in the mailbox before messages without it */
     uint8_t is_trapped : 1;   /* has pages of its own: trap.h */
+    uint8_t is_to_free : 1;   /* of an owned block: proc/process/tentative.h */
+    uint8_t was_typed : 1;    /* the tuple of a typed message: typed.h */
     size_t size_bytes;        /* of the whole block, as allocated */
     uint64_t words[];
 };

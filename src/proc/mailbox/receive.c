@@ -19,6 +19,8 @@
 #include "proc/process/process.h"
 #include "proc/mailbox/quarantine.h"
 #include "proc/mailbox/typed.h"
+#include "proc/node/hooks.h"
+#include "proc/process/memory.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/wait.h"
 #include "term/struct.h"
@@ -45,6 +47,44 @@ static void *struct_from_message(struct esi_process *self, const struct es_struc
     return block->words;
 }
 
+/* Is `message` a struct of the name of `type`, with other fields, from another version of a module? */
+static bool is_of_other_version(const struct esi_message *message, const struct es_struct_descriptor *type)
+{
+    const struct es_struct_descriptor *origin =
+        __builtin_expect(esi_code_hooks.has_versions, 0) && message ? esi_struct_origin(message) : NULL;
+    return origin && strcmp(origin->name, type->name) == 0 && !esi_struct_is_same(origin, type);
+}
+
+/* Converts such a message to one that `self` owns. NULL: it is refused. Without memory the process ends. */
+static void *struct_from_other_version(struct esi_process *self, const struct es_struct_descriptor *type,
+                                       const struct esi_message *message)
+{
+    const struct es_struct_descriptor *kept = esi_struct_kept(type), *origin = esi_struct_origin(message);
+    struct esi_message *block = kept ? esi_message_new_zeroed(type->size) : NULL;
+    struct esi_message *again = block && !message->is_typed ? esi_message_new_zeroed(origin->size) : NULL;
+    const bool has_memory = block && (again || message->is_typed);
+    const bool fits =
+        has_memory && (!again || esi_struct_from_term(origin, message->term, again->words) == ES_OK) &&
+        esi_code_hooks.convert_struct(kept, block->words, origin, (again ? again : message)->words);
+    if (again)
+        esi_message_free(again);
+    if (block && !fits)
+        esi_message_free(block);
+    if (!has_memory)
+        esi_end_with(self, es_from_atom(es_am_system_limit));
+    if (!fits)
+        return NULL;
+    block->is_typed = true;
+    block->type = kept;
+    esi_memory_hang(self, block);
+    return block->words;
+}
+
+static bool is_in_hand(const struct esi_message *hand, es_term message)
+{
+    return hand->is_typed || hand->term.w == message.w;
+}
+
 void *esi_struct_of(es_term message, const struct es_struct_descriptor *type)
 {
     struct esi_process *self = esi_enter();
@@ -54,6 +94,8 @@ void *esi_struct_of(es_term message, const struct es_struct_descriptor *type)
         self->hand = esi_hand_take_tuple(taken); /* the handler may read the tuple until it returns */
         esi_block_become(taken, ESI_BLOCK_OWNED);
         payload = taken->words;
+    } else if (self && is_of_other_version(self->hand, type) && is_in_hand(self->hand, message)) {
+        payload = struct_from_other_version(self, type, self->hand);
     } else if (self && !es_is_none(message)) {
         payload = struct_from_message(self, type, message);
     }
@@ -423,6 +465,15 @@ void esi_rx_as_tuple(struct esi_rx *rx)
     esi_leave();
 }
 
+static void *rx_other_version(struct esi_rx *rx, const struct es_struct_descriptor *type)
+{
+    void *payload = struct_from_other_version(esi_enter(), type, rx->message);
+    esi_leave();
+    if (payload)
+        esi_rx_take(rx); /* the message is freed at the block's end */
+    return payload;
+}
+
 void *esi_rx_struct(struct esi_rx *rx, const struct es_struct_descriptor *type)
 {
     if (rx->pass == ESI_RX_NOTE) {
@@ -433,6 +484,8 @@ void *esi_rx_struct(struct esi_rx *rx, const struct es_struct_descriptor *type)
         return NULL;
     struct esi_process *self;
     void *payload;
+    if (is_of_other_version(rx->message, type))
+        return rx_other_version(rx, type);
     if (rx->cur.w == ESI_RX_TYPED) {
         if (!esi_struct_is_same(rx->message->type, type))
             return NULL;

@@ -10,4 +10,7 @@ struct esi_message *esi_struct_to_message(const struct es_struct_descriptor *typ
 /* Is `term` the tuple form of a `type`, judging by its first element and its size? */
 bool esi_struct_matches(const struct es_struct_descriptor *type, es_term term);
 
+/* Returns the type of a typed message, also after it has become a tuple. NULL: it is another message. */
+const struct es_struct_descriptor *esi_struct_origin(const struct esi_message *message);
+
 #endif

@@ -24,3 +24,5 @@ void esi_node_hooks_add(struct esi_node_hooks *hooks)
     hooks->next = esi_node_hooks;
     esi_node_hooks = hooks;
 }
+struct esi_code_hooks esi_code_hooks;
+struct esi_watched_code esi_watched_code;

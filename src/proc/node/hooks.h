@@ -12,6 +12,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+struct es_struct_descriptor;
 struct esi_attachment;
 struct esi_process;
 struct esi_timer;
@@ -95,8 +96,33 @@ struct esi_behaviour_hooks {
     bool (*terminate)(struct esi_process *self, es_term reason);
     /* `self` has ended: frees react_state. On behalf of `self`. */
     void (*ended)(struct esi_process *self);
+    /* ESI_FLAG_INTERLUDE was set. Runs as `terminate` does, between two messages. False: it is called again
+     * after the next message. */
+    bool (*interlude)(struct esi_process *self);
 };
 extern struct esi_behaviour_hooks esi_behaviour_hooks;
+
+/* For versions of a module. */
+struct esi_code_hooks {
+    /* `self` has had a fault, or ends by its own es_exit(). On behalf of `self`. */
+    void (*crashed)(const struct esi_process *self, es_term reason);
+    /* A fault ends the node. Async-signal-safe. */
+    void (*node_crashes)(void);
+    /* Two structs have one name and different fields. Copies the object `from` to `to`, which is zeroed. False:
+     * that cannot be done. In the runtime. */
+    bool (*convert_struct)(const struct es_struct_descriptor *to_type, void *to,
+                           const struct es_struct_descriptor *from_type, const void *from);
+    _Atomic(bool) has_versions; /* a release is open */
+};
+extern struct esi_code_hooks esi_code_hooks;
+
+/* Memory from `start` on, of which code/ wants to know whether a process is spawned with a function or a pointer
+ * there. All three relaxed: code/holders.c. */
+struct esi_watched_code {
+    _Atomic(uintptr_t) start, size;
+    _Atomic(uint32_t) spawns;
+};
+extern struct esi_watched_code esi_watched_code;
 
 /* What happens to a link between two nodes. */
 enum esi_far_link { ESI_FAR_LINK, ESI_FAR_UNLINK, ESI_FAR_UNLINK_ACK, ESI_FAR_EXIT };

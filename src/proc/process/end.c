@@ -246,6 +246,8 @@ static void end_for_others(struct esi_process *self, bool may_yield, bool keeps_
     if (self->is_faulted || (self->extra && self->extra->trace) ||
         (self->ends_itself && esi_report_is_awaited(self)))
         esi_report_crash(self, self->reason);
+    if (__builtin_expect(self->is_faulted || self->ends_itself, 0) && esi_code_hooks.crashed)
+        esi_code_hooks.crashed(self, self->reason);
     if (self->hand && !keeps_memory)
         free_hand(self);
     /* seq_cst: after the close; pairs with a thread that sets KNOWN and then checks whether the inbox is

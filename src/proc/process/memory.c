@@ -276,8 +276,19 @@ static void check_owned(struct esi_process *self, struct seen seen, const void *
         misuse(self, es_am_not_owner, address);
 }
 
+static __attribute__((noinline)) void free_later(struct esi_process *self, struct esi_message *block)
+{
+    if (block->is_to_free)
+        misuse(self, es_am_double_free, block->words);
+    block->is_to_free = self->has_deferred_frees = true;
+}
+
 static void free_own(struct esi_process *self, struct esi_message *block)
 {
+    if (__builtin_expect(self->defers_frees, 0)) {
+        free_later(self, block);
+        return;
+    }
     esi_memory_unhang(self, block);
     esi_message_free(block);
 }

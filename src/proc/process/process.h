@@ -48,6 +48,9 @@ enum esi_flag {
     ESI_FLAG_HEEDS_PARENT = 2048,
     ESI_FLAG_HEEDS_NODE = 4096,
     ESI_FLAG_TOLD = 8192,
+    /* A process that waits without a stack calls esi_behaviour_hooks.interlude before its next message. Set
+     * before esi_wake(). */
+    ESI_FLAG_INTERLUDE = 16384,
     /* This bit and the 15 above it: link/timer.c notes which timer wheels have timers for the process. */
     ESI_FLAG_TIMERS = 1 << 16,
 };
@@ -61,7 +64,8 @@ enum esi_request {
     ESI_REQUEST_ENDED,
     ESI_REQUEST_HIBERNATE,
     /* As YIELD, for es_yield(): all other processes go first, also where a simulated order has priorities. */
-    ESI_REQUEST_GIVE_WAY
+    ESI_REQUEST_GIVE_WAY,
+    ESI_REQUEST_BEGIN /* its function runs again, on a new stack: es_become() */
 };
 
 /* A resource with its destructor: es_own(). */
@@ -127,6 +131,8 @@ struct esi_process {
     bool ends_itself : 1;  /* by es_exit(), not because of another process */
     bool is_faulted : 1;   /* ends by a fault or an error of its own: a crash report is due */
     bool forgot_error : 1; /* there was no memory for its first error */
+    bool is_held : 1;      /* its react handler gets no message; only an interlude can end that */
+    bool defers_frees : 1, has_deferred_frees : 1; /* tentative.h */
     /* Only last_worker may run it: while pin_count is not 0, or once, when foreign code sends it back. */
     bool is_pinned;
     /* Published, as is all that follows in this cache line. Valid while LIMITED. */
@@ -303,6 +309,20 @@ static inline bool esi_process_has_ended(uint64_t id)
 {
     struct esi_process *p = esi_process_slot(id);
     return !p || !esi_process_is(p, id);
+}
+
+/* Has `p`, which waits without a stack, something to do? relaxed: esi_wake() orders the flag. On behalf of
+ * `p`. */
+static inline bool esi_process_may_react(struct esi_process *p)
+{
+    return (p->mailbox.count && !p->is_held) ||
+           (atomic_load_explicit(&p->flags, memory_order_relaxed) & ESI_FLAG_INTERLUDE);
+}
+
+/* From now on `self` counts as spawned with `function`. relaxed: other threads read the field as a hint. */
+static inline void esi_process_set_function(struct esi_process *self, void (*function)(void))
+{
+    __atomic_store_n(&self->function, function, __ATOMIC_RELAXED);
 }
 
 /* The pid of `p`. */

@@ -217,6 +217,13 @@ static inline bool is_end_of_channel(esi_argument argument)
     return __builtin_expect(argument.kind == 1 && high != 0 && high != UINT16_MAX, 0) && esi_end_given_hook;
 }
 
+static __attribute__((noinline)) void spawn_note_watched(void (*function)(void), esi_argument argument)
+{
+    uintptr_t start = esi_watched_code.start, size = esi_watched_code.size;
+    if ((uintptr_t)function - start < size || (argument.kind == 1 && argument.word - start < size))
+        esi_watched_code.spawns++;
+}
+
 /* `with` (may be NULL) is set up before the process runs. */
 static es_pid spawn(struct esi_process *self, const es_spawn_options *o, void (*function)(void),
                     esi_argument argument, const struct born_with *with)
@@ -233,6 +240,8 @@ static es_pid spawn(struct esi_process *self, const es_spawn_options *o, void (*
         return spawn_refuse(self, ES_ELIMIT,
                             "as many processes exist as may (es_options.process_limit, ES_PROCESS_LIMIT)");
     init(p, function, 0);
+    if (__builtin_expect(atomic_load_explicit(&esi_watched_code.size, memory_order_relaxed) != 0, 0))
+        spawn_note_watched(function, argument);
     es_pid pid = esi_process_pid(p);
     p->parent = self ? self->id : 0;
     p->group_leader = self ? self->group_leader : 0;

@@ -122,10 +122,14 @@ static void leave_serve(struct esi_worker *w, struct esi_process *p)
         break;
     case ESI_REQUEST_REACT:
         give_stack_back(w, p);
-        if (p->mailbox.count && !p->suspend_count)
+        if (esi_process_may_react(p) && !p->suspend_count)
             esi_make_runnable(p, false);
         else
             esi_go_to_sleep(p);
+        break;
+    case ESI_REQUEST_BEGIN:
+        give_stack_back(w, p);
+        esi_make_runnable(p, false);
         break;
     case ESI_REQUEST_ENDED:
         give_stack_back(w, p);

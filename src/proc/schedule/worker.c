@@ -58,6 +58,20 @@ static bool signals_wait(struct esi_process *self)
     return atomic_load_explicit(&self->flags, memory_order_relaxed) & ESI_FLAG_SIGNALS;
 }
 
+/* Sees to what comes before a message. False: the process takes no message now. */
+static __attribute__((noinline)) bool react_interlude(struct esi_process *self)
+{
+    if (signals_wait(self) || self->suspend_count)
+        return false;
+    /* seq_cst: the hook sees what a thread has written before it set the flag. */
+    if (atomic_fetch_and_explicit(&self->flags, ~(uint32_t)ESI_FLAG_INTERLUDE, memory_order_seq_cst) &
+        ESI_FLAG_INTERLUDE) {
+        if (self->has_behaviour && esi_behaviour_hooks.interlude && !esi_behaviour_hooks.interlude(self))
+            atomic_fetch_or_explicit(&self->flags, ESI_FLAG_INTERLUDE, memory_order_relaxed);
+    }
+    return !self->is_held && !self->is_doomed;
+}
+
 static void **react_main(void *argument)
 {
     struct esi_process *self = argument;
@@ -67,7 +81,11 @@ static void **react_main(void *argument)
             esi_signals_take(self, self->budget > 0 ? self->budget : 1);
         if (self->is_doomed)
             esi_end_now(self);
-        if (!self->mailbox.count || self->budget <= 0 || self->suspend_count || signals_wait(self))
+        /* relaxed: a flag that is missed here keeps the process from its sleep. */
+        uint32_t flags = atomic_load_explicit(&self->flags, memory_order_relaxed);
+        if (__builtin_expect(flags & (ESI_FLAG_SIGNALS | ESI_FLAG_INTERLUDE), 0) && !react_interlude(self))
+            return self->is_doomed ? esi_end_at_top(self) : esi_leave_at_top(self, ESI_REQUEST_REACT);
+        if (!self->mailbox.count || self->budget <= 0 || self->suspend_count)
             return esi_leave_at_top(self, ESI_REQUEST_REACT);
         self->budget--;
         react_once(self);
@@ -130,11 +148,11 @@ static bool make_ready(struct esi_worker *w, struct esi_process *p)
     if (p->suspend_count)
         return p->suspend_count == 1 && p->extra && p->extra->then && make_ready_for_hook(p);
     if (p->react && !p->fiber.stack) {
-        if (!p->mailbox.count && !p->taken)
+        if ((!p->mailbox.count || p->is_held) && !p->taken)
             esi_signals_take(p, p->budget);
         if (p->is_doomed)
             return make_ready(w, p);
-        return p->mailbox.count && esi_has_stack(w, p, react_main);
+        return esi_process_may_react(p) && esi_has_stack(w, p, react_main);
     }
     return esi_has_stack(w, p, process_main);
 }
@@ -149,7 +167,7 @@ static bool owns_something(const struct esi_process *p)
  * stack. */
 static void cannot_run(struct esi_process *p)
 {
-    if (!p->is_doomed && (p->suspend_count || (p->react && !p->mailbox.count))) {
+    if (!p->is_doomed && (p->suspend_count || (p->react && (!p->mailbox.count || p->is_held)))) {
         esi_go_to_sleep(p);
         return;
     }

@@ -1,0 +1,104 @@
+/* engset/code.h - what a program declares so that its code can be replaced while it runs.
+ *
+ * A shared object with an ES_APPLICATION() that has a .version is a *module*. engset/release.h loads versions
+ * of it side by side, and makes one of them the current one. Then:
+ *
+ *   servers, state machines, event handlers,   change over between two messages. ES_CONVERT() converts a
+ *   supervisors, pools                         state whose type has changed. A supervisor's init runs again
+ *   other processes                            go on with their code until they call es_become()
+ *   functions of ES_EXPORT()                   are those of the current version
+ *   static variables                           belong to one version: see es_persistent()
+ *
+ * Source: Erlang's code loading; OTP release handling. C only. */
+#ifndef ENGSET_CODE_H
+#define ENGSET_CODE_H
+
+#include <engset/behaviour.h>
+
+ES_BEGIN_DECLS
+
+/* Returns `size_bytes` of memory under `name`: the same memory in each version of a module, zeroed at the first
+ * call, and valid until the OS process ends. A module keeps here what an executable keeps in static variables.
+ * It must hold no pointer into a module. Nothing guards it against other processes.
+ *
+ * NULL: there is no memory, or the name has another size. Any thread, also in a constructor. Source:
+ * persistent_term. */
+ES_API void *es_persistent(const char *name, size_t size_bytes);
+
+ES_END_DECLS
+
+#ifndef __cplusplus
+#include <engset/strict.h>
+
+/* ------------------------ the state of a behaviour */
+
+/* Declares how the state of `behaviour`, a server, state machine or event handler, comes from the version
+ * `version`, in which it has the type `Old`. Write it behind the behaviour, in the same file.
+ *
+ *     static es_err from_v1(counter *new, const counter_v1 *old, es_term extra) { … return ES_OK; }
+ *     ES_CONVERT(counter_server, "1", counter_v1, from_v1);
+ *
+ * `new` is zeroed, and `extra` is what the upgrade was given. The function runs in the behaviour's process. It
+ * may allocate and free memory and terms of that process, and must have no other effect: an upgrade may call
+ * it several times, and then drop the result. If it returns an error or crashes, all processes go on with
+ * their old code and their old state.
+ *
+ * An upgrade that skips versions uses the conversions of those in between, from the release folder. Without a
+ * conversion the two types must have the same name, the same size and, if they are described by .state, the same
+ * fields; then the callback code_change runs, under the same rules. */
+#define ES_CONVERT(behaviour, version, Old, function)                                                       \
+    ESI_CONVERSION(__COUNTER__, ESI_PART_FROM, behaviour, version, Old, function, esi_state_of_##behaviour, \
+                   Old)
+
+/* Declares the way back to `version`: es_err function(Old *old, const counter *now, es_term extra). An upgrade
+ * without a way back is refused. */
+#define ES_CONVERT_BACK(behaviour, version, Old, function)                             \
+    ESI_CONVERSION(__COUNTER__, ESI_PART_BACK, behaviour, version, Old, function, Old, \
+                   esi_state_of_##behaviour)
+
+#define ESI_CONVERSION(...) ESI_CONVERSION_(__VA_ARGS__)
+#define ESI_CONVERSION_(number, kind_, behaviour, version_, Old, function, To, From) \
+    static es_err esi_convert_##number(void *to, const void *from, es_term extra)    \
+    {                                                                                \
+        return _Generic(&function, es_err(*)(To *, const From *, es_term)            \
+                        : function)((To *)to, (const From *)from, extra);            \
+    }                                                                                \
+    static ESI_PART(esi_conversion_##number, .kind = (kind_), .name = #behaviour,    \
+                    .convert = esi_convert_##number, .state_bytes = sizeof(Old),     \
+                    .version = (version_)) _Static_assert(1, "")
+
+/* ------------------------ other processes */
+
+/* Lets es_current() find `function` by its name. Write it at file scope; a module has each name once. */
+#define ES_FUNCTION(function)                                                                   \
+    extern struct esi_part function##_has_no_ES_FUNCTION __attribute__((visibility("hidden"))); \
+    ESI_PART(function##_has_no_ES_FUNCTION, .kind = ESI_PART_FUNCTION, .name = #function,       \
+             .what = (const void *)(uintptr_t)function)                                         \
+    _Static_assert(1, "")
+
+/* Returns the function of the same name in the current version of the caller's module; `function` itself if that
+ * version has none. Both must have the same type. Call the result, or spawn it, before the next wait. Any thread.
+ * Source: Erlang's ?MODULE:function(…). */
+#define es_current(function)                                                                        \
+    __extension__({                                                                                 \
+        extern struct esi_part function##_has_no_ES_FUNCTION __attribute__((visibility("hidden"))); \
+        (__typeof__(&function))(uintptr_t)esi_part_current(&function##_has_no_ES_FUNCTION);         \
+    })
+
+/* Leaves all functions of the calling process, and goes on with `function`, as if the process had been spawned
+ * with it. The arguments are those of es_spawn(). So a process that is no behaviour changes over:
+ *
+ *     es_case(upgrade) es_become(es_current(loop), count);
+ *
+ * The es_defer() functions run. The process keeps its pid, name, links, monitors, mailbox and memory. Messages
+ * that es_receive blocks have taken are freed, and so is the term of the last es_become(). Without memory the
+ * process ends with system_limit; a behaviour's process ends with {badarg, become}. Process only (elsewhere it ends
+ * the OS process with a message). Source: a tail call in Erlang. */
+#define es_become(...) ESI_SPAWN_PICK(__VA_ARGS__, ESI_BECOME2, ESI_BECOME1, ~)(__VA_ARGS__)
+#define ESI_BECOME1(f) esi_become(((void)sizeof((f)(), 0), (void (*)(void))(f)), (esi_argument){0, 0})
+#define ESI_BECOME2(f, x)                                                                      \
+    esi_become(((void)sizeof((f)(ESI_IF_VALUE((x), es_none(), (x))), 0), (void (*)(void))(f)), \
+               ESI_ARGUMENT(x))
+
+#endif
+#endif

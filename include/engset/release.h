@@ -1,0 +1,152 @@
+/* engset/release.h - runs an application from a release folder, and changes its version while it runs.
+ *
+ *     release/                 the release folder, of one node
+ *       1/counter.so           a version: its module (engset/code.h), and libraries that it brings along
+ *       1/SHA256SUMS           the output of sha256sum for these files; the module is the last
+ *       2/...
+ *       record, crashes        written by the node: which versions are good, and which are refused
+ *
+ * A new version is *on trial* until it becomes *known good*. If it crashes too often during the trial, the node
+ * goes back to the known good version. A node always starts in that version.
+ *
+ * `engset run` and the other verbs of the command do what the functions here do. Source: OTP release_handler. */
+#ifndef ENGSET_RELEASE_H
+#define ENGSET_RELEASE_H
+
+#include <engset/application.h>
+#include <engset/cluster.h>
+
+ES_BEGIN_DECLS
+
+/* ------------------------ the node */
+
+/* A field that is 0 has its default. The strings and arrays must last as long as the node runs. */
+typedef struct es_release_options {
+    const char *folder;
+    /* The version to start in if the folder has no record yet. NULL: `builtin`, or the only version there. */
+    const char *version;
+    /* A version that is linked into the executable. It can be replaced, but not unloaded. */
+    const es_application *builtin;
+    /* The names of the nodes that may give commands; ends with NULL. NULL: those whose names have this node's host,
+     * or a loopback address. */
+    const char *const *operators;
+    /* A version becomes known good when it has run for `trial_ms` (0: 600,000; ES_INFINITY: only by command), and
+     * its processes have used `trial_reductions`, about one a message (0: 10,000). */
+    int64_t trial_ms, trial_reductions;
+    int64_t probe_ms;    /* the time limit of a module's constructors; 0: 5,000 */
+    bool insecure_files; /* takes files of any owner, and files that everyone may write */
+    /* The node joins a cluster under this name. NULL: the program may do that itself, but cannot be restarted by
+     * command. */
+    const char *node;
+    const es_join_options *join;
+    /* What joins in place of es_node_join(), as with es_tls_node_join(). */
+    es_err (*join_by)(const char *node, const es_join_options *options);
+} es_release_options;
+
+/* Runs a node as es_application_run() does, with the application of the known good version. Returns the status
+ * for exit(3). A version is refused if the node has crashed during its trial. The known good version is refused
+ * if the node has crashed with it three times within ten minutes, and an earlier one exists. */
+ES_API int es_release_run(const es_release_options *release, es_args args, const es_options *options);
+
+/* For a program with a first process of its own: loads the known good version, joins the cluster, and takes
+ * commands from now on. The program then starts the application by its name.
+ *   ES_EEXIST     this node has opened a release already
+ *   ES_ENOTFOUND  there is no such folder or version
+ *   ES_ESYNTAX    the record is damaged, or has a later format
+ *   and the errors of ES_RELEASE_LOAD and es_node_join()
+ *
+ * es_last_detail() gives the cause. Process only. */
+ES_API es_err es_release_open(const es_release_options *release);
+
+/* ------------------------ commands */
+
+/* What a command does. */
+typedef enum es_release_verb {
+    /* Says which versions are loaded, good and refused, and what runs. */
+    ES_RELEASE_STATUS,
+    /* Checks `version` and loads it; nothing runs it yet. At most 8 versions are loaded at a time. */
+    ES_RELEASE_LOAD,
+    /* Loads `version` and changes over to it: all behaviours, or none. It is on trial then. */
+    ES_RELEASE_UPGRADE,
+    /* Makes the current version the known good one. */
+    ES_RELEASE_PROMOTE,
+    /* Changes over to the known good version, or from that to the one before it. Refuses the version that it
+     * leaves. Ends the trial of a proxy. */
+    ES_RELEASE_ROLLBACK,
+    /* Unloads `version`, or all that are neither current nor known good; or says what holds them. The node does
+     * that by itself for versions that have run. */
+    ES_RELEASE_PURGE,
+} es_release_verb;
+
+/* How a proxy tries a version on one service before the upgrade. A field that is 0 has its default. */
+typedef struct es_release_proxy {
+    const char *service; /* the name of a supervised server or state machine. NULL: no proxy */
+    /* The shares of new conversations for the new version, in per cent and rising; ends with 0. NULL: 10, 50, 100.
+     * At most 16; 100 is added if it is missing. */
+    const int *steps;
+    int64_t step_ms;    /* the least time of a step; 0: 10,000 */
+    int64_t step_calls; /* the least calls that the new version answers in a step; 0: 20 */
+    /* What makes messages one conversation. 0: their caller. Otherwise this element of the request, counted from
+     * 1. */
+    int key;
+    bool at_random; /* false: the key decides which version gets a conversation */
+    int64_t
+        idle_ms; /* a conversation ends with its caller, or after this time without a message; 0: 30,000 */
+} es_release_proxy;
+
+/* A field that is 0 has its default. All is lent for the call. */
+typedef struct es_release_command {
+    es_release_verb verb;
+    const char *node;    /* NULL: this one */
+    const char *version; /* a name in the release folder */
+    const char *extra;   /* for conversions: a term as text; NULL: [] */
+    bool dry_run;        /* upgrade, rollback: converts copies of the states, and changes nothing */
+    bool again;          /* upgrade: also to a version that is refused */
+    bool kill;           /* purge: ends the processes that hold the version */
+    /* upgrade: starts the program again as a new OS process, in `version`. This one ends when its application has
+     * drained, or after `timeout_ms`. */
+    bool restart;
+    /* How long an upgrade waits for processes to come between two messages; 0: 5,000. How long it waits for old
+     * conversations of a proxy, and for an application to drain; 0: 600,000. */
+    int64_t timeout_ms;
+    es_release_proxy proxy;
+    /* Gets each line of progress and the summary, without its newline. NULL: they are dropped. */
+    void (*say)(const char *line, void *context);
+    void *context;
+} es_release_command;
+
+/* Gives a command, and waits until it is carried out. It goes on if the caller ends. After an error the node runs
+ * the version that it ran before, and es_last_detail() gives the cause.
+ *   ES_ECLOSED    the node cannot be reached, or has no release folder
+ *   ES_EAUTH      this node may not give commands; a file has a wrong owner, mode or hash
+ *   ES_EBUSY      another command runs; purge: something holds the version
+ *   ES_ENOTFOUND  no such version, file or service
+ *   ES_EEXIST     that version runs already, or is loaded with other contents
+ *   ES_EINVAL     the module cannot be used, a conversion is missing or has failed, or the version is refused
+ *   ES_EPROTO     a proxy has found the new version worse
+ *   ES_ETIMEOUT   a process did not come between two messages, or a constructor did not return
+ *   ES_ELIMIT, ES_ENOMEM, ES_EOS
+ *
+ * Process only. A behaviour whose state needs a conversion cannot wait here for its own upgrade. */
+ES_API es_err es_release_do(const es_release_command *command);
+
+/* Returns the name of the current version. An atom with w 0: no release is open. Any thread. */
+ES_API es_atom es_release_version(void);
+
+/* ------------------------ for a restart */
+
+/* Notes that the next OS process is to get the descriptor `fd`, under `name`: letters, digits and _, at most 31.
+ * The caller still owns it. A negative `fd` takes the note back. ES_EINVAL: another name. ES_ELIMIT: more than 16.
+ * Any thread. */
+ES_API es_err es_release_pass_fd(const char *name, int fd);
+
+/* Returns the descriptor that the OS process before this one has passed under `name`, once. The caller owns it.
+ * ES_ENOTFOUND: there is none. ES_ENOMEM. Process only. */
+ES_API int64_t es_release_take_fd(const char *name);
+
+/* Returns the name that the OS process before this one has while it drains. An atom with w 0: there is none, or it
+ * has ended. Any thread. */
+ES_API es_atom es_release_predecessor(void);
+
+ES_END_DECLS
+#endif

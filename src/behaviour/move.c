@@ -1,0 +1,170 @@
+/* move.c - see move.h. */
+#include "behaviour/move.h"
+
+#include <engset/event.h>
+#include <string.h>
+#include "proc/process/memory.h"
+#include "proc/process/tentative.h"
+#include "proc/schedule/schedule.h"
+
+struct esi_saved {
+    struct esi_saved *next;
+    void *state;
+    size_t size_bytes;
+    char bytes[];
+};
+
+const struct esi_route *esi_route_from(const struct esi_routes *routes, const void *what)
+{
+    for (size_t i = 0; i < routes->count; i++) {
+        const struct esi_part *from = routes->all[i].from;
+        const es_behaviour *behaviour = from->what;
+        if (from->kind == ESI_PART_HANDLER ? from->what == what
+                                           : (uintptr_t)behaviour->main == (uintptr_t)what)
+            return &routes->all[i];
+    }
+    return NULL;
+}
+
+/* ---- states ---- */
+
+static es_err move_no_memory(void)
+{
+    return es_fail(ES_ENOMEM, "there is no memory for the new state");
+}
+
+es_err esi_move_convert(const struct esi_move *move, const struct esi_route *route, void *new,
+                        const void *old)
+{
+    void *between = NULL;
+    for (int i = 0; i < route->step_count; i++) {
+        void *to = i + 1 == route->step_count ? new : esi_alloc_try(route->steps[i].to_bytes);
+        if (!to)
+            return move_no_memory();
+        es_err error = route->steps[i].convert(to, between ? between : old, move->routes->extra);
+        if (error != ES_OK)
+            return es_fail(error, "its conversion has returned \"%s\"", es_strerror(error));
+        es_free(between);
+        between = to;
+    }
+    return ES_OK;
+}
+
+es_err esi_move_in_place(struct esi_move *move, const struct esi_route *route, void *state,
+                         es_err (*code_change)(void *, es_term, es_term))
+{
+    size_t size_bytes = route->from->state_bytes;
+    struct esi_saved *saved = esi_alloc_try(sizeof *saved + size_bytes);
+    if (!saved)
+        return move_no_memory();
+    *saved = (struct esi_saved){move->saved, state, size_bytes};
+    memcpy(saved->bytes, state, size_bytes);
+    move->saved = saved;
+    es_err error = code_change(state, route->old, move->routes->extra);
+    return error == ES_OK ? ES_OK : es_fail(error, "code_change has returned \"%s\"", es_strerror(error));
+}
+
+es_err esi_move_state(struct esi_gen *gen, struct esi_move *move, size_t offset,
+                      es_err (*code_change)(void *, es_term, es_term))
+{
+    const struct esi_route *route = move->route;
+    if (route->step_count == 0)
+        return esi_move_in_place(move, route, gen->state + offset, code_change);
+    struct esi_gen_more *more = esi_gen_try_more(gen);
+    size_t bytes = sizeof *gen + offset + route->to->state_bytes;
+    esi_enter();
+    struct esi_gen *next = more ? esi_block_alloc_zeroed(bytes) : NULL;
+    if (next) {
+        next->bytes = (uint32_t)bytes;
+        more->successor = next;
+    }
+    esi_leave();
+    if (!next)
+        return move_no_memory();
+    memcpy(next->state, gen->state, offset);
+    return esi_move_convert(move, route, next->state + offset, gen->state + offset);
+}
+
+/* ---- the move ---- */
+
+struct esi_move *esi_move_new(const struct esi_routes *routes)
+{
+    struct esi_move *move = esi_alloc_try(sizeof *move);
+    if (move) {
+        move->routes = routes;
+        move->route = esi_route_from(routes, (const void *)(uintptr_t)esi_enter()->function);
+        esi_leave();
+    }
+    return move;
+}
+
+static void move_defer_frees(bool defers)
+{
+    esi_enter()->defers_frees = defers;
+    esi_leave();
+}
+
+/* A process that was spawned in the old version may have begun in the new one. */
+static bool move_has_work(const struct esi_move *move, const struct esi_gen *gen)
+{
+    return move->route || gen->behaviour == &es_event_manager;
+}
+
+es_err esi_move_prepare(struct esi_move *move)
+{
+    struct esi_gen *gen = esi_gen_self();
+    gen->at = ESI_AT_NOTHING;
+    move_defer_frees(true);
+    es_err error = move_has_work(move, gen) ? gen->kind->prepare(gen, move) : ES_OK;
+    move_defer_frees(false);
+    return error;
+}
+
+/* Takes the block that esi_move_state() has made, if there is one. In the runtime. */
+static struct esi_gen *move_take_successor(struct esi_gen *gen)
+{
+    struct esi_gen *next = gen->more ? gen->more->successor : NULL;
+    if (next)
+        gen->more->successor = NULL;
+    return next;
+}
+
+void esi_move_commit(struct esi_move *move)
+{
+    struct esi_process *self = esi_enter();
+    struct esi_gen *gen = self->react_state, *next = move_take_successor(gen);
+    esi_tentative_keep(self);
+    if (next) {
+        uint32_t bytes = next->bytes;
+        *next = *gen;
+        next->bytes = bytes;
+        self->memory_bytes += (int64_t)bytes - gen->bytes;
+        esi_block_free(gen, gen->bytes);
+        self->react_state = gen = next;
+    }
+    if (move->route) {
+        const es_behaviour *to = move->route->to->what;
+        esi_process_set_function(self, (void (*)(void))to->main);
+    }
+    esi_leave();
+    if (move_has_work(move, gen))
+        gen->kind->commit(gen, move);
+    for (struct esi_saved *saved; (saved = move->saved); es_free(saved))
+        move->saved = saved->next;
+    es_free(move);
+    esi_gen_less(gen);
+}
+
+void esi_move_undo(struct esi_move *move)
+{
+    struct esi_process *self = esi_enter();
+    struct esi_gen *gen = self->react_state, *next = move_take_successor(gen);
+    for (const struct esi_saved *saved = move->saved; saved; saved = saved->next)
+        memcpy(saved->state, saved->bytes, saved->size_bytes);
+    if (next)
+        esi_block_free(next, next->bytes);
+    self->defers_frees = false; /* after a crash */
+    esi_tentative_undo(self, esi_message_of(move));
+    esi_leave();
+    esi_gen_less(gen);
+}

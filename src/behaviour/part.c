@@ -1,0 +1,72 @@
+/* part.c - see part.h. */
+#include "behaviour/part.h"
+
+#include <pthread.h>
+#include "base/uninterrupted.h"
+#include "behaviour/closed.h"
+#include "proc/schedule/schedule.h"
+
+const struct esi_version_hooks *_Atomic esi_version_hooks;
+
+/* Newest first. `lock` guards the list and its links. Each part lies in its module, which may be closed. */
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+static struct esi_part *parts;
+
+void esi_part_add(struct esi_part *part)
+{
+    uint32_t before = esi_uninterrupted_lock(&lock);
+    part->next = parts;
+    parts = part;
+    esi_uninterrupted_unlock(&lock, before);
+}
+
+static bool part_is_within(const struct esi_part *part, uintptr_t start, uintptr_t end)
+{
+    return (uintptr_t)part >= start && (uintptr_t)part < end;
+}
+
+size_t esi_parts_within(uintptr_t start, uintptr_t end, struct esi_part **out, size_t most)
+{
+    size_t count = 0;
+    uint32_t before = esi_uninterrupted_lock(&lock);
+    for (struct esi_part *part = parts; part; part = part->next)
+        if (part_is_within(part, start, end) && count++ < most)
+            out[count - 1] = part;
+    esi_uninterrupted_unlock(&lock, before);
+    return count;
+}
+
+const void *esi_part_current(const struct esi_part *part)
+{
+    /* acquire: pairs with the release in code/version.c, after the other version was loaded. */
+    const void *current = __atomic_load_n(&part->current, __ATOMIC_ACQUIRE);
+    return current ? current : part->what;
+}
+
+const es_behaviour *esi_behaviour_begins(const es_behaviour *behaviour)
+{
+    const struct esi_version_hooks *hooks = esi_version_hooks;
+    if (!hooks)
+        return behaviour;
+    behaviour = hooks->begins(esi_enter(), behaviour);
+    esi_leave();
+    return behaviour;
+}
+
+static void part_forget(uintptr_t start, uintptr_t end)
+{
+    uint32_t before = esi_uninterrupted_lock(&lock);
+    for (struct esi_part **part = &parts; *part;) {
+        if (part_is_within(*part, start, end))
+            *part = (*part)->next;
+        else
+            part = &(*part)->next;
+    }
+    esi_uninterrupted_unlock(&lock, before);
+}
+
+__attribute__((constructor(150))) static void part_register(void)
+{
+    static struct esi_closed_hook hook = {.forget = part_forget};
+    esi_closed_tell(&hook);
+}

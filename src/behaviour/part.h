@@ -1,0 +1,58 @@
+/* behaviour/part.h - the parts that modules declare, and what behaviours ask about versions of code.
+ *
+ * code/ knows the versions, and sets the hooks while a release is open. Without them all code is current. */
+#ifndef BEHAVIOUR_PART_H
+#define BEHAVIOUR_PART_H
+
+#include <engset/behaviour.h>
+#include <stdatomic.h>
+
+/* Writes up to `most` of the parts that lie from `start` to below `end`, and returns how many there are. Any
+ * thread. */
+size_t esi_parts_within(uintptr_t start, uintptr_t end, struct esi_part **out, size_t most);
+
+struct esi_process;
+
+/* Any thread, in the runtime or outside, unless noted. */
+struct esi_version_hooks {
+    /* A constructor is about to add something to a list of the runtime. */
+    void (*declares)(void);
+    /* False: `address` lies in a version that is loaded, but not the current one. */
+    bool (*is_current)(const void *address);
+    /* Returns the behaviour or event handler of the same name in the current version, or `what`. */
+    const void *(*current)(const void *what);
+    /* As `current`, for the version that a proxy tries. NULL: there is none. */
+    const es_behaviour *(*candidate)(const es_behaviour *behaviour);
+    /* `self` becomes one of `behaviour`. Returns the behaviour to take instead. In the runtime. */
+    const es_behaviour *(*begins)(struct esi_process *self, const es_behaviour *behaviour);
+    /* A supervisor would give up over the code at `address`. True: the node goes back to another version.
+     * Outside the runtime. */
+    bool (*goes_back)(const void *address);
+    /* An error with `reason` has left a conversion of `self`, which goes on. In the runtime. */
+    void (*conversion_failed)(struct esi_process *self, es_term reason);
+};
+extern const struct esi_version_hooks *_Atomic esi_version_hooks;
+
+static inline void esi_declares(void)
+{
+    const struct esi_version_hooks *hooks = esi_version_hooks;
+    if (hooks)
+        hooks->declares();
+}
+
+static inline bool esi_is_current(const void *address)
+{
+    const struct esi_version_hooks *hooks = esi_version_hooks;
+    return !hooks || hooks->is_current(address);
+}
+
+static inline const void *esi_current(const void *what)
+{
+    const struct esi_version_hooks *hooks = esi_version_hooks;
+    return hooks ? hooks->current(what) : what;
+}
+
+/* Returns the behaviour that the calling process takes for `behaviour`. Outside the runtime. */
+const es_behaviour *esi_behaviour_begins(const es_behaviour *behaviour);
+
+#endif

@@ -1,0 +1,75 @@
+/* main.c - engset-node: the verbs of the `engset` command that are a node. */
+#include <engset.h>
+#include <limits.h>
+#include <stdio.h>
+#include "cli/node/options.h"
+#include "cli/verb.h"
+#ifdef ESI_HAS_TLS
+#include <engset/tls.h>
+#endif
+
+enum { LEAVE_MS = 1000 };
+
+static struct esi_wish wish;
+static int status = ESI_FAILED;
+
+/* A node that drains has another name, and the same certificate. */
+static es_err node_join(const char *name, const es_join_options *options)
+{
+    if (!wish.certs)
+        return es_node_join(name, options);
+#ifdef ESI_HAS_TLS
+    char authority[PATH_MAX], certificate[PATH_MAX], key[PATH_MAX];
+    snprintf(authority, sizeof authority, "%s/ca.pem", wish.certs);
+    snprintf(certificate, sizeof certificate, "%s/%s.pem", wish.certs, wish.name);
+    snprintf(key, sizeof key, "%s/%s.key", wish.certs, wish.name);
+    return es_tls_node_join(
+        name, options,
+        &(es_tls_options){.ca_file = authority, .certificate_file = certificate, .key_file = key});
+#else
+    return es_fail(ES_EINVAL, "--certs needs an Engset that was built with OpenSSL");
+#endif
+}
+
+/* The text comes from another node: no character of it may steer the terminal. */
+static void print_line(FILE *to, const char *start, const char *text)
+{
+    char line[1024];
+    snprintf(line, sizeof line, "%s%s", start, text);
+    for (char *c = line; *c; c++)
+        if ((unsigned char)*c < ' ' || *c == 0x7f)
+            *c = '?';
+    fprintf(to, "%s\n", line);
+    (void)fflush(to); /* main() looks at the errors */
+}
+
+static void say(const char *line, void *unused)
+{
+    (void)unused;
+    print_line(stdout, "", line);
+}
+
+static void give_command(void *unused)
+{
+    (void)unused;
+    wish.join.hidden = true;
+    wish.command.say = say;
+    if (node_join(wish.name, &wish.join) == ES_OK && es_release_do(&wish.command) == ES_OK)
+        status = ESI_DONE;
+    else
+        print_line(stderr, "error: ", es_last_detail());
+    es_node_leave(LEAVE_MS);
+}
+
+int main(int argc, char **argv)
+{
+    esi_wish_read(argc, argv, &wish);
+    if (!wish.is_run)
+        return es_run(give_command, NULL, &(es_options){.schedulers = 1}) == 0 && !ferror(stdout)
+                   ? status
+                   : ESI_FAILED;
+    wish.release.node = wish.name;
+    wish.release.join = &wish.join;
+    wish.release.join_by = node_join;
+    return es_release_run(&wish.release, wish.settings, NULL);
+}

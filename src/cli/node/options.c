@@ -1,0 +1,293 @@
+/* options.c - see options.h. */
+#include "cli/node/options.h"
+
+#include <ctype.h>
+#include <limits.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+#include "cli/verb.h"
+
+enum { RUN = ES_RELEASE_PURGE + 1, VERBS };
+#define OF(verb) (1u << (verb))
+#define CHANGES  (OF(ES_RELEASE_UPGRADE) | OF(ES_RELEASE_ROLLBACK))
+#define UPGRADE  OF(ES_RELEASE_UPGRADE)
+#define ALL      (OF(VERBS) - 1)
+
+static const struct {
+    const char *name, *operands, *what;
+    int least, most;
+} verbs[VERBS] = {
+    [ES_RELEASE_STATUS] = {"status", "NODE",
+                           "Shows which versions the node has loaded, and which are good or refused.", 1, 1},
+    [ES_RELEASE_LOAD] = {"load", "NODE VERSION",
+                         "Checks a version in the node's release folder, and loads it. Nothing runs it yet.",
+                         2, 2},
+    [ES_RELEASE_UPGRADE] =
+        {"upgrade", "NODE VERSION",
+         "Changes the node to a version in its release folder: all processes, or none. The version is on\n"
+         "trial then: if it crashes too often, the node goes back by itself.",
+         2, 2},
+    [ES_RELEASE_PROMOTE] =
+        {"promote", "NODE [VERSION]",
+         "Ends the trial: the version that runs is the known good one, in which the node starts.", 1, 2},
+    [ES_RELEASE_ROLLBACK] =
+        {"rollback", "NODE",
+         "Takes the node back to its known good version, or from that to the one before. The version that\n"
+         "it leaves is refused from then on.",
+         1, 1},
+    [ES_RELEASE_PURGE] = {"purge", "NODE [VERSION]", "Unloads old versions, or lists what still holds them.",
+                          1, 2},
+    [RUN] =
+        {"run", "FOLDER",
+         "Starts the application of a release folder in its known good version. Each version is a folder\n"
+         "in FOLDER, with its module and a file SHA256SUMS:\n\n"
+         "  cc -o release/1/app.so app.c $(pkg-config --cflags --libs engset-module)\n"
+         "  (cd release/1 && sha256sum app.so > SHA256SUMS)",
+         1, 1},
+};
+
+enum option {
+    NAME,
+    COOKIE_FILE,
+    CERTS,
+    CLEARTEXT,
+    VERSION,
+    OPERATOR,
+    TRIAL,
+    TRIAL_REDUCTIONS,
+    INSECURE_FILES,
+    SET,
+    CONFIG,
+    DRY_RUN,
+    EXTRA,
+    TIMEOUT,
+    AGAIN,
+    RESTART,
+    PROXY,
+    STEPS,
+    STEP_SECONDS,
+    STEP_CALLS,
+    KEY,
+    RANDOM,
+    IDLE,
+    KILL,
+    OPTIONS
+};
+
+static const struct {
+    const char *name, *value; /* value NULL: it has none */
+    unsigned verbs;
+    const char *what;
+} options[OPTIONS] = {
+    [NAME] = {"--name", "NAME", ALL, "the name of this node (run: the folder's; otherwise engset_PID)"},
+    [COOKIE_FILE] = {"--cookie-file", "FILE", ALL, "the cluster's cookie (~/.erlang.cookie)"},
+    [CERTS] = {"--certs", "FOLDER", ALL, "encrypts, with the files that engset certs has made for NAME"},
+    [CLEARTEXT] = {"--insecure-cleartext", NULL, ALL, "lets other hosts connect without encryption"},
+    [VERSION] = {"--version", "VERSION", OF(RUN),
+                 "the version for the very first start, if there are several"},
+    [OPERATOR] = {"--operator", "NODE", OF(RUN),
+                  "a node that may give commands; repeat it (those with this host in their name)"},
+    [TRIAL] = {"--trial-seconds", "N|never", OF(RUN), "the least time until a version is known good (600)"},
+    [TRIAL_REDUCTIONS] = {"--trial-reductions", "N", OF(RUN),
+                          "the least work until then, about one a message (10000)"},
+    [INSECURE_FILES] = {"--insecure-files", NULL, OF(RUN),
+                        "loads files of other users, and files that everyone may write"},
+    [SET] = {"--set", "APP.KEY=TERM", OF(RUN), "a setting of an application"},
+    [CONFIG] = {"--config", "FILE", OF(RUN), "a file with settings"},
+    [DRY_RUN] = {"--dry-run", NULL, CHANGES, "converts copies of the live states, and changes nothing"},
+    [EXTRA] = {"--extra", "TERM", CHANGES, "what the conversions get ([])"},
+    [TIMEOUT] = {"--timeout", "SECONDS", CHANGES,
+                 "how long it waits for processes (5), or for old work (600)"},
+    [AGAIN] = {"--again", NULL, UPGRADE, "takes a version that was refused"},
+    [RESTART] = {"--restart", NULL, UPGRADE, "starts a new OS process; the old one drains"},
+    [PROXY] = {"--proxy", "SERVICE", UPGRADE,
+               "first tries the version on a share of this service's conversations"},
+    [STEPS] = {"--steps", "N,N,...", UPGRADE, "the proxy's shares in per cent (10,50,100)"},
+    [STEP_SECONDS] = {"--step-seconds", "N", UPGRADE, "the least time of a step (10)"},
+    [STEP_CALLS] = {"--step-calls", "N", UPGRADE, "the least calls to the new version in a step (20)"},
+    [KEY] = {"--key", "N", UPGRADE, "element N of a request names its conversation (its caller does)"},
+    [RANDOM] = {"--random", NULL, UPGRADE, "chance decides which version gets a conversation (its key does)"},
+    [IDLE] = {"--idle-seconds", "N", UPGRADE, "a conversation ends after this silence (30)"},
+    [KILL] = {"--kill", NULL, OF(ES_RELEASE_PURGE), "ends the processes that hold the version"},
+};
+
+static int verb;
+
+static _Noreturn void __attribute__((format(printf, 1, 2))) refuse(const char *format, ...)
+{
+    va_list arguments;
+    fputs("error: ", stderr);
+    va_start(arguments, format);
+    vfprintf(stderr, format, arguments);
+    va_end(arguments);
+    fprintf(stderr, ". engset %s --help tells more.\n", verbs[verb].name);
+    exit(ESI_MISUSED);
+}
+
+static _Noreturn void help(void)
+{
+    printf("Use:  engset %s %s [OPTION]...\n\n%s\n\n", verbs[verb].name, verbs[verb].operands,
+           verbs[verb].what);
+    for (int i = 0; i < OPTIONS; i++)
+        if (options[i].verbs & OF(verb))
+            printf("  %s %-*s %s\n", options[i].name, 26 - (int)strlen(options[i].name),
+                   options[i].value ? options[i].value : "", options[i].what);
+    puts("\nA node's name without @HOST is at 127.0.0.1.");
+    exit(ESI_DONE);
+}
+
+/* ---- values ---- */
+
+static int64_t scaled(enum option option, const char *text, double scale)
+{
+    char *end;
+    const double value = strtod(text, &end) * scale;
+    if (*end || !(value >= 1 && value < 1e15) || (scale == 1 && value != (double)(int64_t)value))
+        refuse("%s needs a number above 0, not '%s'", options[option].name, text);
+    return (int64_t)value;
+}
+
+static void read_steps(const char *text, struct esi_wish *w)
+{
+    char *end = NULL;
+    for (int i = 0; !end || *end; i++, text = end + 1) {
+        const long share = strtol(text, &end, 10);
+        if (i == ESI_LIST_MOST || share < 1 || share > 100 || (*end && *end != ',') ||
+            (i > 0 && share <= w->steps[i - 1]))
+            refuse("--steps needs rising numbers from 1 to 100, as in 10,50,100");
+        w->steps[i] = (int)share;
+    }
+    w->command.proxy.steps = w->steps;
+}
+
+/* The text lasts as long as the program. */
+static const char *whole_name(const char *name, char *out)
+{
+    if (!out ||
+        snprintf(out, ESI_NODE_TEXT, "%s%s", name, strchr(name, '@') ? "" : "@127.0.0.1") >= ESI_NODE_TEXT)
+        refuse("the name '%.40s...' is too long", name);
+    return out;
+}
+
+static void add_operator(const char *name, struct esi_wish *w)
+{
+    static char names[ESI_LIST_MOST][ESI_NODE_TEXT];
+    int count = 0;
+    while (w->operators[count])
+        count++;
+    if (count == ESI_LIST_MOST)
+        refuse("there are more than %d operators", ESI_LIST_MOST);
+    w->operators[count] = whole_name(name, names[count]);
+    w->release.operators = w->operators;
+}
+
+/* clang-format off */
+static void take_option(enum option option, const char *value, struct esi_wish *w)
+{
+    es_release_command *c = &w->command;
+    switch (option) {
+    case NAME:             whole_name(value, w->name); break;
+    case COOKIE_FILE:      w->join.cookie_file = value; break;
+    case CERTS:            w->certs = value; break;
+    case CLEARTEXT:        w->join.insecure_cleartext = true; break;
+    case VERSION:          w->release.version = value; break;
+    case OPERATOR:         add_operator(value, w); break;
+    case TRIAL:            w->release.trial_ms = strcmp(value, "never") == 0 ? ES_INFINITY : scaled(option, value, 1000); break;
+    case TRIAL_REDUCTIONS: w->release.trial_reductions = scaled(option, value, 1); break;
+    case INSECURE_FILES:   w->release.insecure_files = true; break;
+    case DRY_RUN:          c->dry_run = true; break;
+    case EXTRA:            c->extra = value; break;
+    case TIMEOUT:          c->timeout_ms = scaled(option, value, 1000); break;
+    case AGAIN:            c->again = true; break;
+    case RESTART:          c->restart = true; break;
+    case PROXY:            c->proxy.service = value; break;
+    case STEPS:            read_steps(value, w); break;
+    case STEP_SECONDS:     c->proxy.step_ms = scaled(option, value, 1000); break;
+    case STEP_CALLS:       c->proxy.step_calls = scaled(option, value, 1); break;
+    case KEY:              c->proxy.key = scaled(option, value, 1) < INT_MAX ? (int)scaled(option, value, 1) : INT_MAX; break;
+    case RANDOM:           c->proxy.at_random = true; break;
+    case IDLE:             c->proxy.idle_ms = scaled(option, value, 1000); break;
+    case KILL:             c->kill = true; break;
+    default:               break;
+    }
+}
+/* clang-format on */
+
+/* ---- the command line ---- */
+
+/* Returns how many arguments it has used. */
+static int read_option(char **argv, struct esi_wish *w, unsigned *seen)
+{
+    int option = 0;
+    if (strcmp(argv[0], "--help") == 0)
+        help();
+    while (option < OPTIONS &&
+           (strcmp(argv[0], options[option].name) != 0 || !(options[option].verbs & OF(verb))))
+        option++;
+    if (option == OPTIONS)
+        refuse("%s has no option %s", verbs[verb].name, argv[0]);
+    if (options[option].value && !argv[1])
+        refuse("%s needs a value: %s", argv[0], options[option].value);
+    if (option == SET || option == CONFIG) { /* the application reads them, and writes into them */
+        w->settings.values[w->settings.count++] = argv[0];
+        if (!(w->settings.values[w->settings.count++] = strdup(argv[1])))
+            refuse("there is no memory");
+    }
+    *seen |= 1u << option;
+    take_option((enum option)option, argv[1], w);
+    return options[option].value ? 2 : 1;
+}
+
+/* A release is named after its folder, and a command runs on the host of its node. */
+static void choose_name(struct esi_wish *w)
+{
+    char path[PATH_MAX], name[ESI_NODE_TEXT];
+    if (!w->is_run) {
+        snprintf(w->name, sizeof w->name, "engset_%d%.200s", (int)getpid(), strchr(w->node, '@'));
+        return;
+    }
+    const char *last = realpath(w->release.folder, path) ? strrchr(path, '/') + 1 : "";
+    snprintf(name, sizeof name, "%.200s", *last ? last : "release");
+    for (char *c = name; *c; c++)
+        if (!isalnum((unsigned char)*c) && *c != '-')
+            *c = '_';
+    whole_name(name, w->name);
+}
+
+void esi_wish_read(int argc, char **argv, struct esi_wish *w)
+{
+    const unsigned of_proxy =
+        1u << STEPS | 1u << STEP_SECONDS | 1u << STEP_CALLS | 1u << KEY | 1u << RANDOM | 1u << IDLE;
+    const char *operands[2] = {NULL, NULL};
+    unsigned seen = 0;
+    int count = 0;
+    while (verb < VERBS && (argc < 2 || strcmp(argv[1], verbs[verb].name) != 0))
+        verb++;
+    if (verb == VERBS || !(w->settings.values = (char **)calloc((size_t)argc + 1, sizeof(char *)))) {
+        fputs("error: this program is a part of engset: see engset --help.\n", stderr);
+        exit(ESI_MISUSED);
+    }
+    w->settings.values[w->settings.count++] = argv[0];
+    for (int i = 2; i < argc;) {
+        if (argv[i][0] == '-')
+            i += read_option(argv + i, w, &seen);
+        else if (count < verbs[verb].most)
+            operands[count++] = argv[i++];
+        else
+            refuse("'%s' is one argument too many", argv[i]);
+    }
+    if (count < verbs[verb].least || !operands[0])
+        refuse("%s needs %s", verbs[verb].name, verbs[verb].operands);
+    if ((seen & of_proxy) && !w->command.proxy.service)
+        refuse("the options of a proxy need --proxy SERVICE");
+    w->is_run = verb == RUN;
+    w->release.folder = operands[0];
+    w->command.verb = (es_release_verb)verb;
+    w->command.node = w->is_run ? NULL : whole_name(operands[0], w->node);
+    w->command.version = operands[1];
+    if (!*w->name)
+        choose_name(w);
+}

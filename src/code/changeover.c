@@ -1,0 +1,426 @@
+/* changeover.c - see changeover.h, and member.h for the protocol. The functions run in the runtime.
+ *
+ * A member may be late because it waits for one that is held. When nothing moves, the leader sends each late member
+ * a signal that follows its calls, and releases the held member at the end of them. A wait of another kind cannot
+ * be followed: when the pause gets too long, the leader releases all members. In both cases it asks them again
+ * when the late ones are held. */
+#include "code/changeover.h"
+
+#include <engset/link.h>
+#include <stdio.h>
+#include <string.h>
+#include "base/alloc.h"
+#include "code/member.h"
+#include "code/state.h"
+#include "platform/clock.h"
+#include "proc/call/call.h"
+#include "proc/schedule/schedule.h"
+
+enum {
+    MS_NS = 1000000,
+    STALL_NS = 500000,
+    FIRST_PAUSE_NS = 8 * MS_NS, /* for the first round; it doubles with each */
+    BATCH = 256,
+    HOPS = 16,
+};
+
+static struct esi_change *const change = &esi_change;
+static uint64_t overdue_ns; /* from then on a conversion counts as one that does not return */
+
+static void lock(void)
+{
+    pthread_mutex_lock(&change->lock);
+}
+
+static void unlock(void)
+{
+    pthread_mutex_unlock(&change->lock);
+}
+
+static struct esi_member *member_at(struct esi_list *node)
+{
+    return ESI_CONTAINER_OF(node, struct esi_member, in_state);
+}
+
+static struct esi_member *first_in(enum esi_member_state state)
+{
+    return change->count[state] ? member_at(change->in_state[state].next) : NULL;
+}
+
+/* ---- members that wait for others ---- */
+
+/* With the lock held. */
+static void release(struct esi_member *member)
+{
+    esi_member_go(member, ESI_MEMBER_RELEASED);
+    esi_member_wake(esi_member_id(member));
+}
+
+/* words[0]: how many calls it may still follow. */
+static void follow_arrive(struct esi_process *self, struct esi_message *signal)
+{
+    const uint64_t server = self->call && !self->call->is_answered ? self->call->server : 0;
+    lock();
+    const bool is_prepared = change->phase == ESI_CHANGE_PREPARED;
+    struct esi_member *member = is_prepared && server ? esi_member_find(server) : NULL;
+    const bool is_found = member && member->state == ESI_MEMBER_HELD;
+    if (is_found)
+        release(member);
+    unlock();
+    if (is_prepared && server && !is_found && signal->words[0]-- > 0)
+        (void)esi_signal_send(server, signal);
+    else
+        esi_message_free(signal);
+}
+
+static const struct esi_signal_kind follow_kind = {"follow_calls", follow_arrive, NULL, NULL};
+
+/* Looks at some late members: notes those that have ended, and follows the calls of the others. */
+static void look_at_late(enum esi_member_state state, bool follows)
+{
+    uint64_t ids[BATCH];
+    size_t count = 0;
+    lock();
+    for (int64_t left = change->count[state]; left > 0 && count < BATCH; left--) {
+        struct esi_member *member = first_in(state);
+        esi_list_remove(&member->in_state); /* the next look begins with others */
+        esi_list_push_back(&change->in_state[state], &member->in_state);
+        if (!esi_process_has_ended(esi_member_id(member))) {
+            ids[count++] = esi_member_id(member);
+            continue;
+        }
+        if (member->is_needed && !member->is_lazy && change->phase == ESI_CHANGE_PREPARED)
+            esi_member_fail(esi_member_id(member), ES_ECLOSED, "this supervisor has ended during the change");
+        esi_member_go(member, ESI_MEMBER_DONE);
+    }
+    unlock();
+    for (size_t i = 0; follows && i < count; i++) {
+        struct esi_message *signal = esi_request_new(&follow_kind);
+        if (!signal)
+            return; /* the release of all members helps as well */
+        signal->words[0] = HOPS;
+        (void)esi_signal_send(ids[i], signal);
+    }
+}
+
+/* Moves all members that are in the state `from` now, in batches. */
+static void move_all(struct esi_process *self, enum esi_member_state from, enum esi_member_state to)
+{
+    lock();
+    for (int64_t left = change->count[from]; left > 0 && first_in(from); left--) {
+        struct esi_member *member = first_in(from);
+        esi_member_go(member, to);
+        unlock();
+        esi_member_wake(esi_member_id(member));
+        esi_charge(self, 1);
+        lock();
+    }
+    unlock();
+}
+
+/* ---- the beginning ---- */
+
+static es_err changeover_begin(const struct esi_changeover *changeover, struct esi_routes *routes,
+                               uint64_t leader)
+{
+    int64_t *counts = esi_alloc_zeroed(routes->count + 1, sizeof *counts);
+    if (!counts) {
+        esi_routes_close(routes);
+        return ES_ENOMEM;
+    }
+    lock();
+    for (int i = 0; i < ESI_MEMBER_STATES; i++) {
+        esi_list_init(&change->in_state[i]);
+        change->count[i] = 0;
+    }
+    change->routes = *routes;
+    change->count_of_route = counts;
+    change->is_forced = changeover->mode == ESI_CHANGEOVER_FORCED;
+    change->total = 0;
+    change->longest_pause_ns = 0;
+    change->leader = leader;
+    change->error = ES_OK;
+    change->phase = changeover->mode == ESI_CHANGEOVER_DRY ? ESI_CHANGE_TRIED : ESI_CHANGE_PREPARED;
+    unlock();
+    overdue_ns = esi_deadline_in_ms(changeover->timeout_ms);
+    return ES_OK;
+}
+
+static void find_members(struct esi_process *self)
+{
+    uint64_t index = 0;
+    atomic_thread_fence(memory_order_seq_cst); /* see esi_member_begins() */
+    for (struct esi_process *p; (p = esi_table_next(&index));) {
+        es_info info;
+        if (!es_process_info(esi_process_pid(p), &info))
+            continue; /* it ends, or reads the phase when it begins */
+        lock();
+        (void)esi_member_add(info.pid.id, (void (*)(void))(uintptr_t)info.function);
+        unlock();
+        esi_charge(self, 1);
+    }
+}
+
+/* ---- the first phase ---- */
+
+/* With the lock held. */
+static int64_t late_count(void)
+{
+    return change->count[ESI_MEMBER_ASKED] + change->count[ESI_MEMBER_WORKING] +
+           change->count[ESI_MEMBER_RELEASED];
+}
+
+static struct esi_member *first_unfinished(void)
+{
+    static const enum esi_member_state order[] = {ESI_MEMBER_WORKING, ESI_MEMBER_ASKED, ESI_MEMBER_RELEASED,
+                                                  ESI_MEMBER_FREE,    ESI_MEMBER_HELD,  ESI_MEMBER_LAZY};
+    for (size_t i = 0; i < sizeof order / sizeof *order; i++)
+        if (first_in(order[i]))
+            return first_in(order[i]);
+    return NULL;
+}
+
+static void fail_for_time(void)
+{
+    const struct esi_member *late = first_unfinished();
+    esi_member_fail(
+        esi_member_id(late), ES_ETIMEOUT,
+        late->state == ESI_MEMBER_WORKING
+            ? "its conversion has not returned in time"
+            : "it has not come between two messages in time: it is suspended, or in a long callback");
+}
+
+static void fail_for_ended_supervisors(void)
+{
+    for (const struct esi_member *member = change->newest; member; member = member->older)
+        if (member->is_needed && !member->is_lazy && esi_process_has_ended(esi_member_id(member)))
+            esi_member_fail(esi_member_id(member), ES_ECLOSED, "this supervisor has ended during the change");
+}
+
+/* Returns with the lock held, when all members that are not lazy are held or done, or one has failed. */
+static void prepare_all(struct esi_process *self, uint64_t deadline_ns)
+{
+    uint64_t pause_ns = FIRST_PAUSE_NS, stalled_ns = 0, steps = 0, looked_ns = esi_clock_now_ns();
+    for (;;) {
+        const uint64_t now_ns = esi_clock_now_ns();
+        lock();
+        const bool are_late = late_count() > 0, are_free = change->count[ESI_MEMBER_FREE] > 0;
+        const bool are_held = change->count[ESI_MEMBER_HELD] > 0, moves = steps != change->steps;
+        if (now_ns >= deadline_ns && (are_late || are_free))
+            fail_for_time();
+        if (change->error != ES_OK || (!are_late && !are_free))
+            return;
+        steps = change->steps;
+        unlock();
+        stalled_ns += moves || !are_held ? 0 : now_ns - looked_ns;
+        looked_ns = now_ns;
+        if (!are_late) {
+            move_all(self, ESI_MEMBER_FREE, ESI_MEMBER_ASKED);
+            continue;
+        }
+        if (stalled_ns >= pause_ns) {
+            move_all(self, ESI_MEMBER_HELD, ESI_MEMBER_RELEASED);
+            pause_ns *= 2;
+            stalled_ns = 0;
+        } else if (!moves) {
+            look_at_late(ESI_MEMBER_ASKED, are_held);
+            look_at_late(ESI_MEMBER_WORKING, are_held);
+            look_at_late(ESI_MEMBER_RELEASED, false);
+        }
+        esi_wait(self, now_ns + STALL_NS);
+    }
+}
+
+/* ---- the second phase ---- */
+
+/* With the lock held. */
+static void finish_all_in(enum esi_member_state state)
+{
+    for (struct esi_member *member; (member = first_in(state));)
+        esi_member_go(member, ESI_MEMBER_DONE);
+}
+
+/* With the lock held. `to` NULL: the change is undone. */
+static void decide(struct esi_version *to)
+{
+    change->phase = to ? ESI_CHANGE_COMMITTED : ESI_CHANGE_UNDONE;
+    if (!to) {
+        finish_all_in(ESI_MEMBER_LAZY);
+        finish_all_in(ESI_MEMBER_FREE);
+        finish_all_in(ESI_MEMBER_ASKED);
+    }
+    for (const struct esi_member *member = change->newest; member; member = member->older)
+        if (member->state != ESI_MEMBER_DONE)
+            esi_member_flag(esi_member_id(member));
+    if (to)
+        esi_version_make_current(to);
+}
+
+/* Members that are held come first. No member is added any more. */
+static void wake_all(struct esi_process *self, bool wakes_lazy)
+{
+    for (const struct esi_member *member = change->newest; member; member = member->older)
+        if (member->is_lazy == wakes_lazy) {
+            esi_wake(esi_process_slot(esi_member_id(member)));
+            if (self)
+                esi_charge(self, wakes_lazy ? 4 : 1); /* lazy ones must not fill the run queues */
+        }
+}
+
+static int64_t unfinished_count(void)
+{
+    lock();
+    int64_t count = change->total - change->count[ESI_MEMBER_DONE];
+    unlock();
+    return count;
+}
+
+static void note_ended_members(void)
+{
+    for (int state = 0; state < ESI_MEMBER_DONE; state++)
+        look_at_late((enum esi_member_state)state, false);
+}
+
+/* The version that was just committed is bad already. */
+static bool is_hurried(void)
+{
+    return change->phase == ESI_CHANGE_COMMITTED && !change->is_forced &&
+           (esi_release.trouble == ESI_TROUBLE_CRASHES || esi_release.trouble == ESI_TROUBLE_INTENSITY);
+}
+
+/* Waits as long as members finish. One that is in a long callback is left behind. */
+static void await_all(struct esi_process *self, uint64_t patience_ns)
+{
+    uint64_t deadline_ns = 0;
+    for (int64_t before = -1, left; (left = unfinished_count()) > 0 && !is_hurried(); before = left) {
+        const uint64_t now_ns = esi_clock_now_ns();
+        if (left != before)
+            deadline_ns = now_ns + patience_ns;
+        else if (now_ns >= deadline_ns)
+            return;
+        else
+            note_ended_members();
+        esi_wait(self, now_ns + MS_NS);
+    }
+}
+
+/* A conversion that does not return keeps its process from all else. After the commit a supervisor may wait for a
+ * child that it stops. */
+static void kill_working(void)
+{
+    for (const struct esi_member *member = change->newest; member; member = member->older) {
+        esi_enter();
+        lock();
+        const bool is_working = member->state == ESI_MEMBER_WORKING &&
+                                !(member->is_supervisor && change->phase == ESI_CHANGE_COMMITTED);
+        unlock();
+        esi_leave();
+        if (is_working)
+            es_send_exit((es_pid){.id = esi_member_id(member)}, es_am_kill);
+    }
+}
+
+/* ---- for the handler ---- */
+
+void esi_changeover_clear(void)
+{
+    if (change->phase == ESI_CHANGE_NONE)
+        return;
+    lock();
+    struct esi_member *member = change->newest;
+    change->phase = ESI_CHANGE_NONE;
+    change->newest = NULL;
+    esi_map_init(&change->by_pid);
+    unlock();
+    for (struct esi_member *older; member; member = older) {
+        older = member->older;
+        esi_free(member);
+    }
+    esi_free(change->count_of_route);
+    esi_routes_close(&change->routes);
+}
+
+es_err esi_changeover_settle(bool leaves_late)
+{
+    char whom[96];
+    if (change->phase == ESI_CHANGE_NONE)
+        return ES_OK;
+    if (esi_clock_now_ns() >= overdue_ns)
+        kill_working();
+    esi_enter();
+    note_ended_members();
+    lock();
+    if (leaves_late)
+        finish_all_in(ESI_MEMBER_LAZY);
+    const struct esi_member *late = first_unfinished();
+    unlock();
+    if (late)
+        esi_print_whom(whom, sizeof whom, esi_from_local_pid(esi_member_id(late)));
+    else
+        esi_changeover_clear();
+    esi_leave();
+    return late ? es_fail(ES_EBUSY,
+                          "%s has not finished the last change: it is suspended, or in a long callback", whom)
+                : ES_OK;
+}
+
+void esi_changeover_abandon(void)
+{
+    if (change->phase == ESI_CHANGE_NONE)
+        return;
+    esi_enter();
+    lock();
+    if (change->phase < ESI_CHANGE_COMMITTED)
+        decide(NULL);
+    unlock();
+    wake_all(NULL, false);
+    wake_all(NULL, true);
+    esi_leave();
+}
+
+/* Runs both phases, and writes the cause of a failure to `why`. */
+static es_err changeover_lead(struct esi_process *self, struct esi_changeover *changeover,
+                              char why[ESI_DETAIL_BYTES])
+{
+    enum { PATIENCE_NS = 250 * MS_NS };
+    find_members(self);
+    prepare_all(self, overdue_ns);
+    fail_for_ended_supervisors();
+    const es_err error = change->error;
+    memcpy(why, change->why, sizeof change->why);
+    decide(error == ES_OK && changeover->mode != ESI_CHANGEOVER_DRY ? changeover->to : NULL);
+    const bool is_committed = change->phase == ESI_CHANGE_COMMITTED;
+    unlock();
+    wake_all(self, false);
+    if (is_committed)
+        wake_all(self, true);
+    await_all(self, PATIENCE_NS);
+    lock();
+    changeover->processes = change->total;
+    changeover->late = change->total - change->count[ESI_MEMBER_DONE];
+    changeover->longest_pause_ns = (int64_t)change->longest_pause_ns;
+    unlock();
+    return error;
+}
+
+es_err esi_changeover_run(struct esi_changeover *changeover, struct esi_routes *routes)
+{
+    char why[ESI_DETAIL_BYTES] = "there is no memory";
+    es_err error = esi_changeover_settle(changeover->mode == ESI_CHANGEOVER_FORCED);
+    if (error != ES_OK) {
+        esi_routes_close(routes);
+        return error;
+    }
+    struct esi_process *self = esi_enter();
+    error = changeover_begin(changeover, routes, self->id);
+    const bool has_begun = error == ES_OK;
+    if (has_begun)
+        error = changeover_lead(self, changeover, why);
+    esi_leave();
+    for (size_t i = 0; has_begun && changeover->tell && i <= change->routes.count; i++)
+        if (change->count_of_route[i] > 0)
+            changeover->tell(i < change->routes.count ? &change->routes.all[i] : NULL,
+                             change->count_of_route[i]);
+    (void)!esi_changeover_settle(false); /* otherwise later */
+    return error == ES_OK ? ES_OK : es_fail(error, "%s", why);
+}

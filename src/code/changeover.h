@@ -1,0 +1,39 @@
+/* code/changeover.h - takes the behaviours of the current version to another one: all of them, or none.
+ * Only the release handler. */
+#ifndef CODE_CHANGEOVER_H
+#define CODE_CHANGEOVER_H
+
+#include "code/route.h"
+
+struct esi_changeover {
+    enum {
+        ESI_CHANGEOVER_WHOLE,
+        ESI_CHANGEOVER_DRY,    /* converts the states, and drops the results */
+        ESI_CHANGEOVER_FORCED, /* waits for no process; one that cannot be converted ends */
+    } mode;
+    struct esi_version *to;
+    int64_t timeout_ms;
+    /* Gets the number of processes for each route; `route` NULL: of the event managers. May be NULL. */
+    void (*tell)(const struct esi_route *route, int64_t processes);
+
+    /* The results. */
+    int64_t processes;
+    int64_t late; /* they change over when their callback has returned */
+    int64_t longest_pause_ns;
+};
+
+/* Takes over `routes`. After ES_OK `to` is the current version, unless the run was dry. After an error nothing has
+ * changed: ES_EINVAL, ES_ETIMEOUT, ES_ECLOSED (a supervisor has ended), ES_ENOMEM, and ES_EBUSY as below. */
+es_err esi_changeover_run(struct esi_changeover *changeover, struct esi_routes *routes);
+
+/* Frees what is left of the last change, and kills a process whose conversion is overdue. `leaves_late`: processes
+ * that have not changed over yet stay in their version. ES_EBUSY: a process is late, and es_last_detail() names it. */
+es_err esi_changeover_settle(bool leaves_late);
+
+/* Ends a change whose leader has ended. Does not wait. */
+void esi_changeover_abandon(void);
+
+/* Forgets the last change. No process of it exists. */
+void esi_changeover_clear(void);
+
+#endif

@@ -1,0 +1,280 @@
+/* holders.c - see holders.h. Each process gets a signal, and looks at itself when that arrives. */
+#include "code/holders.h"
+
+#include <engset/contract.h>
+#include <string.h>
+#include "backtrace/unwind.h"
+#include "base/alloc.h"
+#include "behaviour/gen.h"
+#include "chan/chan.h"
+#include "log/handler.h"
+#include "platform/clock.h"
+#include "port/blocking.h"
+#include "proc/fault/error_trace.h"
+#include "proc/node/hooks.h"
+#include "proc/schedule/hibernate.h"
+#include "proc/schedule/schedule.h"
+
+enum { LOOK_NS = 1000000, FRAMES_MOST = 1 << 16 };
+
+/* ---- one process, on its behalf ---- */
+
+/* Without sanitizers: the words may lie in red zones. */
+__attribute__((no_sanitize("address", "thread"))) static bool words_point(const void *start, size_t bytes,
+                                                                          struct esi_span span)
+{
+    const uintptr_t *words = start;
+    for (size_t i = 0; i < bytes / sizeof *words; i++)
+        if (esi_span_has(span, words[i]))
+            return true;
+    return false;
+}
+
+/* A word on a stack may be left from an earlier call: if there is one, unwinding decides. */
+static bool frames_run(struct esi_frame frame, uintptr_t high, struct esi_span span)
+{
+    const struct esi_stack_span stack = {frame.sp & ~(uintptr_t)7, high};
+    if (!words_point((const void *)stack.low, high - stack.low, span) && !esi_span_has(span, frame.pc))
+        return false;
+    for (int i = 0; i < FRAMES_MOST && !esi_span_has(span, frame.pc); i++) {
+        const uintptr_t rest = frame.sp & ~(uintptr_t)7;
+        if (!esi_unwind_step(&frame, stack))
+            return rest < high && words_point((const void *)rest, high - rest, span);
+    }
+    return true;
+}
+
+static __attribute__((noinline)) bool stack_runs(struct esi_process *p, struct esi_span span)
+{
+    struct esi_frame frame = ESI_FRAME_OF_CALLER();
+    const bool was_hibernated = p->is_hibernated != ESI_AWAKE;
+    esi_hibernate_restore(p);
+    const uintptr_t low = (uintptr_t)p->fiber.stack->low, high = (uintptr_t)p->fiber.stack->high;
+    bool runs;
+    if (frame.sp < low || frame.sp >= high) { /* another stack acts for it */
+        frame = (struct esi_frame){.sp = (uintptr_t)p->fiber.sp, .is_call = true};
+        if (frame.sp >= low && frame.sp < high)
+            (void)esi_context_place(p->fiber.sp, &frame.pc, &frame.sp, &frame.fp);
+    }
+    runs = frame.sp < low || frame.sp > high || frames_run(frame, high, span);
+    if (was_hibernated)
+        esi_hibernate_stack(p);
+    return runs;
+}
+
+static enum esi_hold resources_hold(const struct esi_process *p, struct esi_span span)
+{
+    if (!p->extra)
+        return ESI_HOLD_NONE;
+    ESI_LIST_EACH(it, &p->extra->owned)
+    {
+        const struct esi_owned *owned = ESI_CONTAINER_OF(it, struct esi_owned, in_owned);
+        const struct esi_log_handler *handler = esi_handler_at(owned->resource);
+        if (esi_span_has(span, (uintptr_t)owned->destructor) ||
+            esi_span_has(span, (uintptr_t)owned->resource))
+            return ESI_HOLD_DESTRUCTOR;
+        if (handler && (esi_span_has(span, (uintptr_t)handler->about.handle) ||
+                        esi_span_has(span, (uintptr_t)handler->about.handle_state)))
+            return ESI_HOLD_LOG;
+    }
+    return ESI_HOLD_NONE;
+}
+
+static bool memory_points(struct esi_process *p, struct esi_span span)
+{
+    const struct esi_gen *gen = p->has_behaviour ? p->react_state : NULL;
+    if (gen ? words_point(gen, gen->bytes, span) : p->react && esi_span_has(span, (uintptr_t)p->react_state))
+        return true;
+    ESI_LIST_EACH(it, &p->memory)
+    {
+        const struct esi_message *block = ESI_CONTAINER_OF(it, struct esi_message, in_list);
+        const bool is_raw = block->is_typed ? !block->type : es_is_none(block->term);
+        if (is_raw && block->state == ESI_BLOCK_OWNED &&
+            words_point(block->words, block->size_bytes - sizeof *block, span))
+            return true;
+    }
+    return false;
+}
+
+static enum esi_hold process_holds(struct esi_process *p, struct esi_span span)
+{
+    if (esi_span_has(span, (uintptr_t)p->function) || esi_span_has(span, (uintptr_t)p->react) ||
+        (p->fiber.stack && stack_runs(p, span)))
+        return ESI_HOLD_RUNS;
+    if (!p->fiber.stack && !p->react) /* its argument may lead there */
+        return ESI_HOLD_UNKNOWN;
+    enum esi_hold hold = resources_hold(p, span);
+    return hold == ESI_HOLD_NONE && memory_points(p, span) ? ESI_HOLD_POINTS : hold;
+}
+
+/* ---- the survey ---- */
+
+/* Freed by the last one that uses it: the handler, or a signal. The atomics are seq_cst. */
+struct survey {
+    _Atomic int64_t users;
+    struct esi_span span;
+    size_t count;
+    struct {
+        uint64_t id;
+        _Atomic(enum esi_hold) hold;
+    } all[];
+};
+
+static void survey_unref(struct survey *survey)
+{
+    if (--survey->users == 0)
+        esi_free(survey);
+}
+
+/* words: the survey, the index of the process in it. */
+static void survey_answer(struct esi_message *signal, struct esi_process *self)
+{
+    struct survey *survey = (struct survey *)(uintptr_t)signal->words[0];
+    survey->all[signal->words[1]].hold = self ? process_holds(self, survey->span) : ESI_HOLD_NONE;
+    esi_message_free(signal);
+    survey_unref(survey);
+}
+
+static void survey_arrive(struct esi_process *self, struct esi_message *signal)
+{
+    survey_answer(signal, self);
+}
+
+static void survey_nobody(struct esi_message *signal)
+{
+    survey_answer(signal, NULL);
+}
+
+static const struct esi_signal_kind survey_kind = {"holds", survey_arrive, survey_nobody, NULL};
+
+struct search {
+    struct esi_span span;
+    int64_t wait_ms;
+    esi_holder_found *found;
+    void *context;
+    int64_t count;
+    bool is_over;
+};
+
+static void search_note(struct search *s, uint64_t id, enum esi_hold hold)
+{
+    if (s->is_over || hold == ESI_HOLD_NONE)
+        return;
+    s->count++;
+    s->is_over = !s->found((es_pid){.id = id}, hold, s->context);
+}
+
+/* Lists the processes to ask. Those that were started with a function of the version need no signal. */
+static struct survey *survey_new(struct search *s)
+{
+    const size_t room = (size_t)esi_table_count() * 2 + 1024;
+    struct survey *survey = esi_alloc(sizeof *survey + room * sizeof *survey->all);
+    uint64_t index = 0;
+    if (!survey)
+        return NULL;
+    survey->span = s->span;
+    survey->count = 0;
+    survey->users = 1;
+    for (struct esi_process *p; !s->is_over && (p = esi_table_next(&index));) {
+        es_info info;
+        if (!es_process_info(esi_process_pid(p), &info) || es_pid_equal(info.pid, es_self()))
+            continue;
+        if (esi_span_has(s->span, (uintptr_t)info.function)) {
+            search_note(s, info.pid.id, ESI_HOLD_RUNS);
+        } else if (survey->count == room) {
+            search_note(s, info.pid.id, ESI_HOLD_UNKNOWN);
+        } else {
+            survey->all[survey->count].id = info.pid.id;
+            survey->all[survey->count++].hold = ESI_HOLD_UNKNOWN;
+        }
+    }
+    return survey;
+}
+
+static void survey_ask(struct survey *survey, int64_t wait_ms)
+{
+    struct esi_process *self = esi_enter();
+    for (size_t i = 0; i < survey->count; i++) {
+        struct esi_message *signal = esi_message_new(2 * sizeof(uint64_t));
+        if (!signal)
+            break;
+        signal->kind = &survey_kind;
+        signal->words[0] = (uint64_t)(uintptr_t)survey;
+        signal->words[1] = i;
+        survey->users++;
+        (void)esi_signal_send(survey->all[i].id, signal);
+        esi_charge(self, 10);
+    }
+    for (uint64_t deadline_ns = esi_deadline_in_ms(wait_ms);
+         survey->users > 1 && esi_clock_now_ns() < deadline_ns;)
+        esi_wait(self, esi_clock_now_ns() + LOOK_NS);
+    esi_leave();
+}
+
+static void survey_close(void *survey)
+{
+    survey_unref(survey);
+}
+
+static void search_processes(struct search *s)
+{
+    struct survey *survey = survey_new(s);
+    if (!survey || es_own(survey, survey_close) != ES_OK) {
+        esi_free(survey);
+        search_note(s, 0, ESI_HOLD_UNKNOWN);
+        return;
+    }
+    if (!s->is_over)
+        survey_ask(survey, s->wait_ms);
+    for (size_t i = 0; i < survey->count; i++)
+        search_note(s, survey->all[i].id, survey->all[i].hold);
+    es_disown(survey);
+    survey_unref(survey);
+}
+
+/* ---- what is not a process ---- */
+
+enum { ENDS_MOST = 64 };
+
+struct ends {
+    struct esi_span span;
+    int count;
+    uint64_t owners[ENDS_MOST];
+};
+
+static void ends_look(struct esi_chan *chan, void *context)
+{
+    struct ends *ends = context;
+    if (esi_span_has(ends->span, (uintptr_t)chan->cargo.contract) && ends->count < ENDS_MOST)
+        ends->owners[ends->count++] = chan->owner[ESI_CHAN_IN];
+}
+
+static void search_others(struct search *s)
+{
+    struct ends ends = {.span = s->span};
+    esi_enter();
+    esi_chan_each(ends_look, &ends);
+    const bool is_blocking = esi_blocking_runs_within(s->span.start, s->span.end);
+    esi_leave();
+    for (int i = 0; i < ends.count; i++)
+        search_note(s, ends.owners[i], ESI_HOLD_CONTRACT);
+    search_note(s, 0, is_blocking ? ESI_HOLD_BLOCKING : ESI_HOLD_NONE);
+}
+
+/* A holder may pass its hold to a process that was asked before, and end. The second round finds that one. The
+ * count of spawns finds processes that do so all the time. */
+int64_t esi_holders_find(struct esi_span span, int64_t wait_ms, esi_holder_found *found, void *context)
+{
+    struct search s = {span, wait_ms, found, context, 0, false};
+    esi_watched_code.start = span.start;
+    esi_watched_code.size = span.end - span.start;
+    const uint32_t spawns = esi_watched_code.spawns;
+    for (int round = 0; round < 2 && s.count == 0; round++) {
+        search_processes(&s);
+        search_others(&s);
+    }
+    if (s.count == 0 && esi_watched_code.spawns != spawns)
+        search_note(&s, 0, ESI_HOLD_UNKNOWN);
+    esi_watched_code.size = 0;
+    return s.count;
+}

@@ -1,0 +1,72 @@
+/* layout.c - see layout.h. Both machines are little-endian. */
+#include "code/layout.h"
+
+#include <stdatomic.h>
+#include <string.h>
+#include "base/log.h"
+
+static bool is_signed(uint32_t kind)
+{
+    return kind == ESI_FIELD_I8 || kind == ESI_FIELD_I16 || kind == ESI_FIELD_I32 || kind == ESI_FIELD_I64;
+}
+
+static bool is_integer(uint32_t kind)
+{
+    return is_signed(kind) || kind == ESI_FIELD_U8 || kind == ESI_FIELD_U16 || kind == ESI_FIELD_U32 ||
+           kind == ESI_FIELD_U64;
+}
+
+static __int128 integer_read(const struct es_struct_field *field, const uint8_t *at)
+{
+    __int128 value = is_signed(field->kind) && at[field->size - 1] >> 7 ? -1 : 0;
+    memcpy(&value, at, field->size);
+    return value;
+}
+
+static bool field_convert(const struct es_struct_field *to_field, uint8_t *to,
+                          const struct es_struct_field *from_field, const uint8_t *from)
+{
+    if (is_integer(to_field->kind) && is_integer(from_field->kind)) {
+        __int128 value = integer_read(from_field, from);
+        memcpy(to, &value, to_field->size);
+        return integer_read(to_field, to) == value;
+    }
+    if (to_field->kind != from_field->kind)
+        return false;
+    bool is_shorter_text =
+        to_field->kind == ESI_FIELD_CHAR + ESI_FIELD_ARRAY && to_field->size < from_field->size;
+    for (size_t i = to_field->size - is_shorter_text; i < from_field->size; i++)
+        if (from[i]) /* only zeros may be cut off, and a text keeps one */
+            return false;
+    memcpy(to, from, to_field->size < from_field->size ? to_field->size : from_field->size);
+    return true;
+}
+
+static void layout_say_refused(const struct es_struct_descriptor *to_type,
+                               const struct es_struct_descriptor *from_type, const char *field)
+{
+    /* A message that stays in a mailbox is tried at each receive. relaxed: at worst the line is repeated. */
+    static _Atomic uintptr_t said;
+    uintptr_t both = (uintptr_t)to_type * 3 + (uintptr_t)from_type;
+    if (atomic_exchange_explicit(&said, both, memory_order_relaxed) != both)
+        esi_log(ESI_LOG_ERROR,
+                "a message %s of another version does not match: its field %s has another type, or a value "
+                "that does "
+                "not fit. Give the changed struct a new name",
+                to_type->name, field);
+}
+
+bool esi_layout_convert(const struct es_struct_descriptor *to_type, void *to,
+                        const struct es_struct_descriptor *from_type, const void *from)
+{
+    for (uint32_t i = 0; i < to_type->field_count; i++)
+        for (uint32_t k = 0; k < from_type->field_count; k++) {
+            const struct es_struct_field *a = &to_type->fields[i], *b = &from_type->fields[k];
+            if (strcmp(a->name, b->name) == 0 &&
+                !field_convert(a, (uint8_t *)to + a->offset, b, (const uint8_t *)from + b->offset)) {
+                layout_say_refused(to_type, from_type, a->name);
+                return false;
+            }
+        }
+    return true;
+}

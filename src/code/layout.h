@@ -1,0 +1,13 @@
+/* code/layout.h - converts a struct message of one version to the struct of that name in another. */
+#ifndef CODE_LAYOUT_H
+#define CODE_LAYOUT_H
+
+#include <engset/struct.h>
+
+/* Copies each field of `from` to the field of that name in `to`, which is zeroed. Integers and arrays may have
+ * another size, if the value fits. False: a field cannot be copied; the log says so, once for the two types.
+ * The types are the library's copies. In the runtime. */
+bool esi_layout_convert(const struct es_struct_descriptor *to_type, void *to,
+                        const struct es_struct_descriptor *from_type, const void *from);
+
+#endif

@@ -1,0 +1,271 @@
+/* member.c - see member.h. */
+#include "code/member.h"
+
+#include <engset/event.h>
+#include <stdio.h>
+#include <string.h>
+#include "base/alloc.h"
+#include "base/assert.h"
+#include "code/route.h"
+#include "platform/clock.h"
+#include "proc/call/call.h"
+#include "proc/schedule/schedule.h"
+
+ES_ATOMS(conversion_failed);
+
+struct esi_change esi_change = {.lock = PTHREAD_MUTEX_INITIALIZER};
+
+/* ---- the members ---- */
+
+struct esi_member *esi_member_find(uint64_t id)
+{
+    struct esi_map_node *node = esi_map_find(&esi_change.by_pid, (struct esi_key){id, 0});
+    return node ? ESI_CONTAINER_OF(node, struct esi_member, in_map) : NULL;
+}
+
+void esi_member_fail(uint64_t id, es_err error, const char *text)
+{
+    char whom[96];
+    if (esi_change.error != ES_OK)
+        return;
+    esi_print_whom(whom, sizeof whom, esi_from_local_pid(id));
+    esi_change.error = error;
+    snprintf(esi_change.why, sizeof esi_change.why, "%s: %.150s", whom, text);
+    esi_wake(esi_process_slot(esi_change.leader));
+}
+
+/* An event manager is concerned by the routes of all handlers: only it knows which of them it has. */
+static bool manager_is_concerned(bool *may_fail)
+{
+    bool is_concerned = false;
+    for (size_t i = 0; i < esi_change.routes.count; i++)
+        if (esi_change.routes.all[i].from->kind == ESI_PART_HANDLER) {
+            is_concerned = true;
+            *may_fail |= esi_route_may_fail(&esi_change.routes.all[i]);
+        }
+    return is_concerned;
+}
+
+struct esi_member *esi_member_add(uint64_t id, void (*function)(void))
+{
+    const struct esi_route *route = esi_route_from(&esi_change.routes, (const void *)(uintptr_t)function);
+    bool may_fail = route && esi_route_may_fail(route);
+    if (!route &&
+        ((uintptr_t)function != (uintptr_t)es_event_manager.main || !manager_is_concerned(&may_fail)))
+        return NULL;
+    struct esi_member *member = esi_alloc_zeroed(1, sizeof *member);
+    if (!member) {
+        esi_member_fail(id, ES_ENOMEM, "there is no memory to note it");
+        return NULL;
+    }
+    if (!esi_map_insert(&esi_change.by_pid, &member->in_map, (struct esi_key){id, 0})) {
+        esi_free(member);
+        return NULL;
+    }
+    member->is_supervisor = route && route->from->kind == ESI_PART_SUPERVISOR;
+    /* Supervisors without a name may come and go with the work. relaxed: a hint. */
+    member->is_needed =
+        member->is_supervisor && atomic_load_explicit(&esi_process_slot(id)->name, memory_order_relaxed);
+    member->is_lazy = !may_fail || esi_change.is_forced;
+    member->state = member->is_lazy ? ESI_MEMBER_LAZY : ESI_MEMBER_FREE;
+    member->older = esi_change.newest;
+    esi_change.newest = member;
+    esi_list_push_back(&esi_change.in_state[member->state], &member->in_state);
+    esi_change.count[member->state]++;
+    esi_change.count_of_route[route ? (size_t)(route - esi_change.routes.all) : esi_change.routes.count]++;
+    esi_change.total++;
+    return member;
+}
+
+void esi_member_go(struct esi_member *member, enum esi_member_state state)
+{
+    static const bool may[ESI_MEMBER_STATES][ESI_MEMBER_STATES] = {
+        [ESI_MEMBER_LAZY][ESI_MEMBER_WORKING] = true,  [ESI_MEMBER_FREE][ESI_MEMBER_ASKED] = true,
+        [ESI_MEMBER_ASKED][ESI_MEMBER_WORKING] = true, [ESI_MEMBER_WORKING][ESI_MEMBER_HELD] = true,
+        [ESI_MEMBER_WORKING][ESI_MEMBER_FREE] = true,  [ESI_MEMBER_HELD][ESI_MEMBER_WORKING] = true,
+        [ESI_MEMBER_HELD][ESI_MEMBER_RELEASED] = true, [ESI_MEMBER_RELEASED][ESI_MEMBER_WORKING] = true,
+    };
+    esi_assert(may[member->state][state] || state == ESI_MEMBER_DONE); /* its process may end in any state */
+    esi_list_remove(&member->in_state);
+    esi_change.count[member->state]--;
+    member->state = (uint8_t)state;
+    esi_list_push_back(&esi_change.in_state[state], &member->in_state);
+    esi_change.count[state]++;
+    esi_change.steps++;
+}
+
+void esi_member_flag(uint64_t id)
+{
+    struct esi_process *p = esi_process_slot(id);
+    /* A later process in the slot takes no harm from the flag. seq_cst: pairs with react_interlude(). */
+    if (esi_process_is(p, id))
+        atomic_fetch_or_explicit(&p->flags, ESI_FLAG_INTERLUDE, memory_order_seq_cst);
+}
+
+void esi_member_wake(uint64_t id)
+{
+    esi_member_flag(id);
+    esi_wake(esi_process_slot(id));
+}
+
+/* ---- a new process ---- */
+
+/* It sets its function and then reads the phase. The leader sets the phase and then reads all functions. With a
+ * seq_cst fence in each, at least one of them sees the other (I4). */
+const es_behaviour *esi_member_begins(struct esi_process *self, const es_behaviour *behaviour)
+{
+    for (const es_behaviour *asked = NULL; behaviour != asked;) {
+        asked = behaviour;
+        esi_process_set_function(self, (void (*)(void))asked->main);
+        atomic_thread_fence(memory_order_seq_cst);
+        if (esi_change.phase == ESI_CHANGE_NONE) {
+            behaviour = esi_version_current_of(asked);
+            continue;
+        }
+        pthread_mutex_lock(&esi_change.lock);
+        behaviour = esi_version_current_of(asked);
+        struct esi_member *member = behaviour == asked && esi_change.phase == ESI_CHANGE_PREPARED
+                                        ? esi_member_add(self->id, (void (*)(void))asked->main)
+                                        : NULL;
+        if (member && !member->is_lazy) {
+            esi_member_go(member, ESI_MEMBER_ASKED);
+            esi_member_flag(self->id);
+        }
+        pthread_mutex_unlock(&esi_change.lock);
+    }
+    struct esi_version *version = esi_version_at((uintptr_t)behaviour->main);
+    if (version)
+        atomic_fetch_add_explicit(&version->starts, 1, memory_order_relaxed); /* a figure */
+    return behaviour;
+}
+
+/* ---- the interlude ---- */
+
+enum deed { NOTHING, STAY, PREPARE, TRY, CHANGE, COMMIT, UNDO, GIVE_UP };
+
+static enum deed member_decide(const struct esi_member *member, enum esi_change_phase phase)
+{
+    switch (member ? member->state : ESI_MEMBER_DONE) {
+    case ESI_MEMBER_LAZY:
+        return phase == ESI_CHANGE_COMMITTED ? CHANGE : NOTHING;
+    case ESI_MEMBER_ASKED:
+        return phase == ESI_CHANGE_TRIED ? TRY : phase == ESI_CHANGE_PREPARED ? PREPARE : NOTHING;
+    case ESI_MEMBER_WORKING: /* an error has left the last interlude */
+        return member->has_crashed ? GIVE_UP : NOTHING;
+    case ESI_MEMBER_HELD:
+        return phase == ESI_CHANGE_COMMITTED ? COMMIT : phase == ESI_CHANGE_UNDONE ? UNDO : STAY;
+    case ESI_MEMBER_RELEASED:
+        return UNDO;
+    default:
+        return NOTHING;
+    }
+}
+
+/* Outside the runtime, as the next three functions. */
+static void member_note_failure(es_err error)
+{
+    char text[ESI_DETAIL_BYTES];
+    snprintf(text, sizeof text, "%s", es_last_detail());
+    uint64_t id = esi_enter()->id;
+    pthread_mutex_lock(&esi_change.lock);
+    esi_member_fail(id, error == ES_ENOMEM ? error : ES_EINVAL, text);
+    pthread_mutex_unlock(&esi_change.lock);
+    esi_leave();
+}
+
+static void member_undo(struct esi_member *member)
+{
+    if (member->move)
+        esi_move_undo(member->move);
+    member->move = NULL;
+}
+
+/* False: it has failed, and there is no move. After the commit it waits for memory. */
+static bool member_prepare(struct esi_member *member, bool is_committed)
+{
+    for (;;) {
+        member->move = esi_move_new(&esi_change.routes);
+        es_err error = !member->move ? es_fail(ES_ENOMEM, "there is no memory for its conversion")
+                                     : esi_move_prepare(member->move);
+        if (error == ES_OK)
+            return true;
+        if (error != ES_ENOMEM || !is_committed || (member->move && esi_change.is_forced)) {
+            member_note_failure(error);
+            member_undo(member);
+            return false;
+        }
+        member_undo(member);
+        es_sleep(1);
+    }
+}
+
+/* Returns the next state. `*ends`: it cannot go on. */
+static enum esi_member_state member_do(struct esi_member *member, enum deed deed, bool *ends)
+{
+    const bool is_committed = deed == CHANGE || (deed == GIVE_UP && member->is_lazy);
+    if (deed == PREPARE && member_prepare(member, false))
+        return ESI_MEMBER_HELD;
+    if (deed == TRY)
+        (void)member_prepare(member, false);
+    if (deed == COMMIT || (deed == CHANGE && member_prepare(member, true))) {
+        esi_move_commit(member->move);
+        return ESI_MEMBER_DONE;
+    }
+    member_undo(member);
+    *ends = is_committed;
+    return deed == UNDO ? ESI_MEMBER_FREE : ESI_MEMBER_DONE;
+}
+
+/* With the lock held. */
+static void member_finish(struct esi_member *member, enum esi_member_state state)
+{
+    const uint64_t now_ns = state == ESI_MEMBER_HELD || member->held_ns ? esi_clock_now_ns() : 0;
+    if (member->held_ns && now_ns - member->held_ns > esi_change.longest_pause_ns)
+        esi_change.longest_pause_ns = now_ns - member->held_ns;
+    member->held_ns = state == ESI_MEMBER_HELD ? now_ns : 0;
+    esi_member_go(member, state == ESI_MEMBER_FREE && esi_change.phase == ESI_CHANGE_UNDONE ? ESI_MEMBER_DONE
+                                                                                            : state);
+    if (esi_change.count[ESI_MEMBER_ASKED] + esi_change.count[ESI_MEMBER_WORKING] == 0 &&
+        (esi_change.phase < ESI_CHANGE_COMMITTED || esi_change.count[ESI_MEMBER_DONE] == esi_change.total))
+        esi_wake(esi_process_slot(esi_change.leader));
+}
+
+bool esi_member_interlude(struct esi_process *self)
+{
+    const struct esi_gen *gen = self->react_state;
+    bool ends = false;
+    if (gen->more && gen->more->again && !self->defers_frees) /* a callback was left: its work comes first */
+        return false;
+    pthread_mutex_lock(&esi_change.lock);
+    struct esi_member *member = esi_change.phase == ESI_CHANGE_NONE ? NULL : esi_member_find(self->id);
+    enum deed deed = member_decide(member, esi_change.phase);
+    if (deed != NOTHING && deed != STAY) {
+        if (deed != GIVE_UP)
+            esi_member_go(member, ESI_MEMBER_WORKING);
+        self->is_held = false;
+        pthread_mutex_unlock(&esi_change.lock);
+        esi_leave();
+        enum esi_member_state next = member_do(member, deed, &ends);
+        self = esi_enter();
+        pthread_mutex_lock(&esi_change.lock);
+        member_finish(member, next);
+        deed = next == ESI_MEMBER_HELD ? STAY : NOTHING;
+    }
+    pthread_mutex_unlock(&esi_change.lock);
+    self->is_held = deed == STAY;
+    if (ends)
+        esi_process_doom(self, es_from_atom(conversion_failed));
+    return true;
+}
+
+void esi_member_conversion_failed(struct esi_process *self, es_term reason)
+{
+    char text[ESI_DETAIL_BYTES];
+    int length = snprintf(text, sizeof text, "its conversion has crashed: ");
+    es_print(text + length, sizeof text - (size_t)length, reason);
+    pthread_mutex_lock(&esi_change.lock);
+    esi_member_find(self->id)->has_crashed = true;
+    esi_member_fail(self->id, ES_EINVAL, text);
+    pthread_mutex_unlock(&esi_change.lock);
+    esi_member_flag(self->id);
+}

@@ -1,0 +1,206 @@
+/* open.c - opens a release: finds the version to start in, and sets the hooks of the lower modules. */
+#include <engset/release.h>
+
+#include <engset/link.h>
+#include <engset/logger.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+#include "behaviour/part.h"
+#include "code/changeover.h"
+#include "code/commands.h"
+#include "code/handler.h"
+#include "code/layout.h"
+#include "code/member.h"
+#include "code/successor.h"
+#include "proc/node/hooks.h"
+#include "proc/node/node.h"
+#include "supervise/application.h"
+
+enum { TRIAL_MS = 600000, TRIAL_REDUCTIONS = 10000 };
+
+static struct esi_release *const release = &esi_release;
+static _Atomic(bool) is_open;
+
+static const struct esi_version_hooks version_hooks = {
+    .declares = esi_version_declares,
+    .is_current = esi_version_is_current,
+    .current = esi_version_current_of,
+    .candidate = esi_version_candidate_of,
+    .begins = esi_member_begins,
+    .goes_back = esi_release_goes_back,
+    .conversion_failed = esi_member_conversion_failed,
+};
+
+/* ---- the first version ---- */
+
+static es_err open_choose_first(char name[static ESI_VERSION_BYTES])
+{
+    const es_release_options *o = &release->options;
+    char lower[ESI_VERSION_BYTES];
+    if (o->version || o->builtin) {
+        snprintf(name, ESI_VERSION_BYTES, "%s", o->version ? o->version : o->builtin->version);
+        return ES_OK;
+    }
+    es_err error = esi_version_highest(o, NULL, name);
+    if (error == ES_OK && esi_version_highest(o, name, lower) == ES_OK)
+        return es_fail(ES_EINVAL,
+                       "%s has several versions, and no record of a good one: name one by --version",
+                       o->folder);
+    return error;
+}
+
+/* Takes an earlier good version if the last one cannot be loaded. */
+static es_err open_load_good(struct esi_version **out)
+{
+    char why[ESI_DETAIL_BYTES];
+    es_err error;
+    while ((error = esi_version_load(&release->options, esi_release_good(), false, out)) != ES_OK &&
+           error != ES_ENOMEM && release->record.good_count > 1) {
+        snprintf(why, sizeof why, "%s", es_last_detail());
+        es_log(ES_LOG_ERROR, "release: %s; the node starts in the good version before it", why);
+        esi_record_forget(&release->record, esi_release_good());
+    }
+    return error;
+}
+
+static es_err open_load_first(void)
+{
+    char name[ESI_VERSION_BYTES];
+    struct esi_version *version;
+    es_err error = esi_release_read();
+    if (error == ES_OK && !esi_release_good() && (error = open_choose_first(name)) == ES_OK)
+        esi_record_promote(&release->record, name);
+    if (error != ES_OK)
+        return error;
+    error = esi_successor_version()
+                ? esi_version_load(&release->options, esi_successor_version(), false, &version)
+                : open_load_good(&version);
+    if (error != ES_OK)
+        return error;
+    version->since_ns = es_now_ns();
+    release->is_on_trial = strcmp(version->name, esi_release_good()) != 0;
+    esi_version_make_current(version);
+    es_log(ES_LOG_NOTICE, "release: %s starts in version %s", version->application->name, version->name);
+    return ES_OK;
+}
+
+/* ---- opening ---- */
+
+/* An earlier node of this OS process has left its versions loaded: threads might still have run their code. */
+static es_err open_clear(void)
+{
+    const char *stays;
+    es_err error = ES_OK;
+    esi_changeover_clear();
+    esi_version_current = NULL;
+    esi_version_candidate = NULL;
+    for (int i = 0; i < ESI_VERSIONS && error == ES_OK; i++)
+        error = esi_versions[i].end ? esi_version_unload(&esi_versions[i], &stays) : ES_OK;
+    if (release->crashes_fd >= 0)
+        close(release->crashes_fd);
+    release->crashes_fd = -1;
+    release->is_recorded = false;
+    release->was_up = false;
+    release->is_on_trial = false;
+    release->trouble = ESI_TROUBLE_NONE;
+    release->good_crashes = 0;
+    release->good_time_ns = 0;
+    release->reductions = 0;
+    return error;
+}
+
+static es_err open_take_options(const es_release_options *o)
+{
+    char why[96];
+    if (!o->folder ||
+        (o->builtin && (!o->builtin->version || !esi_version_name_is_valid(o->builtin->version))))
+        return es_fail(
+            ES_EINVAL,
+            "a release needs a .folder, and its .builtin a .version of letters, digits and . _ + -");
+    if (!realpath(o->folder, release->folder))
+        return es_fail(ES_ENOTFOUND, "%s: %s", o->folder, strerror_r(*es_errno(), why, sizeof why));
+    release->options = *o;
+    release->options.folder = release->folder;
+    release->options.trial_ms = o->trial_ms ? o->trial_ms : TRIAL_MS;
+    release->options.trial_reductions = o->trial_reductions ? o->trial_reductions : TRIAL_REDUCTIONS;
+    return ES_OK;
+}
+
+static void open_close(void)
+{
+    esi_version_hooks = NULL;
+    esi_code_hooks.has_versions = false;
+    is_open = false;
+}
+
+static es_err open_all(const es_release_options *options)
+{
+    es_err error = open_clear();
+    if (error != ES_OK || (error = open_take_options(options)) != ES_OK)
+        return error;
+    esi_restart_init();
+    esi_version_hooks = &version_hooks;
+    esi_code_hooks.has_versions = true;
+    if ((error = open_load_first()) != ES_OK || (error = esi_successor_await_name()) != ES_OK)
+        return error;
+    if (es_pid_is_none(es_spawn_opt(ES_WITH(.name = "engset_release"), esi_release_server_main)))
+        return es_last_error();
+    if (options->node && (error = esi_release_join(options, options->node, false)) == ES_OK)
+        es_log(ES_LOG_NOTICE, "release: the node %s takes commands", options->node);
+    return error;
+}
+
+es_err es_release_open(const es_release_options *options)
+{
+    if (es_pid_is_none(es_self()))
+        return es_fail(ES_ENOPROC, "release_open: only a process may ask this");
+    if (atomic_exchange(&is_open, true))
+        return es_fail(ES_EEXIST, "release_open: this node has opened a release already");
+    es_err error = open_all(options);
+    if (error == ES_OK)
+        return ES_OK;
+    esi_successor_tell(false);
+    if (!esi_version_current) /* otherwise only the cluster is missing */
+        open_close();
+    return error;
+}
+
+/* ---- a program that is a release ---- */
+
+struct run {
+    const es_release_options *options;
+    struct esi_program program;
+};
+
+static void run_main(void *argument)
+{
+    struct run *run = argument;
+    if (es_release_open(run->options) != ES_OK) {
+        fprintf(stderr, "engset: %s\n", es_last_detail());
+        es_exit(es_am_error);
+    }
+    run->program.application = esi_version_current->application;
+    esi_program_main(&run->program);
+}
+
+int es_release_run(const es_release_options *options, es_args args, const es_options *node_options)
+{
+    struct run run = {options, {NULL, args}};
+    const int status = esi_run_to_the_end(run_main, &run, node_options);
+    /* A good version that does not start says more of the machine than of itself. */
+    if (status != 0 && run.program.application && (release->was_up || release->is_on_trial))
+        esi_release_node_crashes();
+    return status;
+}
+
+__attribute__((constructor(150))) static void open_register(void)
+{
+    static struct esi_node_hooks hooks = {.without_processes = open_close};
+    esi_node_hooks_add(&hooks);
+    esi_behaviour_hooks.interlude = esi_member_interlude;
+    esi_code_hooks.crashed = esi_release_crashed;
+    esi_code_hooks.node_crashes = esi_release_node_crashes;
+    esi_code_hooks.convert_struct = esi_layout_convert;
+}

@@ -1,0 +1,141 @@
+/* order.c - see order.h. */
+#include "code/order.h"
+
+#include <engset/match.h>
+#include <string.h>
+#include "code/version.h"
+
+ES_ATOMS(verb, version, extra, dry_run, again, kill_, restart, timeout_ms, service, steps, step_ms,
+         step_calls, key, at_random, idle_ms);
+
+enum { STEP_MS = 10000, STEP_CALLS = 20, IDLE_MS = 30000, WHOLE = 100 };
+/* Ten years: a sum of such times in nanoseconds still fits. */
+#define TIME_MOST_MS (INT64_C(10) * 365 * 24 * 3600 * 1000)
+
+static const char *const verb_names[] = {"status", "load", "upgrade", "promote", "rollback", "purge"};
+enum { VERBS = sizeof verb_names / sizeof *verb_names };
+
+const char *esi_order_verb_name(es_release_verb which)
+{
+    return verb_names[which];
+}
+
+static es_err order_bad_steps(void)
+{
+    return es_fail(ES_EINVAL, "the steps are at most %d rising numbers from 1 to 100", ESI_STEPS_MOST);
+}
+
+es_err esi_order_write(const es_release_command *c, es_term *out)
+{
+    es_term more = es_nil();
+    uint8_t shares[ESI_STEPS_MOST];
+    size_t count = 0;
+    es_atom name;
+    if ((unsigned)c->verb >= VERBS ||
+        es_atom_make(verb_names[c->verb], strlen(verb_names[c->verb]), &name) != ES_OK)
+        return es_fail(ES_EINVAL, "there is no such verb");
+    for (const int *step = c->proxy.steps; step && *step; step++) {
+        if (count == ESI_STEPS_MOST || *step < 0 || *step > WHOLE)
+            return order_bad_steps();
+        shares[count++] = (uint8_t)*step;
+    }
+    es_err error = c->extra ? es_parse_term(c->extra, &more) : ES_OK;
+    if (error != ES_OK)
+        return esi_fail_within(error, "extra");
+    *out = es_keep(ES_MAP(verb, name, version, c->version ? c->version : "", extra, more, dry_run, c->dry_run,
+                          again, c->again, kill_, c->kill, restart, c->restart, timeout_ms, c->timeout_ms,
+                          service, c->proxy.service ? c->proxy.service : "", steps, es_bytes(shares, count),
+                          step_ms, c->proxy.step_ms, step_calls, c->proxy.step_calls, key, c->proxy.key,
+                          at_random, c->proxy.at_random, idle_ms, c->proxy.idle_ms));
+    es_drop(more);
+    return ES_OK;
+}
+
+/* ---- reading. A key that is missing has its default; false: its value is wrong ---- */
+
+static bool read_text(es_term map, es_atom which, char *text, size_t room, const char **out)
+{
+    es_term value = es_map_get(map, es_from_atom(which));
+    es_bin bytes = {0};
+    if (!es_is_none(value) && (!es_get_bin(value, &bytes) || bytes.size >= room))
+        return false;
+    if (bytes.size > 0)
+        memcpy(text, bytes.data, bytes.size);
+    *out = bytes.size > 0 ? text : NULL;
+    return strlen(text) == bytes.size;
+}
+
+static bool read_number(es_term map, es_atom which, int64_t otherwise, int64_t *out)
+{
+    es_term value = es_map_get(map, es_from_atom(which));
+    if (!es_is_none(value) && (!es_get_int64(value, out) || *out < ES_INFINITY))
+        return false;
+    *out = *out == 0 ? otherwise : *out == ES_INFINITY || *out > TIME_MOST_MS ? TIME_MOST_MS : *out;
+    return true;
+}
+
+static bool is_on(es_term map, es_atom which)
+{
+    return es_is(es_map_get(map, es_from_atom(which)), es_am_true);
+}
+
+static bool read_steps(es_term map, int *out)
+{
+    static const uint8_t usual[] = {10, 50};
+    es_term value = es_map_get(map, es_from_atom(steps));
+    es_bin shares = {0};
+    int last = 0;
+    if (!es_is_none(value) && (!es_get_bin(value, &shares) || shares.size > ESI_STEPS_MOST))
+        return false;
+    if (shares.size == 0)
+        shares = es_bytes(usual, sizeof usual);
+    for (size_t i = 0; i < shares.size; i++) {
+        int share = ((const uint8_t *)shares.data)[i];
+        if (share <= last || share > WHOLE)
+            return false;
+        *out++ = last = share;
+    }
+    *out = last < WHOLE ? WHOLE : 0;
+    return true;
+}
+
+static bool read_verb(es_term map, es_release_verb *out)
+{
+    es_atom name;
+    for (int i = 0; i < VERBS && es_get_atom(es_map_get(map, es_from_atom(verb)), &name); i++)
+        if (strcmp(es_atom_text(name), verb_names[i]) == 0) {
+            *out = (es_release_verb)i;
+            return true;
+        }
+    return false;
+}
+
+es_err esi_order_read(es_term map, struct esi_order *out)
+{
+    es_release_command *c = &out->command;
+    int64_t element = 0;
+    *out = (struct esi_order){.extra = es_nil()};
+    if (!es_is_map(map) || !read_verb(map, &c->verb))
+        return es_fail(ES_EINVAL, "this node does not know the command");
+    if (!read_text(map, version, out->version, sizeof out->version, &c->version) ||
+        !read_text(map, service, out->service, sizeof out->service, &c->proxy.service))
+        return es_fail(ES_EINVAL, "the name of the version or of the service is too long, or no text");
+    if (!read_number(map, timeout_ms, 0, &c->timeout_ms) ||
+        !read_number(map, step_ms, STEP_MS, &c->proxy.step_ms) ||
+        !read_number(map, step_calls, STEP_CALLS, &c->proxy.step_calls) ||
+        !read_number(map, idle_ms, IDLE_MS, &c->proxy.idle_ms) || !read_number(map, key, 0, &element) ||
+        element > INT16_MAX)
+        return es_fail(ES_EINVAL, "a time, a count or the key is out of range");
+    if (!read_steps(map, out->steps))
+        return order_bad_steps();
+    if (!es_is_none(es_map_get(map, es_from_atom(extra))))
+        out->extra = es_map_get(map, es_from_atom(extra));
+    c->proxy.steps = out->steps;
+    c->proxy.key = (int)element;
+    c->proxy.at_random = is_on(map, at_random);
+    c->dry_run = is_on(map, dry_run);
+    c->again = is_on(map, again);
+    c->kill = is_on(map, kill_);
+    c->restart = is_on(map, restart);
+    return ES_OK;
+}

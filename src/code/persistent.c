@@ -1,0 +1,43 @@
+/* persistent.c - es_persistent(): named memory that outlives the versions of a module. */
+#include <engset/code.h>
+
+#include <pthread.h>
+#include <string.h>
+#include "base/alloc.h"
+#include "base/uninterrupted.h"
+
+struct persistent {
+    struct persistent *next;
+    size_t size_bytes;
+    _Alignas(16) char bytes[]; /* followed by the name */
+};
+
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* guards the list */
+static struct persistent *all;
+
+static struct persistent *persistent_find(const char *name, size_t name_bytes, size_t size_bytes)
+{
+    struct persistent *p = all;
+    while (p && strcmp(p->bytes + p->size_bytes, name) != 0)
+        p = p->next;
+    if (p || size_bytes > SIZE_MAX / 2 || !(p = esi_alloc_zeroed(1, sizeof *p + size_bytes + name_bytes)))
+        return p;
+    p->next = all;
+    p->size_bytes = size_bytes;
+    memcpy(p->bytes + size_bytes, name, name_bytes);
+    return all = p;
+}
+
+void *es_persistent(const char *name, size_t size_bytes)
+{
+    size_t name_bytes = strlen(name) + 1; /* a wild pointer faults without the lock */
+    uint32_t before = esi_uninterrupted_lock(&lock);
+    struct persistent *p = persistent_find(name, name_bytes, size_bytes);
+    esi_uninterrupted_unlock(&lock, before);
+    if (!p)
+        es_fail(ES_ENOMEM, "persistent: no memory for %s", name);
+    else if (p->size_bytes != size_bytes)
+        es_fail(ES_EINVAL, "persistent: %s has %zu bytes, not %zu: give the new type a new name", name,
+                p->size_bytes, size_bytes);
+    return p && p->size_bytes == size_bytes ? p->bytes : NULL;
+}

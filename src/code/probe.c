@@ -1,0 +1,136 @@
+/* probe.c - see probe.h. The variable ES_PROBE, "HASH/VERSION/FOLDER", tells the new OS process what to do. That
+ * writes the cause of a failure to its standard output, behind a mark. */
+#include "code/probe.h"
+
+#include <engset/child.h>
+#include <engset/stream.h>
+#include <limits.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/resource.h>
+#include <unistd.h>
+#include "supervise/application.h"
+
+enum { PROBE_MS = 5000, NS_PER_MS = 1000000, SAID_BYTES = 512 };
+/* Not 0 and 1, with which a constructor may call exit(). */
+enum { PROBE_IS_GOOD = 93, PROBE_IS_BAD = 94 };
+
+static const char mark[] = "\nES_PROBE: ";
+
+es_err esi_probe_application(const struct esi_loaded *loaded, const char *version, const es_application **out)
+{
+    const struct esi_copy *module = &loaded->files.all[loaded->files.count - 1];
+    struct esi_span span = esi_module_span(module->fd);
+    const es_application *application = esi_application_within(span.start, span.end, version);
+    if (!application)
+        return es_fail(
+            ES_EINVAL,
+            "%s is no module: it has no ES_APPLICATION(), or another copy of libengset than the program",
+            module->name);
+    if (!application->version || strcmp(application->version, version) != 0)
+        return es_fail(ES_EINVAL,
+                       "%s says that it is version %s: set .version = \"%s\" in its ES_APPLICATION()",
+                       module->name, application->version ? application->version : "(none)", version);
+    *out = application;
+    return ES_OK;
+}
+
+/* ---- the new OS process ---- */
+
+static es_err probe_try(const char *wish)
+{
+    static struct esi_loaded loaded;
+    char hash[ESI_HASH_DIGITS + 1], version[ESI_VERSION_BYTES];
+    const es_application *application;
+    int folder_at = 0;
+    if (sscanf(wish, "%64[^/]/%47[^/]/%n", hash, version, &folder_at) != 2 || folder_at == 0)
+        return es_fail(ES_EINVAL, "ES_PROBE is set: unset it");
+    es_err error = esi_files_open(wish + folder_at, version, true, &loaded.files);
+    if (error == ES_OK && strcmp(loaded.files.hash, hash) != 0)
+        error = es_fail(ES_EINVAL, "its files have changed while they were read");
+    if (error == ES_OK)
+        error = esi_module_load(&loaded);
+    if (error == ES_OK)
+        error = esi_probe_application(&loaded, version, &application);
+    if (error == ES_OK)
+        (void)esi_module_unload(&loaded);
+    return error;
+}
+
+/* Runs after the library's other constructors. */
+__attribute__((constructor(1000))) static void probe_main(void)
+{
+    const char *wish = secure_getenv("ES_PROBE");
+    if (!wish)
+        return;
+    (void)setrlimit(RLIMIT_CORE, &(struct rlimit){0, 0}); /* a core file would only be in the way */
+    if (probe_try(wish) == ES_OK)
+        _exit(PROBE_IS_GOOD);
+    (void)dprintf(STDOUT_FILENO, "%s%s", mark, es_last_detail()); /* the status refuses it, too */
+    _exit(PROBE_IS_BAD);
+}
+
+/* ---- the node ---- */
+
+/* Keeps the end of what the child writes. */
+static void probe_listen(int fd, int64_t deadline_ns, char said[static 2 * SAID_BYTES + 1])
+{
+    size_t length = 0;
+    for (int64_t got;
+         (got = es_read(fd, said + length, SAID_BYTES, deadline_ns)) > 0 && es_now_ns() < deadline_ns;) {
+        length += (size_t)got;
+        if (length > SAID_BYTES) {
+            memmove(said, said + length - SAID_BYTES, SAID_BYTES);
+            length = SAID_BYTES;
+        }
+    }
+    said[length] = '\0';
+    for (size_t i = 0; i < length; i++)
+        if (!said[i])
+            said[i] = ' ';
+}
+
+static es_err probe_judge(int status, const char *said)
+{
+    const char *why = strstr(said, mark);
+    if (status == PROBE_IS_GOOD)
+        return ES_OK;
+    if (status == PROBE_IS_BAD && why)
+        return es_fail(ES_EINVAL, "%s", why + strlen(mark));
+    if (status >= ES_CHILD_SIGNALED(0))
+        return es_fail(ES_EINVAL, "a constructor or destructor crashes (signal %d, %s)",
+                       status - ES_CHILD_SIGNALED(0), strsignal(status - ES_CHILD_SIGNALED(0)));
+    return es_fail(ES_EINVAL, "a constructor or destructor ends the program with status %d", status);
+}
+
+es_err esi_probe(const es_release_options *release, const char *version, const char *hash)
+{
+    char program[32], wish[PATH_MAX + 160], said[2 * SAID_BYTES + 1];
+    const int64_t limit_ms = release->probe_ms > 0 ? release->probe_ms : PROBE_MS;
+    es_child child;
+    int status = 0;
+    snprintf(program, sizeof program, "/proc/%d/exe", (int)getpid());
+    snprintf(wish, sizeof wish, "ES_PROBE=%s/%s/%s", hash, version, release->folder);
+    es_err error = es_child_start(&(es_child_options){.program = program,
+                                                      .name = "engset-probe",
+                                                      .environment = (const char *const[]){wish, NULL},
+                                                      .input = ES_CHILD_NULL,
+                                                      .output = ES_CHILD_PIPE,
+                                                      .error = ES_CHILD_AS_OUTPUT,
+                                                      .own_group = true,
+                                                      .stop_signal = SIGKILL},
+                                  &child);
+    if (error != ES_OK)
+        return error;
+    const int64_t deadline_ns = es_now_ns() + limit_ms * NS_PER_MS;
+    probe_listen(child.output, deadline_ns, said);
+    es_close(child.output);
+    if (es_child_wait(child, deadline_ns, &status) == ES_OK)
+        return probe_judge(status, said);
+    es_child_stop(child);
+    (void)!es_child_wait(child, ES_INFINITY, NULL);
+    return es_fail(ES_ETIMEOUT, "a constructor or destructor has not returned within %lld ms",
+                   (long long)limit_ms);
+}

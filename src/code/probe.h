@@ -1,0 +1,16 @@
+/* code/probe.h - tries a version in an OS process of its own, before the node loads it. */
+#ifndef CODE_PROBE_H
+#define CODE_PROBE_H
+
+#include <engset/release.h>
+#include "code/module.h"
+
+/* Starts this program again, which loads and unloads `version` in place of main(). Its files must have `hash`.
+ * ES_EINVAL, ES_ETIMEOUT, and the errors of es_child_start(). Process only. */
+es_err esi_probe(const es_release_options *release, const char *version, const char *hash);
+
+/* Finds the application of a module that is loaded, and checks that it is `version`. ES_EINVAL. Any thread. */
+es_err esi_probe_application(const struct esi_loaded *loaded, const char *version,
+                             const es_application **out);
+
+#endif

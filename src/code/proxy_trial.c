@@ -1,0 +1,192 @@
+/* proxy_trial.c - leads a proxy through its steps, and compares the two versions. */
+#include <engset/link.h>
+#include <stdio.h>
+#include <string.h>
+#include "code/commands.h"
+#include "code/proxy.h"
+#include "link/name.h"
+#include "supervise/proxied.h"
+
+enum { LOOK_MS = 5, NS_PER_MS = 1000000, DRAIN_MS = 600000, ANSWERS_MS = 1000, PROXIES_MOST = 64 };
+
+static struct esi_proxy_board *const board = &esi_proxy_board;
+
+/* Static: the next handler ends a trial whose handler has ended. */
+static struct {
+    bool runs;
+    struct esi_proxied child;
+    es_pid proxy, pids[ESI_SIDES];
+} trial;
+
+static struct esi_figures figures_of(enum esi_side side)
+{
+    return (struct esi_figures){
+        board->of[side].calls, board->of[side].errors, board->of[side].latency_ns, board->of[side].violations,
+        esi_release_crashes_of(side == ESI_OLD ? esi_version_current : esi_version_candidate)};
+}
+
+/* ---- the beginning ---- */
+
+static es_err trial_open(const struct esi_order *order, struct esi_version *version)
+{
+    es_atom name;
+    es_pid old =
+        es_atom_find(order->service, strlen(order->service), &name) == ES_OK ? es_whereis(name) : ES_NO_PID;
+    if (es_pid_is_none(old))
+        return es_fail(ES_ENOTFOUND, "no process has that name");
+    es_err error = esi_proxied_begin(old, &trial.child);
+    if (error != ES_OK)
+        return error;
+    trial.runs = true;
+    trial.pids[ESI_OLD] = old;
+    trial.pids[ESI_NEW] = trial.proxy = ES_NO_PID;
+    memset(board, 0, sizeof *board);
+    board->how = order->command.proxy;
+    esi_version_candidate = version;
+    if ((error = esi_proxied_twin(trial.child, &trial.pids[ESI_NEW])) != ES_OK)
+        return esi_fail_within(ES_EINVAL, "in version %s", version->name);
+    trial.proxy = es_spawn(esi_proxy_main, name);
+    if (es_pid_is_none(trial.proxy))
+        return es_last_error();
+    esi_proxy_tell(trial.proxy, ESI_PROXY_SIDE, ESI_OLD, old);
+    esi_proxy_tell(trial.proxy, ESI_PROXY_SIDE, ESI_NEW, trial.pids[ESI_NEW]);
+    return esi_name_move(name, trial.proxy) == ES_OK ? ES_OK : es_fail(ES_ECLOSED, "the proxy has ended");
+}
+
+/* ---- the steps ---- */
+
+static es_err trial_renew(enum esi_side side)
+{
+    es_info info;
+    es_pid pid;
+    if (es_process_info(trial.pids[side], &info))
+        return ES_OK;
+    es_err error = side == ESI_OLD ? esi_proxied_pid(trial.child, &pid) : esi_proxied_twin(trial.child, &pid);
+    if (error == ES_OK) {
+        trial.pids[side] = pid;
+        esi_proxy_tell(trial.proxy, ESI_PROXY_SIDE, side, pid);
+    }
+    return es_process_info(trial.child.supervisor, &info) ? ES_OK
+                                                          : es_fail(ES_ECLOSED, "its supervisor has ended");
+}
+
+/* Waits a moment, and sees whether the trial may go on. */
+static es_err trial_look(void)
+{
+    char why[ESI_WHY_BYTES];
+    es_info info;
+    es_sleep(LOOK_MS);
+    const struct esi_figures new = figures_of(ESI_NEW), old = figures_of(ESI_OLD);
+    if (esi_release.trouble == ESI_TROUBLE_ASKED)
+        return es_fail(ES_EPROTO, "it was rolled back by command");
+    if (esi_release.trouble != ESI_TROUBLE_NONE && esi_release.trouble != ESI_TROUBLE_STUCK)
+        return es_fail(ES_ECLOSED, "the node goes back to its known good version");
+    if (esi_trial_is_worse(&new, &old, why, sizeof why))
+        return es_fail(ES_EPROTO, "%s", why);
+    if (!es_process_info(trial.proxy, &info))
+        return es_fail(ES_ECLOSED, "the proxy has ended");
+    es_err error = trial_renew(ESI_OLD);
+    return error == ES_OK ? trial_renew(ESI_NEW) : error;
+}
+
+static void trial_say_side(enum esi_side side, const struct esi_version *version)
+{
+    const struct esi_figures f = figures_of(side);
+    esi_release_say("  version %s: %lld calls, %lld errors, %lld crashes, %.3f ms a call", version->name,
+                    (long long)f.calls, (long long)f.errors, (long long)f.crashes.count,
+                    f.calls ? (double)f.latency_ns / (double)f.calls / NS_PER_MS : 0);
+}
+
+static es_err trial_step(int share, int64_t limit_ms)
+{
+    const int64_t begun_ns = es_now_ns(),
+                  calls = board->of[ESI_NEW].calls + (share > 0 ? board->how.step_calls : 0);
+    es_err error = ES_OK;
+    board->share = share;
+    esi_release_tell("proxy: %d %% of the new conversations go to version %s", share,
+                     esi_version_candidate->name);
+    for (int64_t passed_ms = 0;
+         error == ES_OK && (passed_ms < board->how.step_ms || board->of[ESI_NEW].calls < calls);) {
+        if (passed_ms >= board->how.step_ms + limit_ms)
+            return es_fail(ES_ETIMEOUT,
+                           "the new version has had too few calls for a comparison: lower --step-calls");
+        error = trial_look();
+        passed_ms = (es_now_ns() - begun_ns) / NS_PER_MS;
+    }
+    if (error == ES_OK) {
+        trial_say_side(ESI_OLD, esi_version_current);
+        trial_say_side(ESI_NEW, esi_version_candidate);
+    }
+    return error;
+}
+
+/* Proxies of earlier trials may still stand for the service. */
+static int64_t trial_proxies(void)
+{
+    es_pid earlier[PROXIES_MOST];
+    es_info own, other;
+    int64_t count = es_members(esi_proxy_group(), earlier, PROXIES_MOST), same = 1;
+    for (int64_t i = 0; i < count && i < PROXIES_MOST && es_process_info(trial.proxy, &own); i++)
+        same += es_process_info(earlier[i], &other) && strcmp(own.label, other.label) == 0;
+    return same;
+}
+
+/* A monitor of the old process is a conversation, too. */
+static int64_t trial_old_conversations(void)
+{
+    es_info info;
+    const int64_t watchers =
+        es_process_info(trial.pids[ESI_OLD], &info) ? info.monitored_by - trial_proxies() : 0;
+    return board->of[ESI_OLD].conversations + (watchers > 0 ? watchers : 0);
+}
+
+static es_err trial_drain(int64_t limit_ms)
+{
+    const int64_t deadline_ns = es_now_ns() + limit_ms * NS_PER_MS;
+    es_err error = ES_OK;
+    if (trial_old_conversations() > 0)
+        esi_release_tell("proxy: %lld old conversations finish", (long long)trial_old_conversations());
+    while (error == ES_OK && trial_old_conversations() > 0 && es_now_ns() < deadline_ns)
+        error = trial_look();
+    if (error == ES_OK && trial_old_conversations() > 0)
+        esi_release_tell("proxy: the time is over: %lld old conversations go on with the new version",
+                         (long long)trial_old_conversations());
+    return error;
+}
+
+es_err esi_proxy_trial_run(const struct esi_order *order, struct esi_version *version)
+{
+    const int64_t limit_ms = order->command.timeout_ms ? order->command.timeout_ms : DRAIN_MS;
+    es_err error = trial_open(order, version);
+    if (error != ES_OK)
+        return esi_fail_within(error, "no proxy for %s", order->service);
+    error = trial_step(0, limit_ms); /* the proxy gets to know the conversations that go on */
+    for (const int *share = order->steps; error == ES_OK && *share; share++)
+        error = trial_step(*share, limit_ms);
+    return error == ES_OK ? trial_drain(limit_ms) : error;
+}
+
+/* ---- the end ---- */
+
+void esi_proxy_trial_end(bool takes_new)
+{
+    const enum esi_side side = takes_new ? ESI_NEW : ESI_OLD, other = takes_new ? ESI_OLD : ESI_NEW;
+    const int64_t deadline_ns = es_now_ns() + ANSWERS_MS * (int64_t)NS_PER_MS;
+    const bool has_proxy = !es_pid_is_none(trial.proxy);
+    if (!trial.runs)
+        return;
+    if (has_proxy)
+        esi_proxy_tell(trial.proxy, ESI_PROXY_ONLY, side, ES_NO_PID);
+    while (has_proxy && board->of[other].unanswered > 0 && es_now_ns() < deadline_ns)
+        es_sleep(1);
+    es_pid pid = esi_proxied_end(trial.child, trial.pids[ESI_NEW], takes_new);
+    if (es_pid_is_none(pid) &&
+        !es_pid_is_none(trial.pids[ESI_NEW])) /* the new version may have no such child */
+        es_send_exit(trial.pids[ESI_NEW], es_am_kill);
+    if (has_proxy)
+        esi_proxy_tell(trial.proxy, ESI_PROXY_LAST, side, pid);
+    esi_version_candidate = NULL;
+    trial.runs = false;
+    if (esi_release.trouble == ESI_TROUBLE_ASKED)
+        esi_release.trouble = ESI_TROUBLE_NONE;
+}

@@ -1,0 +1,144 @@
+/* purge.c - unloads versions that nothing holds. */
+#include <engset/link.h>
+#include <string.h>
+#include "code/changeover.h"
+#include "code/commands.h"
+#include "code/holders.h"
+#include "proc/call/call.h"
+
+enum { LISTED_MOST = 20, ROUNDS = 5, ROUND_MS = 20, ANSWER_MS = 1000 };
+enum { UNASKED_MS = 100 }; /* the handler may have to go back meanwhile */
+
+static const char *const hold_texts[] = {
+    [ESI_HOLD_RUNS] = "runs its code",
+    [ESI_HOLD_DESTRUCTOR] = "has one of its destructors, or one for its data",
+    [ESI_HOLD_LOG] = "is one of its log handlers",
+    [ESI_HOLD_POINTS] = "has a pointer to its code or data",
+    [ESI_HOLD_CONTRACT] = "has a conversation by one of its contracts",
+    [ESI_HOLD_BLOCKING] = "runs one of its functions for es_blocking()",
+    [ESI_HOLD_UNKNOWN] = "has not answered yet",
+};
+
+static bool purge_is_in_use(const struct esi_version *version)
+{
+    return version == esi_version_current || strcmp(version->name, esi_release_good()) == 0;
+}
+
+static es_err purge_unload(struct esi_version *version)
+{
+    const char *stays;
+    es_err error = esi_version_unload(version, &stays);
+    if (error == ES_OK && stays)
+        esi_release_tell("version %s is no longer used, but stays in memory: %s", version->name, stays);
+    else if (error == ES_OK)
+        esi_release_tell("version %s is unloaded", version->name);
+    return error;
+}
+
+/* ---- by command ---- */
+
+struct purge {
+    bool kills, lists;
+    int64_t count, unknown;
+};
+
+static bool is_supervisor(es_pid pid)
+{
+    /* relaxed: it has set the flag before it has answered the search. */
+    return atomic_load_explicit(&esi_process_slot(pid.id)->flags, memory_order_relaxed) & ESI_FLAG_DECIDES;
+}
+
+static bool purge_found(es_pid pid, enum esi_hold hold, void *context)
+{
+    struct purge *p = context;
+    char whom[96] = "something";
+    /* A supervisor that only has a child's spec from there would take all its children along. */
+    const bool kills = p->kills && !es_pid_is_none(pid) && hold != ESI_HOLD_UNKNOWN &&
+                       (hold == ESI_HOLD_RUNS || !is_supervisor(pid));
+    if (!es_pid_is_none(pid))
+        esi_print_whom(whom, sizeof whom, es_lend(pid));
+    if ((kills || p->lists) && ++p->count <= LISTED_MOST)
+        esi_release_say("  %s %s%s", whom, hold_texts[hold], kills ? ": killed" : "");
+    if (kills)
+        es_send_exit(pid, es_am_kill);
+    p->unknown += hold == ESI_HOLD_UNKNOWN;
+    return true;
+}
+
+/* Processes that are new or that end need a moment, so there are several rounds. The last one lists. */
+static es_err purge_one(struct esi_version *version, bool kills)
+{
+    struct purge p = {.kills = kills};
+    int64_t holders = 0;
+    if (version->is_builtin)
+        return es_fail(ES_EINVAL, "version %s is in the executable, which cannot be unloaded", version->name);
+    for (int round = 1; !p.lists; round++) {
+        p.lists = round == ROUNDS || (!kills && holders > p.unknown);
+        p.unknown = 0;
+        if ((holders = esi_holders_find(esi_version_span(version), ANSWER_MS, purge_found, &p)) == 0)
+            break;
+        if (!p.lists && (kills || holders == p.unknown))
+            es_sleep(ROUND_MS);
+    }
+    if (p.count > LISTED_MOST)
+        esi_release_say("  and %lld more", (long long)(p.count - LISTED_MOST));
+    if (holders == 0)
+        return purge_unload(version);
+    return es_fail(ES_EBUSY, "version %s stays loaded: it has %lld holders%s", version->name,
+                   (long long)holders,
+                   kills ? " that were not ended" : "; --kill ends the processes among them");
+}
+
+es_err esi_command_purge(const struct esi_order *order)
+{
+    struct esi_version *named = esi_version_named(order->version);
+    es_err error = esi_changeover_settle(false);
+    int count = 0;
+    if (error != ES_OK)
+        return error;
+    if (order->command.version && !named)
+        return es_fail(ES_ENOTFOUND, "version %s is not loaded", order->version);
+    if (named && purge_is_in_use(named))
+        return es_fail(ES_EINVAL, "version %s is the %s one", named->name,
+                       named == esi_version_current ? "current" : "known good");
+    if (named)
+        return purge_one(named, order->command.kill);
+    for (struct esi_version *v = esi_versions; v < esi_versions + ESI_VERSIONS; v++) {
+        if (!v->end || v->is_builtin || purge_is_in_use(v))
+            continue;
+        es_err result = purge_one(v, order->command.kill);
+        error = result == ES_OK ? error : result;
+        count++;
+    }
+    if (count == 0)
+        esi_release_say("no old version is loaded");
+    return error;
+}
+
+/* ---- by itself ---- */
+
+static bool first_is_enough(es_pid pid, enum esi_hold hold, void *context)
+{
+    (void)pid, (void)hold, (void)context;
+    return false;
+}
+
+/* The way back may lead over the versions in between. */
+static bool purge_is_on_the_way(const struct esi_version *version)
+{
+    return (strverscmp(version->name, esi_release_good()) < 0) !=
+               (strverscmp(version->name, esi_version_current->name) < 0) &&
+           !esi_record_refusal(&esi_release.record, version->name);
+}
+
+bool esi_purge_spent(void)
+{
+    bool is_done = true;
+    if (esi_changeover_settle(false) != ES_OK)
+        return false;
+    for (struct esi_version *v = esi_versions; v < esi_versions + ESI_VERSIONS; v++)
+        if (v->end && v->is_spent && !v->is_builtin && !purge_is_in_use(v) && !purge_is_on_the_way(v))
+            is_done &= esi_holders_find(esi_version_span(v), UNASKED_MS, first_is_enough, NULL) == 0 &&
+                       purge_unload(v) == ES_OK;
+    return is_done;
+}

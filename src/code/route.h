@@ -1,0 +1,18 @@
+/* code/route.h - finds the conversions that lead from one version to another. Only the release handler. */
+#ifndef CODE_ROUTE_H
+#define CODE_ROUTE_H
+
+#include "behaviour/move.h"
+#include "code/version.h"
+
+/* Finds a route for each behaviour and event handler that both versions have. Loads the versions in between that
+ * it needs. `extra` is copied. ES_EINVAL: a conversion is missing, and es_last_detail() names it. ES_ENOMEM, and
+ * the errors of esi_version_load(). */
+es_err esi_routes_open(const es_release_options *release, const struct esi_version *from,
+                       const struct esi_version *to, es_term extra, struct esi_routes *out);
+void esi_routes_close(struct esi_routes *routes);
+
+/* False: the route runs no code of the program, and cannot fail. Any thread. */
+bool esi_route_may_fail(const struct esi_route *route);
+
+#endif

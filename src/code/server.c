@@ -1,0 +1,173 @@
+/* server.c - takes commands, and decides who may give them. See handler.h. */
+#include <engset/link.h>
+#include <engset/logger.h>
+#include <engset/receive.h>
+#include <stdio.h>
+#include <string.h>
+#include "behaviour/retry.h"
+#include "code/handler.h"
+#include "code/order.h"
+#include "code/state.h"
+#include "dist/self.h"
+#include "proc/node/hooks.h"
+#include "proc/process/process.h"
+#include "proc/process/table.h"
+#include "proc/schedule/schedule.h"
+#include "term/atom.h"
+
+ES_ATOMS(command, confirm, line, done, engset_release_command);
+
+enum { CONFIRM_MS = 5000, AGAIN_MS = 10, LINE_BYTES = 600 };
+
+/* ---- who may ---- */
+
+static const char *node_of(es_pid client)
+{
+    return es_atom_text(client.node ? esi_atom_of_index(client.node) : es_node_name());
+}
+
+static const char *host_of(const char *node)
+{
+    const char *at = strchr(node, '@');
+    return at ? at + 1 : "";
+}
+
+static bool is_operator(const char *node)
+{
+    const char *host = host_of(node);
+    for (const char *const *name = esi_release.options.operators; name && *name; name++)
+        if (strcmp(*name, node) == 0)
+            return true;
+    return !esi_release.options.operators &&
+           (strcmp(host, host_of(es_atom_text(es_node_name()))) == 0 || strcmp(host, "localhost") == 0 ||
+            strcmp(host, "127.0.0.1") == 0 || strcmp(host, "::1") == 0);
+}
+
+/* A message can name any pid as its sender. Only that process gets the secret to send back. */
+static bool client_confirms(es_pid client, es_ref tag)
+{
+    uint64_t secret = 0;
+    bool is_confirmed = false;
+    if (client.node)
+        esi_secret_bytes(&secret, sizeof secret);
+    if (es_send(client, ES_TUPLE(tag, ES_TUPLE(confirm, es_self(), secret))) == ES_OK)
+        es_receive {
+            es_case(ES_TUPLE(confirm, secret))
+                is_confirmed = true;
+            es_after(CONFIRM_MS) {
+            }
+        }
+    return is_confirmed;
+}
+
+static es_err client_check(es_pid client, es_ref tag)
+{
+    if (client.node && esi_far_only_messages)
+        return es_fail(ES_EAUTH, "this node takes only messages from other nodes");
+    if (client.node && !is_operator(node_of(client)))
+        return es_fail(ES_EAUTH, "%s may not give commands to this node: add it by --operator",
+                       node_of(client));
+    return client_confirms(client, tag) ? ES_OK : es_fail(ES_EAUTH, "the command was not confirmed");
+}
+
+/* ---- one command ---- */
+
+static void session_say(es_pid client, es_ref tag, const char *text)
+{
+    es_send(client, ES_TUPLE(tag, ES_TUPLE(line, text)));
+}
+
+/* Another command runs. */
+static es_err session_meanwhile(es_pid client, es_ref tag, es_release_verb verb)
+{
+    char last[LINE_BYTES / 2], text[LINE_BYTES];
+    esi_release_last_line(last, sizeof last);
+    if (verb == ES_RELEASE_STATUS) {
+        snprintf(text, sizeof text, "version %s runs, and a command is under way: %s",
+                 es_atom_text(es_release_version()), last);
+        session_say(client, tag, text);
+        return ES_OK;
+    }
+    if (verb != ES_RELEASE_ROLLBACK || !esi_version_candidate)
+        return es_fail(ES_EBUSY, "another command is under way: wait for its end");
+    const es_atom before = es_release_version();
+    esi_enter();
+    esi_release_alarm(ESI_TROUBLE_ASKED);
+    esi_leave();
+    es_ref other = es_monitor(engset_release_command);
+    es_receive
+        es_case(ES_TUPLE(es_am_DOWN, other, ES_ANY, ES_ANY, ES_ANY)) {
+        }
+    if (!es_atom_equal(before, es_release_version()))
+        return es_fail(ES_EBUSY, "the upgrade has just ended: give the command again");
+    session_say(client, tag, "the proxy has gone back");
+    return ES_OK;
+}
+
+/* The name engset_release_command is the lock. */
+static es_err session_run(es_pid client, es_ref tag, es_term map)
+{
+    struct esi_order order;
+    es_err error = client_check(client, tag);
+    if (error != ES_OK || (error = esi_order_read(map, &order)) != ES_OK)
+        return error;
+    const es_release_verb verb = order.command.verb;
+    if (verb == ES_RELEASE_STATUS)
+        return es_pid_is_none(es_whereis(engset_release_command)) ? esi_release_handler_ask(client, tag, map)
+                                                                  : session_meanwhile(client, tag, verb);
+    es_log(ES_LOG_NOTICE, "release: %s asks for: %s%s%s", node_of(client), esi_order_verb_name(verb),
+           *order.version ? " " : "", order.version);
+    if ((error = es_register(engset_release_command, es_self())) != ES_OK)
+        return error == ES_ETAKEN ? session_meanwhile(client, tag, verb)
+                                  : es_fail(error, "there is no memory");
+    error = esi_release_handler_ask(client, tag, map);
+    (void)!es_unregister(engset_release_command);
+    return error;
+}
+
+static void session_main(es_term message)
+{
+    char why[ESI_DETAIL_BYTES];
+    es_pid client = ES_NO_PID;
+    es_ref tag = {0};
+    es_term map = es_none();
+    (void)!es_match(message, ES_TUPLE(command, &client, &tag, &map));
+    const es_err error = session_run(client, tag, map);
+    snprintf(why, sizeof why, "%s", error == ES_OK ? "" : es_last_detail());
+    if (error != ES_OK)
+        es_log(ES_LOG_WARNING, "release: a command of %s has failed: %s", node_of(client), why);
+    ESI_RETRY(es_send(client, ES_TUPLE(tag, ES_TUPLE(done, (int)error, why))));
+}
+
+/* ---- the server ---- */
+
+static es_ref server_start_handler(void)
+{
+    es_ref monitor;
+    es_pid handler;
+    while (es_pid_is_none(handler = es_spawn_monitor(&monitor, esi_release_handler_main)))
+        es_sleep(AGAIN_MS);
+    esi_release.handler = handler.id;
+    return monitor;
+}
+
+void esi_release_server_main(void)
+{
+    es_pid client;
+    es_ref tag;
+    es_term map;
+    es_set_group_leader(es_self(), es_self()); /* it does not end with an application */
+    esi_reserve_use(true);
+    for (es_ref handler = server_start_handler();;)
+        es_receive {
+            es_case(ES_TUPLE(command, &client, &tag, &map)) {
+                if (es_pid_is_none(es_spawn(session_main, ES_TUPLE(command, client, tag, map))))
+                    es_send(client,
+                            ES_TUPLE(tag, ES_TUPLE(done, (int)es_last_error(), "no process can be started")));
+            }
+            es_case(ES_TUPLE(es_am_DOWN, handler, ES_ANY, ES_ANY, ES_ANY))
+                handler = server_start_handler();
+            es_case(ES_ANY) {
+            }
+        }
+}

@@ -1,0 +1,225 @@
+/* state.c - see state.h. */
+#include "code/state.h"
+
+#include <engset/file.h>
+#include <engset/logger.h>
+#include <errno.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+#include "base/text.h"
+#include "base/uninterrupted.h"
+#include "platform/clock.h"
+#include "proc/process/kin.h"
+#include "proc/process/memory.h"
+#include "proc/schedule/schedule.h"
+#include "proc/schedule/worker.h"
+
+ES_ATOMS(line, trouble);
+
+enum { LINE_BYTES = 512, CRASHES_READ_BYTES = 8192 };
+
+struct esi_release esi_release = {.crashes_fd = -1};
+
+const char *esi_release_good(void)
+{
+    return esi_record_good(&esi_release.record, 0);
+}
+
+struct esi_crashes esi_release_crashes_of(const struct esi_version *version)
+{
+    return (struct esi_crashes){version->crashes, (int64_t)esi_clock_now_ns() - version->since_ns};
+}
+
+int64_t esi_release_reductions(const struct esi_version *version, int64_t *processes)
+{
+    int64_t sum = 0;
+    struct esi_kin kin;
+    *processes = 0;
+    for (uint64_t index = 0; esi_kin_next(&index, &kin);) {
+        es_info info;
+        if (!es_process_info(kin.pid, &info) ||
+            !esi_span_has(esi_version_span(version), (uintptr_t)info.function))
+            continue;
+        sum += info.reductions;
+        if (++*processes % 4096 == 0)
+            es_yield();
+    }
+    return sum;
+}
+
+/* ---- the files ---- */
+
+static const char *state_path(const char *name, char out[static PATH_MAX + 16])
+{
+    snprintf(out, PATH_MAX + 16, "%s/%s", esi_release.folder, name);
+    return out;
+}
+
+es_err esi_release_save(void)
+{
+    static char text[ESI_RECORD_BYTES];
+    char path[PATH_MAX + 16];
+    size_t length = esi_record_print(&esi_release.record, text);
+    es_err error =
+        esi_node.is_sim ? ES_OK : es_file_write_all(state_path("record", path), es_bytes(text, length));
+    esi_release.is_recorded |= error == ES_OK;
+    return error == ES_OK ? ES_OK : esi_fail_within(error, "the record cannot be written");
+}
+
+void esi_release_forget_crashes(void)
+{
+    if (esi_release.crashes_fd >= 0 && ftruncate(esi_release.crashes_fd, 0) != 0)
+        es_log(ES_LOG_WARNING, "release: the file crashes cannot be emptied");
+}
+
+/* The descriptor belongs to no process: a signal handler writes there. */
+static void state_read_crashes(void)
+{
+    char path[PATH_MAX + 16], text[CRASHES_READ_BYTES];
+    const int fd =
+        open(state_path("crashes", path), O_RDWR | O_APPEND | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0644);
+    esi_release.crashes_fd = fd;
+    if (fd < 0) {
+        es_log(ES_LOG_WARNING, "release: %s cannot be written: crashes of the node refuse no version", path);
+        return;
+    }
+    const off_t size = lseek(fd, 0, SEEK_END),
+                from = size > CRASHES_READ_BYTES ? size - CRASHES_READ_BYTES : 0;
+    const ssize_t got = pread(fd, text, sizeof text, from);
+    const char *first = got <= 0 ? NULL : from > 0 ? memchr(text, '\n', (size_t)got) : text;
+    if (!first ||
+        !esi_record_judge_crashes(&esi_release.record, first, (size_t)(text + got - first), time(NULL)))
+        return;
+    const struct esi_refusal *refusal = &esi_release.record.refused[esi_release.record.refused_count - 1];
+    es_log(ES_LOG_ERROR, "release: version %s is refused: %s", refusal->version, refusal->why);
+    if (esi_release_save() == ES_OK)
+        esi_release_forget_crashes();
+}
+
+es_err esi_release_read(void)
+{
+    char path[PATH_MAX + 16];
+    es_term text = es_none();
+    es_bin bytes = {0};
+    esi_release.record.good_count = esi_release.record.refused_count = 0;
+    if (esi_node.is_sim)
+        return ES_OK;
+    es_err error = es_file_read_all(state_path("record", path), &text);
+    if (error == ES_OK && es_get_bin(text, &bytes) &&
+        (error = esi_record_parse((const char *)bytes.data, bytes.size, &esi_release.record)) != ES_OK)
+        esi_fail_within(error, "%s is damaged, or of a later version of Engset; correct or remove it", path);
+    es_drop(text);
+    if (error != ES_OK && error != ES_ENOTFOUND)
+        return error;
+    esi_release.is_recorded = esi_release.record.good_count > 0;
+    state_read_crashes();
+    return ES_OK;
+}
+
+/* ---- lines ---- */
+
+static pthread_mutex_t last_lock = PTHREAD_MUTEX_INITIALIZER;
+static char last_line[LINE_BYTES];
+
+static void state_send(const char *text)
+{
+    if (!es_pid_is_none(esi_release.client))
+        es_send(esi_release.client, ES_TUPLE(esi_release.tag, ES_TUPLE(line, text)));
+}
+
+void esi_release_say(const char *format, ...)
+{
+    char text[LINE_BYTES];
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+    state_send(text);
+}
+
+void esi_release_tell(const char *format, ...)
+{
+    char text[LINE_BYTES] = "";
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+    es_log(ES_LOG_NOTICE, "release: %s", text);
+    uint32_t before = esi_uninterrupted_lock(&last_lock);
+    memcpy(last_line, text, sizeof text);
+    esi_uninterrupted_unlock(&last_lock, before);
+    state_send(text);
+}
+
+void esi_release_last_line(char *out, size_t size)
+{
+    uint32_t before = esi_uninterrupted_lock(&last_lock);
+    snprintf(out, size, "%s", last_line);
+    esi_uninterrupted_unlock(&last_lock, before);
+}
+
+/* ---- crashes ---- */
+
+void esi_release_alarm(enum esi_trouble what)
+{
+    enum esi_trouble none = ESI_TROUBLE_NONE;
+    struct esi_message *message;
+    /* Without memory the handler finds the trouble at its next look. */
+    if (atomic_compare_exchange_strong(&esi_release.trouble, &none, what) &&
+        esi_message_copy(es_from_atom(trouble), &message) == ES_OK &&
+        !esi_signal_push(esi_release.handler, message))
+        esi_message_free(message);
+}
+
+/* A process that traps exits may end itself with the reason that it was told. */
+static bool is_crash(es_term reason)
+{
+    return !es_is(reason, es_am_normal) && !es_is(reason, es_am_shutdown) && !es_is(reason, es_am_killed) &&
+           !(es_tuple_size(reason) == 2 && es_is(es_tuple_get(reason, 0), es_am_shutdown));
+}
+
+void esi_release_crashed(const struct esi_process *self, es_term reason)
+{
+    if (!esi_version_current || !is_crash(reason) || self->defers_frees)
+        return;
+    struct esi_version *version = self->has_behaviour ? NULL : esi_version_at((uintptr_t)self->react);
+    if (!version && !(version = esi_version_at((uintptr_t)self->function)))
+        return;
+    version->crashes++;
+    if (version == esi_version_current && esi_release.is_on_trial &&
+        esi_trial_crashes_too_often(esi_release_crashes_of(version),
+                                    (struct esi_crashes){esi_release.good_crashes, esi_release.good_time_ns}))
+        esi_release_alarm(ESI_TROUBLE_CRASHES);
+}
+
+bool esi_release_goes_back(const void *address)
+{
+    const struct esi_version *version = esi_version_at((uintptr_t)address);
+    if (!esi_release.is_on_trial || !version || version != esi_version_current || version->crashes == 0)
+        return false;
+    esi_enter();
+    esi_release_alarm(ESI_TROUBLE_INTENSITY);
+    esi_leave();
+    return esi_release.trouble != ESI_TROUBLE_STUCK;
+}
+
+void esi_release_node_crashes(void)
+{
+    const struct esi_version *version = esi_version_candidate ? esi_version_candidate : esi_version_current;
+    const int fd = esi_release.crashes_fd;
+    char bytes[ESI_VERSION_BYTES + 32];
+    if (!version || fd < 0)
+        return;
+    struct esi_text text;
+    esi_text_init(&text, bytes, sizeof bytes);
+    esi_text_str(&text, "\n"); /* the line before may be torn */
+    esi_text_str(&text, version->name);
+    esi_text_str(&text, " ");
+    esi_text_i64(&text, time(NULL));
+    esi_text_str(&text, "\n");
+    if (write(fd, bytes, text.length) > 0)
+        (void)fsync(fd); /* the node ends in any case */
+}

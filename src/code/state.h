@@ -1,0 +1,70 @@
+/* code/state.h - the release that this node has opened: its record on disk, the crashes of its versions, and the
+ * client that gets the lines of progress.
+ *
+ * It belongs to the release handler. The atomics (seq_cst) and the options are for any thread. */
+#ifndef CODE_STATE_H
+#define CODE_STATE_H
+
+#include <limits.h>
+#include "code/record.h"
+#include "code/trial.h"
+#include "code/version.h"
+
+/* Why the node goes back. */
+enum esi_trouble {
+    ESI_TROUBLE_NONE,
+    ESI_TROUBLE_CRASHES,
+    ESI_TROUBLE_INTENSITY,
+    ESI_TROUBLE_ASKED, /* by command, while a proxy runs */
+    ESI_TROUBLE_STUCK  /* it cannot go back */
+};
+
+struct esi_release {
+    es_release_options options; /* with the defaults, and the absolute path of the folder */
+    char folder[PATH_MAX];
+    struct esi_record record;
+    bool is_recorded;          /* the file has a known good version */
+    _Atomic(bool) was_up;      /* the application has been running */
+    int64_t reductions;        /* of the current version's processes, when its trial began */
+    _Atomic int crashes_fd;    /* -1: crashes of the node are not noted */
+    _Atomic(uint64_t) handler; /* its pid id */
+    _Atomic(bool) is_on_trial;
+    _Atomic(enum esi_trouble) trouble;
+    _Atomic int64_t good_crashes, good_time_ns; /* of the known good version, until the trial began */
+    es_pid client;                              /* none: no command runs */
+    es_ref tag;
+};
+extern struct esi_release esi_release;
+
+/* Returns the name of the known good version. */
+const char *esi_release_good(void);
+
+struct esi_crashes esi_release_crashes_of(const struct esi_version *version);
+
+/* Adds up the reductions of the living processes of `version`, and counts them. */
+int64_t esi_release_reductions(const struct esi_version *version, int64_t *processes);
+
+/* Reads the record and the crashes of the node, and refuses versions for these. ES_ESYNTAX, ES_EOS. */
+es_err esi_release_read(void);
+
+/* Writes the record. In a simulated world nothing is read or written. ES_EOS, ES_ENOMEM. */
+es_err esi_release_save(void);
+void esi_release_forget_crashes(void);
+
+/* Sends a line to the client. esi_release_tell() also logs it. */
+void esi_release_say(const char *format, ...) __attribute__((format(printf, 1, 2)));
+void esi_release_tell(const char *format, ...) __attribute__((format(printf, 1, 2)));
+
+/* Copies the last line that was logged. Any process. */
+void esi_release_last_line(char *out, size_t size);
+
+/* Notes the trouble if there is none yet, and wakes the handler. In the runtime. */
+void esi_release_alarm(enum esi_trouble trouble);
+
+/* For the hooks of these names. */
+struct esi_process;
+void esi_release_crashed(const struct esi_process *self, es_term reason);
+void esi_release_node_crashes(void);
+bool esi_release_goes_back(const void *address);
+
+#endif

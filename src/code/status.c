@@ -1,0 +1,72 @@
+/* status.c - says which versions the node has, and what they do. */
+#include <engset/link.h>
+#include <string.h>
+#include "code/commands.h"
+#include "code/proxy.h"
+
+enum { PROXIES_MOST = 64 };
+
+static const char *status_role(const struct esi_version *version)
+{
+    const bool is_good = strcmp(version->name, esi_release_good()) == 0;
+    if (version == esi_version_current)
+        return is_good ? "current, known good" : "current, on trial";
+    return is_good ? "known good" : version->is_spent ? "old" : "loaded";
+}
+
+static void status_say_version(const struct esi_version *version)
+{
+    const struct esi_files *files = &version->loaded.files;
+    int64_t processes;
+    (void)esi_release_reductions(version, &processes);
+    esi_release_say("  %-12s %-20s %7lld processes %5lld crashes  %s%.16s", version->name,
+                    status_role(version), (long long)processes, (long long)version->crashes,
+                    version->is_builtin ? "in the executable" : "sha256 ",
+                    version->is_builtin ? "" : files->all[files->count - 1].hash);
+}
+
+/* Lists the versions in their order. */
+static void status_say_versions(void)
+{
+    for (const struct esi_version *last = NULL, *next;; last = next) {
+        next = NULL;
+        for (const struct esi_version *v = esi_versions; v < esi_versions + ESI_VERSIONS; v++)
+            if (v->end && (!last || strverscmp(v->name, last->name) > 0) &&
+                (!next || strverscmp(v->name, next->name) < 0))
+                next = v;
+        if (!next)
+            return;
+        status_say_version(next);
+    }
+}
+
+static void status_say_proxies(void)
+{
+    es_pid proxies[PROXIES_MOST];
+    const int64_t count = es_members(esi_proxy_group(), proxies, PROXIES_MOST);
+    for (int64_t i = 0; i < count && i < PROXIES_MOST; i++) {
+        es_info info;
+        if (es_process_info(proxies[i], &info)) /* it monitors its callers, and the service */
+            esi_release_say("  %s: callers %lld, links %lld, monitors %lld", info.label,
+                            (long long)info.monitors - 1, (long long)info.links,
+                            (long long)info.monitored_by);
+    }
+}
+
+es_err esi_command_status(const struct esi_order *order)
+{
+    const struct esi_version *current = esi_version_current;
+    const struct esi_record *record = &esi_release.record;
+    (void)order;
+    esi_release_say("%s runs version %s since %lld s; the known good version is %s",
+                    current->application->name, current->name,
+                    (long long)(esi_release_crashes_of(current).time_ns / 1000000000), esi_release_good());
+    status_say_versions();
+    for (int i = 0; i < record->refused_count; i++)
+        esi_release_say("  %-12s refused: %s", record->refused[i].version, record->refused[i].why);
+    status_say_proxies();
+    if (es_release_predecessor().w)
+        esi_release_say("  the OS process before this one drains as %s",
+                        es_atom_text(es_release_predecessor()));
+    return ES_OK;
+}

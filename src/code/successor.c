@@ -1,0 +1,207 @@
+/* successor.c - see successor.h. */
+#include "code/successor.h"
+
+#include <engset/stream.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include "base/uninterrupted.h"
+#include "code/folder.h"
+
+enum { NAME_BYTES = 32, FDS_MOST = 16, NODE_BYTES = 256 };
+
+struct descriptors {
+    int count;
+    struct {
+        char name[NAME_BYTES];
+        int fd;
+    } all[FDS_MOST];
+};
+
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* guards these two */
+static struct descriptors to_pass, passed;
+
+/* Written before main(). */
+static char version[ESI_VERSION_BYTES], old_node[NODE_BYTES];
+static int old_socket = -1;
+
+static _Atomic uint64_t predecessor; /* an atom */
+
+/* ---- descriptors ---- */
+
+/* Returns -1 if there is none. */
+static int descriptors_take(struct descriptors *list, const char *name)
+{
+    for (int i = 0; i < list->count; i++)
+        if (strcmp(list->all[i].name, name) == 0) {
+            const int fd = list->all[i].fd;
+            list->all[i] = list->all[--list->count];
+            return fd;
+        }
+    return -1;
+}
+
+static bool descriptors_add(struct descriptors *list, const char *name, int fd)
+{
+    if (list->count == FDS_MOST)
+        return false;
+    snprintf(list->all[list->count].name, NAME_BYTES, "%s", name);
+    list->all[list->count++].fd = fd;
+    return true;
+}
+
+static bool is_valid_name(const char *name)
+{
+    const size_t length = strspn(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_");
+    return length > 0 && length < NAME_BYTES && !name[length];
+}
+
+es_err es_release_pass_fd(const char *name, int fd)
+{
+    if (!is_valid_name(name))
+        return es_fail(ES_EINVAL, "release_pass_fd: a name has 1 to %d letters, digits and _",
+                       NAME_BYTES - 1);
+    uint32_t before = esi_uninterrupted_lock(&lock);
+    (void)descriptors_take(&to_pass, name);
+    const bool fits = fd < 0 || descriptors_add(&to_pass, name, fd);
+    esi_uninterrupted_unlock(&lock, before);
+    return fits ? ES_OK
+                : es_fail(ES_ELIMIT, "release_pass_fd: at most %d descriptors are passed on", FDS_MOST);
+}
+
+int64_t es_release_take_fd(const char *name)
+{
+    if (!is_valid_name(name))
+        return es_fail(ES_ENOTFOUND, "release_take_fd: no descriptor can have that name");
+    uint32_t before = esi_uninterrupted_lock(&lock);
+    const int fd = descriptors_take(&passed, name);
+    esi_uninterrupted_unlock(&lock, before);
+    if (fd < 0)
+        return es_fail(ES_ENOTFOUND, "release_take_fd: no OS process has passed on %s", name);
+    const es_err error = es_own_fd(fd);
+    if (error == ES_OK)
+        return fd;
+    before = esi_uninterrupted_lock(&lock);
+    (void)descriptors_add(&passed, name, fd); /* it was there before */
+    esi_uninterrupted_unlock(&lock, before);
+    return error;
+}
+
+/* ---- both ---- */
+
+int64_t esi_successor_read(int socket, char *out, size_t size, int64_t deadline_ns)
+{
+    for (;;) {
+        const int64_t ready = es_wait_fd(socket, POLLIN, deadline_ns);
+        if (ready < 0)
+            return ready;
+        const ssize_t got = recv(socket, out, size, MSG_DONTWAIT);
+        if (got >= 0 || (*es_errno() != EAGAIN && *es_errno() != EINTR))
+            return got > 0 ? got : 0;
+    }
+}
+
+/* ---- the old OS process ---- */
+
+bool esi_successor_describe(const char *to, int socket, const char *node, posix_spawn_file_actions_t *actions,
+                            char out[static ESI_SUCCESSOR_VARIABLE_BYTES])
+{
+    uint32_t before = esi_uninterrupted_lock(&lock);
+    const struct descriptors list = to_pass;
+    esi_uninterrupted_unlock(&lock, before);
+    size_t length =
+        (size_t)snprintf(out, ESI_SUCCESSOR_VARIABLE_BYTES, "ES_SUCCESSOR=%.47s %d %.255s", to, socket, node);
+    /* A copy to the same number clears FD_CLOEXEC. */
+    bool is_done = posix_spawn_file_actions_adddup2(actions, socket, socket) == 0;
+    for (int i = 0; i < list.count; i++) {
+        length += (size_t)snprintf(out + length, ESI_SUCCESSOR_VARIABLE_BYTES - length, " %s=%d",
+                                   list.all[i].name, list.all[i].fd);
+        is_done &= posix_spawn_file_actions_adddup2(actions, list.all[i].fd, list.all[i].fd) == 0;
+    }
+    return is_done;
+}
+
+es_err esi_release_join(const es_release_options *options, const char *node, bool is_hidden)
+{
+    es_join_options how = options->join ? *options->join : (es_join_options){0};
+    how.hidden |= is_hidden;
+    how.port = is_hidden ? 0 : how.port;
+    return options->join_by ? options->join_by(node, &how) : es_node_join(node, &how);
+}
+
+/* ---- the new one ---- */
+
+static int keep_from_children(const char *number)
+{
+    const long fd = strtol(number, NULL, 10);
+    return fd > 2 && fd < INT32_MAX && fcntl((int)fd, F_SETFD, FD_CLOEXEC) == 0 ? (int)fd : -1;
+}
+
+/* Programs that this one starts get neither the variable nor the descriptors. */
+__attribute__((constructor(150))) static void successor_read_variable(void)
+{
+    const char *text = secure_getenv("ES_SUCCESSOR");
+    char name[NAME_BYTES], number[12];
+    int used = 0;
+    if (!text)
+        return;
+    if (sscanf(text, "%47s %11[0-9] %255s%n", version, number, old_node, &used) == 3)
+        old_socket = keep_from_children(number);
+    for (text += used; old_socket >= 0 && sscanf(text, " %31[^=]=%11[0-9]%n", name, number, &used) == 2;
+         text += used)
+        (void)descriptors_add(&passed, name, keep_from_children(number));
+    (void)unsetenv("ES_SUCCESSOR"); /* it fails only for an invalid name */
+}
+
+const char *esi_successor_version(void)
+{
+    return old_socket >= 0 ? version : NULL;
+}
+
+es_atom es_release_predecessor(void)
+{
+    return (es_atom){predecessor};
+}
+
+static void successor_say(const char *text)
+{
+    (void)!send(old_socket, text, strlen(text), MSG_NOSIGNAL); /* a closed socket is found at the next read */
+}
+
+static void successor_await_end(void)
+{
+    char byte;
+    es_set_group_leader(es_self(), es_self());
+    for (int64_t got = 1; got > 0 || got == ES_ENOMEM;)
+        got = esi_successor_read(old_socket, &byte, 1, ES_INFINITY);
+    predecessor = 0;
+}
+
+es_err esi_successor_await_name(void)
+{
+    char byte = 0;
+    es_atom node;
+    if (old_socket < 0)
+        return ES_OK;
+    if (es_atom_make(old_node, strlen(old_node), &node) != ES_OK)
+        return es_fail(ES_ENOMEM, "there is no atom for %s", old_node);
+    successor_say((const char[]){ESI_SUCCESSOR_LOADED, '\0'});
+    if (esi_successor_read(old_socket, &byte, 1, ES_INFINITY) != 1 || byte != ESI_SUCCESSOR_GO)
+        return es_fail(ES_ECLOSED, "the OS process before this one has given up the restart");
+    predecessor = node.w;
+    return es_pid_is_none(es_spawn(successor_await_end)) ? es_last_error() : ES_OK;
+}
+
+void esi_successor_tell(bool is_up)
+{
+    char text[300];
+    snprintf(text, sizeof text, "%c%s", is_up ? ESI_SUCCESSOR_UP : ESI_SUCCESSOR_FAILED,
+             is_up ? "" : es_last_detail());
+    if (old_socket >= 0)
+        successor_say(text);
+}

@@ -1,0 +1,47 @@
+/* code/successor.h - what one OS process passes to the next at a restart.
+ *
+ * The variable ES_SUCCESSOR has "VERSION SOCKET NODE NAME=FD ...". NODE is the name under which the old OS process
+ * drains. The two talk over SOCKET, a byte at a time:
+ *
+ *   new                                old
+ *   loads the version   --LOADED-->
+ *                       <---GO-----    has given up the node's name
+ *   joins, and starts   ----UP---->    drains; the socket closes when it ends
+ *
+ * FAILED and a text may come in place of LOADED and UP. */
+#ifndef CODE_SUCCESSOR_H
+#define CODE_SUCCESSOR_H
+
+#include <engset/release.h>
+#include <spawn.h>
+
+enum {
+    ESI_SUCCESSOR_LOADED = 'L',
+    ESI_SUCCESSOR_GO = 'G',
+    ESI_SUCCESSOR_UP = 'U',
+    ESI_SUCCESSOR_FAILED = 'F'
+};
+enum { ESI_SUCCESSOR_VARIABLE_BYTES = 1200 };
+
+/* Reads from the socket, which no process owns. 0: it is closed. ES_ETIMEOUT, ES_ENOMEM. Process only. */
+int64_t esi_successor_read(int socket, char *out, size_t size, int64_t deadline_ns);
+
+/* The old one: writes the variable with its name, and adds the descriptors to `actions`. False: no memory. */
+bool esi_successor_describe(const char *version, int socket, const char *node,
+                            posix_spawn_file_actions_t *actions,
+                            char out[static ESI_SUCCESSOR_VARIABLE_BYTES]);
+
+/* The new one. Returns the version to start in; NULL: this OS process is no successor, and the other functions do
+ * nothing. */
+const char *esi_successor_version(void);
+
+/* Says LOADED, and waits for GO. ES_ECLOSED. Process only. */
+es_err esi_successor_await_name(void);
+
+/* Says UP, or FAILED with es_last_detail(). Process only. */
+void esi_successor_tell(bool is_up);
+
+/* Joins the cluster as the options say, under `node`. */
+es_err esi_release_join(const es_release_options *options, const char *node, bool is_hidden);
+
+#endif

@@ -1,0 +1,43 @@
+/* trial.c - see trial.h. */
+#include "code/trial.h"
+
+#include <stdio.h>
+
+enum { LEAST_CRASHES = 5, CRASH_FACTOR = 10, LEAST_ERRORS = 5, LEAST_CALLS = 20, LATENCY_FACTOR = 3 };
+enum { SECOND_NS = 1000000000, MS_NS = 1000000 };
+
+static double crash_rate(struct esi_crashes crashes)
+{
+    return (double)crashes.count / (double)(crashes.time_ns > SECOND_NS ? crashes.time_ns : SECOND_NS);
+}
+
+bool esi_trial_crashes_too_often(struct esi_crashes new, struct esi_crashes old)
+{
+    return new.count >= LEAST_CRASHES &&crash_rate(new) >= CRASH_FACTOR *crash_rate(old);
+}
+
+static double for_each_call(int64_t sum, const struct esi_figures *figures)
+{
+    return figures->calls > 0 ? (double)sum / (double)figures->calls : 0;
+}
+
+bool esi_trial_is_worse(const struct esi_figures *new, const struct esi_figures *old, char *why, size_t size)
+{
+    double errors = for_each_call(new->errors, new), old_errors = for_each_call(old->errors, old);
+    double latency_ns = for_each_call(new->latency_ns, new), old_ns = for_each_call(old->latency_ns, old);
+    bool are_comparable = new->calls >= LEAST_CALLS && old->calls >= LEAST_CALLS;
+    if (esi_trial_crashes_too_often(new->crashes, old->crashes))
+        snprintf(why, size, "it has crashed %lld times, the old version %lld times",
+                 (long long)new->crashes.count, (long long)old->crashes.count);
+    else if (new->violations > 0 && old->violations == 0)
+        snprintf(why, size, "it has violated a contract");
+    else if (new->calls >= LEAST_CALLS &&new->errors >= LEAST_ERRORS && errors > 2 * old_errors + 0.01)
+        snprintf(why, size, "%.1f %% of its answers are errors, of the old version's %.1f %%", 100 * errors,
+                 100 * old_errors);
+    else if (are_comparable && latency_ns > LATENCY_FACTOR * old_ns + MS_NS)
+        snprintf(why, size, "it answers in %.2f ms, the old version in %.2f ms", latency_ns / MS_NS,
+                 old_ns / MS_NS);
+    else
+        return false;
+    return true;
+}

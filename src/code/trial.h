@@ -1,0 +1,28 @@
+/* code/trial.h - decides whether a new version is worse than the old one. No clock, no memory, no messages. */
+#ifndef CODE_TRIAL_H
+#define CODE_TRIAL_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+/* The crashes of a version in the time that it ran. */
+struct esi_crashes {
+    int64_t count, time_ns;
+};
+
+/* True: the new version has crashed at least 5 times, and 10 times as often as the old one. A time of less than a
+ * second counts as a second: a few crashes in a row say little about a rate. */
+bool esi_trial_crashes_too_often(struct esi_crashes new, struct esi_crashes old);
+
+/* What a proxy has seen of one version. */
+struct esi_figures {
+    int64_t calls, errors, latency_ns; /* calls that were answered, and the sum of their times */
+    int64_t violations;                /* its process has ended for the violation of a contract */
+    struct esi_crashes crashes;
+};
+
+/* True: the new version is worse, and `why` says in what. */
+bool esi_trial_is_worse(const struct esi_figures *new, const struct esi_figures *old, char *why, size_t size);
+
+#endif

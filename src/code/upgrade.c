@@ -1,0 +1,345 @@
+/* upgrade.c - the commands that change the current or the known good version. */
+#include <engset/logger.h>
+#include <stdio.h>
+#include <string.h>
+#include "code/changeover.h"
+#include "code/commands.h"
+#include "proc/process/process.h"
+#include "supervise/application.h"
+
+enum { CHANGE_MS = 5000, NS_PER_MS = 1000000, START_REDUCTIONS = 10, LOOK_AGAIN_MS = 10000 };
+
+static struct esi_release *const release = &esi_release;
+
+/* ---- the record ---- */
+
+static struct esi_record record_before;
+
+/* Writes the record. If that fails, it is as record_before. */
+static es_err upgrade_save(void)
+{
+    es_err error = esi_release_save();
+    if (error != ES_OK)
+        release->record = record_before;
+    return error;
+}
+
+/* ---- the change ---- */
+
+static void upgrade_say_route(const struct esi_route *route, int64_t processes)
+{
+    const char *how = !route                                     ? "their handlers change over"
+                      : route->from->kind == ESI_PART_SUPERVISOR ? "new specification"
+                      : route->step_count > 0                    ? "state converted"
+                      : esi_route_may_fail(route)                ? "state checked"
+                                                                 : "state as it is";
+    esi_release_say("  %-24s %7lld %s  %s", route ? route->from->name : "event managers",
+                    (long long)processes, processes == 1 ? "process  " : "processes", how);
+}
+
+static void upgrade_begin_count(struct esi_version *version)
+{
+    version->crashes = version->starts = 0;
+    version->since_ns = es_now_ns();
+}
+
+/* The trial begins before the commit: the first crashes may come at once. */
+static es_err upgrade_change(struct esi_changeover *change, struct esi_routes *routes)
+{
+    struct esi_version *from = esi_version_current;
+    const bool was_on_trial = release->is_on_trial,
+               is_good = strcmp(change->to->name, esi_release_good()) == 0;
+    int64_t processes;
+    if (!was_on_trial) {
+        release->good_crashes = from->crashes;
+        release->good_time_ns = esi_release_crashes_of(from).time_ns;
+    }
+    upgrade_begin_count(change->to);
+    release->is_on_trial = was_on_trial || !is_good;
+    es_err error = esi_changeover_run(change, routes);
+    if (error != ES_OK) {
+        release->is_on_trial = was_on_trial;
+        if (!was_on_trial)
+            release->trouble = ESI_TROUBLE_NONE;
+        return error;
+    }
+    release->is_on_trial = !is_good;
+    if (is_good || release->trouble == ESI_TROUBLE_STUCK || change->to->crashes == 0)
+        release->trouble = ESI_TROUBLE_NONE;
+    from->is_spent = change->to->is_spent = true;
+    esi_applications_renew();
+    release->reductions = is_good ? 0 : esi_release_reductions(change->to, &processes);
+    return ES_OK;
+}
+
+static es_err upgrade_change_to(struct esi_version *to, const struct esi_order *order)
+{
+    const es_release_command *command = &order->command;
+    const struct esi_version *from = esi_version_current;
+    struct esi_changeover change = {
+        .mode = command->dry_run ? ESI_CHANGEOVER_DRY : ESI_CHANGEOVER_WHOLE,
+        .to = to,
+        .timeout_ms = command->timeout_ms && !command->proxy.service ? command->timeout_ms : CHANGE_MS,
+        .tell = upgrade_say_route};
+    struct esi_routes routes;
+    const int64_t begun_ns = es_now_ns();
+    es_err error = esi_routes_open(&release->options, from, to, order->extra, &routes);
+    if (error == ES_OK)
+        error = command->dry_run ? esi_changeover_run(&change, &routes) : upgrade_change(&change, &routes);
+    if (error != ES_OK)
+        return esi_fail_within(error, "version %s stays", from->name);
+    if (command->dry_run)
+        esi_release_say("dry run: %lld processes can change from %s to %s; nothing has changed",
+                        (long long)change.processes, from->name, to->name);
+    else
+        esi_release_tell("version %s runs%s: %lld processes changed over from %s in %.1f ms; the longest "
+                         "pause was %.1f ms",
+                         to->name, release->is_on_trial ? ", on trial" : "",
+                         (long long)(change.processes - change.late), from->name,
+                         (double)(es_now_ns() - begun_ns) / NS_PER_MS,
+                         (double)change.longest_pause_ns / NS_PER_MS);
+    if (change.late > 0 && !command->dry_run)
+        esi_release_say("%lld more change over when their callback has returned", (long long)change.late);
+    return ES_OK;
+}
+
+/* ---- load and upgrade ---- */
+
+static es_err upgrade_needs_version(const struct esi_order *order)
+{
+    return order->command.version ? ES_OK : es_fail(ES_EINVAL, "the version is missing");
+}
+
+es_err esi_command_load(const struct esi_order *order)
+{
+    struct esi_version *version;
+    es_err error = upgrade_needs_version(order);
+    if (error == ES_OK)
+        error = esi_version_load(&release->options, order->version, true, &version);
+    if (error != ES_OK)
+        return error;
+    version->is_spent = false;
+    esi_release_say("version %s is loaded", version->name);
+    return ES_OK;
+}
+
+static es_err upgrade_check_routes(const struct esi_version *from, const struct esi_version *to)
+{
+    struct esi_routes routes;
+    es_err error = esi_routes_open(&release->options, from, to, es_nil(), &routes);
+    if (error == ES_OK)
+        esi_routes_close(&routes);
+    return error;
+}
+
+/* Finds all that can be known before a process is asked. */
+static es_err upgrade_check(const struct esi_version *to)
+{
+    struct esi_version *good;
+    es_term settings = es_none();
+    if (to == esi_version_current)
+        return es_fail(ES_EEXIST, "version %s runs already", to->name);
+    for (const char *const *need = to->application->needs; need && *need; need++)
+        if (!es_application_runs(*need))
+            return es_fail(ES_EINVAL,
+                           "version %s needs the application %s, which does not run: upgrade with --restart",
+                           to->name, *need);
+    es_err error = to->application->env ? es_parse_term(to->application->env, &settings) : ES_OK;
+    es_drop(settings);
+    if (error != ES_OK)
+        return esi_fail_within(error == ES_ENOMEM ? error : ES_EINVAL, "the .env of version %s", to->name);
+    if ((error = upgrade_check_routes(esi_version_current, to)) != ES_OK)
+        return error;
+    if ((error = esi_version_load(&release->options, esi_release_good(), false, &good)) == ES_OK &&
+        good != to)
+        error = upgrade_check_routes(to, good);
+    return error == ES_OK ? ES_OK : esi_fail_within(error, "there is no way back");
+}
+
+/* A later start must find the known good version, and must not refuse the new one for its earlier crashes. */
+static es_err upgrade_note(const char *version)
+{
+    const bool is_refused = esi_record_refusal(&release->record, version);
+    if (!is_refused && release->is_recorded)
+        return ES_OK;
+    record_before = release->record;
+    if (is_refused) {
+        esi_record_forget(&release->record, version);
+        esi_release_forget_crashes();
+    }
+    return upgrade_save();
+}
+
+static void upgrade_refuse(const char *version, const char *why)
+{
+    esi_record_refuse(&release->record, version, why);
+    if (esi_release_save() != ES_OK)
+        es_log(ES_LOG_ERROR,
+               "release: version %s is refused only until the node ends: the record cannot be written",
+               version);
+}
+
+static es_err upgrade_by_proxy(struct esi_version *to, const struct esi_order *order)
+{
+    char why[ESI_DETAIL_BYTES];
+    upgrade_begin_count(to);
+    es_err error = esi_proxy_trial_run(order, to);
+    if (error == ES_OK)
+        error = upgrade_change_to(to, order);
+    snprintf(why, sizeof why, "%s", es_last_detail());
+    esi_proxy_trial_end(error == ES_OK);
+    if (error == ES_EPROTO) {
+        upgrade_refuse(to->name, why);
+        return es_fail(error, "version %s is refused, and %s stays: %.150s", to->name,
+                       esi_version_current->name, why);
+    }
+    return error == ES_OK ? ES_OK : es_fail(error, "%s", why);
+}
+
+static es_err upgrade_carry_out(const struct esi_order *order)
+{
+    const es_release_command *command = &order->command;
+    struct esi_version *to;
+    es_err error;
+    if (command->restart && (command->dry_run || command->proxy.service))
+        return es_fail(ES_EINVAL, "a restart has no dry run and no proxy");
+    if (command->restart)
+        return (error = upgrade_note(order->version)) == ES_OK ? esi_restart(order) : error;
+    const bool was_loaded = esi_version_named(order->version);
+    if ((error = esi_version_load(&release->options, order->version, true, &to)) != ES_OK)
+        return error;
+    to->is_spent |= !was_loaded;
+    if ((error = upgrade_check(to)) != ES_OK ||
+        (!command->dry_run && (error = upgrade_note(to->name)) != ES_OK))
+        return error;
+    return command->proxy.service && !command->dry_run ? upgrade_by_proxy(to, order)
+                                                       : upgrade_change_to(to, order);
+}
+
+/* A refused version stays refused if the upgrade fails. */
+es_err esi_command_upgrade(const struct esi_order *order)
+{
+    const char *refusal = esi_record_refusal(&release->record, order->version);
+    char before[ESI_WHY_BYTES], why[ESI_DETAIL_BYTES];
+    es_err error = upgrade_needs_version(order);
+    if (error != ES_OK)
+        return error;
+    if (refusal && !order->command.again && !order->command.dry_run)
+        return es_fail(ES_EINVAL, "version %s is refused: %.150s. --again tries it once more", order->version,
+                       refusal);
+    snprintf(before, sizeof before, "%s", refusal ? refusal : "");
+    error = upgrade_carry_out(order);
+    if (error == ES_OK || !refusal || esi_record_refusal(&release->record, order->version))
+        return error;
+    snprintf(why, sizeof why, "%s", es_last_detail());
+    upgrade_refuse(order->version, before);
+    return es_fail(error, "%s", why);
+}
+
+/* ---- known good ---- */
+
+es_err esi_command_promote(const struct esi_order *order)
+{
+    const struct esi_version *current = esi_version_current;
+    if (order && order->command.version && strcmp(order->version, current->name) != 0)
+        return es_fail(ES_EINVAL, "version %s runs, not %s: upgrade first", current->name, order->version);
+    record_before = release->record;
+    esi_record_promote(&release->record, current->name);
+    es_err error = upgrade_save();
+    if (error != ES_OK)
+        return error;
+    esi_release_forget_crashes();
+    release->is_on_trial = false;
+    release->trouble = ESI_TROUBLE_NONE;
+    esi_release_tell("version %s is known good", current->name);
+    return ES_OK;
+}
+
+int64_t esi_upgrade_see_to_trial(void)
+{
+    const struct esi_version *current = esi_version_current;
+    const int64_t trial_ms = release->options.trial_ms;
+    int64_t processes;
+    if (!release->is_on_trial || trial_ms == ES_INFINITY || release->trouble != ESI_TROUBLE_NONE)
+        return ES_INFINITY;
+    const int64_t left_ms = trial_ms - esi_release_crashes_of(current).time_ns / NS_PER_MS;
+    if (left_ms > 0)
+        return left_ms;
+    const int64_t used = esi_release_reductions(current, &processes) - release->reductions;
+    if ((used > 0 ? used : 0) + START_REDUCTIONS * current->starts >= release->options.trial_reductions &&
+        esi_command_promote(NULL) != ES_OK)
+        es_log(ES_LOG_ERROR, "release: version %s stays on trial: the record cannot be written",
+               current->name);
+    return trial_ms < LOOK_AGAIN_MS ? trial_ms : LOOK_AGAIN_MS;
+}
+
+/* ---- going back ---- */
+
+es_err esi_command_rollback(const struct esi_order *order)
+{
+    const struct esi_version *from = esi_version_current;
+    const char *name = esi_record_good(&release->record, release->is_on_trial ? 0 : 1);
+    struct esi_version *to;
+    if (!name)
+        return es_fail(ES_ENOTFOUND, "no version was good before %s: name another one by upgrade",
+                       from->name);
+    es_err error = esi_version_load(&release->options, name, false, &to);
+    if (error != ES_OK)
+        return error;
+    to->is_spent = true;
+    if (order->command.dry_run)
+        return upgrade_change_to(to, order);
+    record_before = release->record;
+    esi_record_refuse(&release->record, from->name, "it was rolled back by command");
+    if ((error = upgrade_change_to(to, order)) != ES_OK)
+        release->record = record_before;
+    else if (esi_release_save() != ES_OK)
+        esi_release_tell(
+            "the record cannot be written: after a restart the node does not know of this rollback");
+    return error;
+}
+
+static void upgrade_explain(const struct esi_version *bad, char why[static ESI_WHY_BYTES])
+{
+    const struct esi_crashes crashes = esi_release_crashes_of(bad);
+    if (release->trouble == ESI_TROUBLE_INTENSITY)
+        snprintf(why, ESI_WHY_BYTES, "a supervisor would have given up, after %lld crashes",
+                 (long long)crashes.count);
+    else
+        snprintf(why, ESI_WHY_BYTES,
+                 "it has crashed %lld times in %.1f s, and version %s %lld times in %.1f s",
+                 (long long)crashes.count, (double)crashes.time_ns / 1e9, esi_release_good(),
+                 (long long)release->good_crashes, (double)release->good_time_ns / 1e9);
+}
+
+void esi_upgrade_go_back(void)
+{
+    const struct esi_version *bad = esi_version_current;
+    struct esi_changeover change = {.mode = ESI_CHANGEOVER_FORCED, .timeout_ms = CHANGE_MS};
+    struct esi_routes routes;
+    char why[ESI_WHY_BYTES], cause[ESI_DETAIL_BYTES];
+    if (!release->is_on_trial || release->trouble == ESI_TROUBLE_ASKED) {
+        release->trouble = ESI_TROUBLE_NONE;
+        return;
+    }
+    upgrade_explain(bad, why);
+    es_err error = esi_version_load(&release->options, esi_release_good(), false, &change.to);
+    if (error == ES_OK &&
+        (error = esi_routes_open(&release->options, bad, change.to, es_nil(), &routes)) == ES_OK)
+        error = upgrade_change(&change, &routes);
+    if (error == ES_EBUSY || error == ES_ENOMEM) { /* the handler tries again */
+        if (!esi_record_refusal(&release->record, bad->name))
+            upgrade_refuse(bad->name, why);
+        return;
+    }
+    snprintf(cause, sizeof cause, "%s", es_last_detail());
+    if (error == ES_OK) {
+        es_log(ES_LOG_ERROR, "release: version %s is refused, and %s runs again: %s", bad->name,
+               change.to->name, why);
+    } else {
+        release->trouble = ESI_TROUBLE_STUCK;
+        es_log(ES_LOG_ERROR, "release: version %s is refused: %s. Only a restart leads back: %s", bad->name,
+               why, cause);
+    }
+    upgrade_refuse(bad->name, why);
+}

@@ -1,0 +1,307 @@
+/* version.c - see version.h. The disk and the loader are used in a thread of es_blocking(): no scheduler waits for
+ * them, and a fault in a constructor ends the node. */
+#include "code/version.h"
+
+#include <engset/blocking.h>
+#include <engset/logger.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+#include "base/alloc.h"
+#include "behaviour/part.h"
+#include "behaviour/retry.h"
+#include "code/probe.h"
+#include "proc/process/process.h"
+#include "proc/schedule/worker.h"
+
+struct esi_version esi_versions[ESI_VERSIONS];
+struct esi_version *_Atomic esi_version_current, *_Atomic esi_version_candidate;
+static struct esi_version *_Atomic loading;
+
+es_err esi_fail_within(es_err error, const char *format, ...)
+{
+    char before[ESI_DETAIL_BYTES], cause[ESI_DETAIL_BYTES];
+    va_list arguments;
+    snprintf(cause, sizeof cause, "%s", es_last_detail());
+    va_start(arguments, format);
+    vsnprintf(before, sizeof before, format, arguments);
+    va_end(arguments);
+    return es_fail(error, "%s: %s", before, cause);
+}
+
+/* ---- finding ---- */
+
+struct esi_version *esi_version_named(const char *name)
+{
+    for (int i = 0; i < ESI_VERSIONS; i++)
+        if (esi_versions[i].end && strcmp(esi_versions[i].name, name) == 0)
+            return &esi_versions[i];
+    return NULL;
+}
+
+struct esi_version *esi_version_at(uintptr_t address)
+{
+    for (int i = 0; i < ESI_VERSIONS; i++)
+        if (address < esi_versions[i].end && address >= esi_versions[i].start)
+            return &esi_versions[i];
+    return NULL;
+}
+
+const struct esi_part *esi_version_part(const struct esi_version *version, int kind, const char *name)
+{
+    for (size_t i = 0; i < version->part_count; i++)
+        if (version->parts[i]->kind == kind && strcmp(version->parts[i]->name, name) == 0)
+            return version->parts[i];
+    return NULL;
+}
+
+static const struct esi_part *version_part_of(const struct esi_version *version, const void *what)
+{
+    for (size_t i = 0; i < version->part_count; i++)
+        if (version->parts[i]->what == what)
+            return version->parts[i];
+    return NULL;
+}
+
+/* The executable has more than the builtin version: its entries stay in the lists, behind those of modules. */
+bool esi_version_is_current(const void *address)
+{
+    const struct esi_version *version = esi_version_at((uintptr_t)address);
+    return !version || version == esi_version_current || version->is_builtin;
+}
+
+const void *esi_version_current_of(const void *what)
+{
+    const struct esi_version *version = esi_version_at((uintptr_t)what);
+    if (!version || version == esi_version_current || version == esi_version_candidate || version == loading)
+        return what;
+    const struct esi_part *part = version_part_of(version, what);
+    return part ? esi_part_current(part) : what;
+}
+
+const es_behaviour *esi_version_candidate_of(const es_behaviour *behaviour)
+{
+    const struct esi_version *version = esi_version_at((uintptr_t)behaviour),
+                             *candidate = esi_version_candidate;
+    const struct esi_part *part = version && candidate ? version_part_of(version, behaviour) : NULL;
+    part = part ? esi_version_part(candidate, part->kind, part->name) : NULL;
+    return part ? part->what : NULL;
+}
+
+static void version_point_at(const struct esi_version *version, const struct esi_version *current)
+{
+    for (size_t i = 0; i < version->part_count; i++) {
+        struct esi_part *part = version->parts[i];
+        const struct esi_part *same = part->what ? esi_version_part(current, part->kind, part->name) : NULL;
+        /* release: pairs with the acquire in esi_part_current(). */
+        __atomic_store_n(&part->current, same && version != current ? same->what : NULL, __ATOMIC_RELEASE);
+    }
+}
+
+void esi_version_make_current(struct esi_version *version)
+{
+    version_point_at(version, version);
+    for (int i = 0; i < ESI_VERSIONS; i++)
+        if (esi_versions[i].end)
+            version_point_at(&esi_versions[i], version);
+    esi_version_current = version;
+}
+
+es_atom es_release_version(void)
+{
+    const struct esi_version *version = esi_version_current;
+    return version ? version->atom : (es_atom){0};
+}
+
+/* ---- in the other thread ---- */
+
+struct job {
+    es_err (*run)(struct job *job);
+    const es_release_options *release;
+    struct esi_version *version;
+    const char *stays;
+    char name[ESI_VERSION_BYTES];
+    struct esi_files files;
+    es_err error;
+    char detail[ESI_DETAIL_BYTES];
+};
+
+static void job_main(void *block)
+{
+    struct job *job = block;
+    job->error = job->run(job);
+    snprintf(job->detail, sizeof job->detail, "%s", job->error == ES_OK ? "" : es_last_detail());
+}
+
+static es_err job_do(struct job *job, es_err (*run)(struct job *job))
+{
+    job->run = run;
+    es_err error = es_blocking(job_main, job, sizeof *job, ES_INFINITY);
+    return error != ES_OK || job->error == ES_OK ? error : es_fail(job->error, "%s", job->detail);
+}
+
+static es_err job_find_highest(struct job *job)
+{
+    return esi_folder_highest(job->release->folder, *job->name ? job->name : NULL, job->name);
+}
+
+static es_err job_read(struct job *job)
+{
+    return esi_files_open(job->release->folder, job->name, job->release->insecure_files, &job->files);
+}
+
+static void version_set_span(struct esi_version *version, struct esi_span span)
+{
+    version->start = span.start;
+    version->end = span.end;
+}
+
+static int version_fd(const struct esi_version *version)
+{
+    return version->is_builtin ? -1 : version->loaded.files.all[version->loaded.files.count - 1].fd;
+}
+
+/* The slot gets its span before the runtime's lists get an entry of the module, which is not current. */
+void esi_version_declares(void)
+{
+    struct esi_version *version = loading;
+    if (version && !version->end)
+        version_set_span(version, esi_module_span(version_fd(version)));
+}
+
+static es_err version_list_parts(struct esi_version *version)
+{
+    size_t count = esi_parts_within(version->start, version->end, NULL, 0);
+    version->parts = (struct esi_part **)esi_alloc_zeroed(count + 1, sizeof(struct esi_part *));
+    if (!version->parts)
+        return es_fail(ES_ENOMEM, "there is no memory");
+    (void)esi_parts_within(version->start, version->end, version->parts, count);
+    version->part_count = count;
+    if (esi_version_current)
+        version_point_at(version, esi_version_current);
+    return ES_OK;
+}
+
+static es_err job_unload(struct job *job)
+{
+    struct esi_version *version = job->version;
+    job->stays = version->is_builtin ? NULL : esi_module_unload(&version->loaded);
+    version->end = 0;
+    version->part_count = 0;
+    esi_free((void *)version->parts);
+    version->parts = NULL;
+    return ES_OK;
+}
+
+static es_err job_load(struct job *job)
+{
+    struct esi_version *version = job->version;
+    const struct esi_version *current = esi_version_current;
+    version->loaded.files = job->files;
+    loading = version;
+    es_err error = esi_module_load(&version->loaded);
+    if (error == ES_OK)
+        error = esi_probe_application(&version->loaded, version->name, &version->application);
+    if (error == ES_OK && current && strcmp(current->application->name, version->application->name) != 0)
+        error = es_fail(ES_EINVAL, "it is the application %s, and this node runs %s",
+                        version->application->name, current->application->name);
+    if (error == ES_OK)
+        error = version_list_parts(version);
+    if (error != ES_OK)
+        (void)job_unload(job);
+    loading = NULL;
+    return error;
+}
+
+/* ---- loading ---- */
+
+es_err esi_version_highest(const es_release_options *release, const char *below,
+                           char out[static ESI_VERSION_BYTES])
+{
+    struct job job = {.release = release};
+    snprintf(job.name, sizeof job.name, "%s", below ? below : "");
+    es_err error = job_do(&job, job_find_highest);
+    memcpy(out, job.name, sizeof job.name);
+    return error;
+}
+
+static es_err version_take_slot(const char *name, struct esi_version **out)
+{
+    struct esi_version *version = esi_versions;
+    while (version < esi_versions + ESI_VERSIONS && version->end)
+        version++;
+    if (version == esi_versions + ESI_VERSIONS)
+        return es_fail(ES_ELIMIT, "%d versions are loaded: purge one first", ESI_VERSIONS);
+    snprintf(version->name, sizeof version->name, "%s", name);
+    version->is_builtin = version->is_spent = false;
+    version->crashes = version->starts = 0;
+    *out = version;
+    es_err error = es_atom_make(name, strlen(name), &version->atom);
+    return error == ES_OK ? ES_OK : es_fail(error, "there is no atom for its name");
+}
+
+static es_err version_load_builtin(const es_application *application, struct esi_version **out)
+{
+    es_err error = version_take_slot(application->version, out);
+    if (error != ES_OK)
+        return error;
+    struct esi_version *version = *out;
+    version->is_builtin = true;
+    version->application = application;
+    version->loaded.files = (struct esi_files){0};
+    loading = version;
+    esi_version_declares();
+    if ((error = version_list_parts(version)) != ES_OK)
+        version->end = 0;
+    loading = NULL;
+    return error;
+}
+
+static es_err version_load_files(struct job *job)
+{
+    es_err error = version_take_slot(job->name, &job->version);
+    if (error == ES_OK && !esi_node.is_sim) /* a simulated world has no other OS process */
+        error = esi_probe(job->release, job->name, job->files.hash);
+    if (error == ES_OK && (error = job_do(job, job_load)) != ES_OK && job->error != ES_OK)
+        return error; /* the loader's part has closed the files */
+    if (error != ES_OK)
+        esi_files_close(&job->files);
+    for (int i = 0; error == ES_OK && i < job->files.count; i++)
+        es_log(ES_LOG_NOTICE, "release: version %s: %s is loaded, sha256 %s", job->name,
+               job->files.all[i].name, job->files.all[i].hash);
+    return error;
+}
+
+es_err esi_version_load(const es_release_options *release, const char *name, bool compares,
+                        struct esi_version **out)
+{
+    struct esi_version *version = esi_version_named(name);
+    struct job job = {.release = release};
+    *out = version;
+    if (version && (version->is_builtin || !compares))
+        return ES_OK;
+    if (release->builtin && strcmp(release->builtin->version, name) == 0)
+        return version_load_builtin(release->builtin, out);
+    if (!esi_version_name_is_valid(name))
+        return esi_files_open(release->folder, name, false, &job.files); /* only says why */
+    snprintf(job.name, sizeof job.name, "%s", name);
+    es_err error = job_do(&job, job_read);
+    if (error == ES_OK && version) {
+        esi_files_close(&job.files);
+        if (strcmp(job.files.hash, version->loaded.files.hash) != 0)
+            error = es_fail(ES_EEXIST,
+                            "it is loaded with other contents: give the new build a version of its own");
+    } else if (error == ES_OK) {
+        error = version_load_files(&job);
+        *out = error == ES_OK ? job.version : NULL;
+    }
+    return error == ES_OK ? ES_OK : esi_fail_within(error, "version %s", name);
+}
+
+es_err esi_version_unload(struct esi_version *version, const char **stays)
+{
+    struct job job = {.version = version};
+    es_err error = job_do(&job, job_unload);
+    *stays = job.stays;
+    return error;
+}

@@ -1,0 +1,69 @@
+/* code/version.h - the versions that are loaded, and which of them is the current one.
+ *
+ * One process at a time changes them: the release handler (handler.h). Any thread may call the functions that say
+ * so, for an address of a version that it holds. The atomics are seq_cst. */
+#ifndef CODE_VERSION_H
+#define CODE_VERSION_H
+
+#include <engset/release.h>
+#include <stdatomic.h>
+#include "code/module.h"
+
+enum { ESI_VERSIONS = 8 };
+
+struct esi_version {
+    _Atomic uintptr_t start, end; /* of its module. end 0: the slot is free */
+    char name[ESI_VERSION_BYTES];
+    es_atom atom; /* of the name */
+    bool is_builtin;
+    bool is_spent; /* it was needed once: it is unloaded as soon as nothing holds it */
+    const es_application *application;
+    struct esi_part **parts;
+    size_t part_count;
+    struct esi_loaded loaded;
+    _Atomic int64_t crashes, starts; /* of its processes, since `since_ns` */
+    _Atomic int64_t since_ns;        /* when it became current, or a candidate */
+};
+extern struct esi_version esi_versions[ESI_VERSIONS];
+
+/* NULL: none. A candidate is tried by a proxy: its behaviours start as they are. */
+extern struct esi_version *_Atomic esi_version_current, *_Atomic esi_version_candidate;
+
+static inline struct esi_span esi_version_span(const struct esi_version *version)
+{
+    uintptr_t end = version->end;
+    return (struct esi_span){end ? version->start : 0, end};
+}
+
+/* Finds a loaded version; NULL: there is none. esi_version_at(): any thread. */
+struct esi_version *esi_version_named(const char *name);
+struct esi_version *esi_version_at(uintptr_t address);
+
+/* Finds the version `name`, and loads it if necessary. The errors are those of ES_RELEASE_LOAD. `compares`: a
+ * version that is loaded must still have the same files. */
+es_err esi_version_load(const es_release_options *release, const char *name, bool compares,
+                        struct esi_version **out);
+
+/* Unloads a version that nothing holds. `*stays` is NULL, or why its module stays in memory. ES_ENOMEM. */
+es_err esi_version_unload(struct esi_version *version, const char **stays);
+
+/* From now on es_current() and the lists of the runtime give the parts of `version`. Does not wait. */
+void esi_version_make_current(struct esi_version *version);
+
+/* Finds a part by its kind and name. NULL: there is none. */
+const struct esi_part *esi_version_part(const struct esi_version *version, int kind, const char *name);
+
+/* For struct esi_version_hooks. */
+void esi_version_declares(void);
+bool esi_version_is_current(const void *address);
+const void *esi_version_current_of(const void *what);
+const es_behaviour *esi_version_candidate_of(const es_behaviour *behaviour);
+
+/* As esi_folder_highest(), for a process. */
+es_err esi_version_highest(const es_release_options *release, const char *below,
+                           char out[static ESI_VERSION_BYTES]);
+
+/* Puts a text, as for printf, and ": " in front of es_last_detail(). Returns `error`. Any thread. */
+es_err esi_fail_within(es_err error, const char *format, ...) __attribute__((format(printf, 2, 3)));
+
+#endif

@@ -1,0 +1,10 @@
+/* dist/ready.h - tells the service manager of a restart. */
+#ifndef DIST_READY_H
+#define DIST_READY_H
+
+#include <engset/base.h>
+
+/* The OS process `pid` is the service from now on: es_ready() has no effect here any more. ES_EOS. Any thread. */
+es_err esi_ready_hand_over(int pid);
+
+#endif

@@ -1,0 +1,296 @@
+/* tests/code/load.c - a version is checked before anything changes, and unloaded only when nothing holds it. */
+#include <malloc.h>
+#include "release.h"
+
+static bool is_untouched(void)
+{
+    return RUNS("1") && ANSWERS(till, edition, 1) && !is_mapped("9") && !is_mapped("2");
+}
+
+static void put_odd(const char *built)
+{
+    remove_all(path_in("9", ""));
+    put("9", "shop.so", built);
+}
+
+/* ---- the files ---- */
+
+REAL_RELEASE_STORY(a_missing_version_or_file_is_found_before_anything_changes, "REL-09")
+{
+    EXPECT(UPGRADE("7") == ES_ENOTFOUND && UPGRADE("../2") == ES_ENOTFOUND && SAYS("is no version") &&
+           DO(UPGRADE) == ES_EINVAL);
+    EXPECT(remove(path_in("2", "shop.so")) == 0 && UPGRADE("2") == ES_ENOTFOUND && SAYS("2/shop.so"));
+    EXPECT(UPGRADE("3") == ES_ENOTFOUND && SAYS("by way of another version"));
+    EXPECT(remove(path_in("2", "SHA256SUMS")) == 0 && UPGRADE("2") == ES_ENOTFOUND && SAYS("sha256sum"));
+    EXPECT(is_untouched());
+}
+
+static char logged[8192];
+
+static void note_logged(int level, const char *line, size_t length)
+{
+    (void)level;
+    snprintf(logged + strlen(logged), sizeof logged - strlen(logged), "%.*s\n", (int)length, line);
+}
+
+REAL_RELEASE_STORY(files_that_others_may_write_are_refused_and_the_hash_is_logged, "SEC-13")
+{
+    const char *const names[] = {"shop.so", "SHA256SUMS", "", ".."};
+    char hash[ESI_HASH_DIGITS + 1] = "none";
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        EXPECT(chmod(path_in("2", names[i]), 0757) == 0 && UPGRADE("2") == ES_EAUTH &&
+               SAYS("writable by everyone"));
+        EXPECT(chmod(path_in("2", names[i]), 0755) == 0);
+    }
+    if (geteuid() == 0) {
+        EXPECT(chown(path_in("2", "shop.so"), 12345, 0) == 0 && UPGRADE("2") == ES_EAUTH &&
+               SAYS("another user"));
+        EXPECT(chown(path_in("2", "shop.so"), 0, 0) == 0);
+    }
+    EXPECT(truncate(path_in("3", "shop.so"), 1000) == 0 && UPGRADE("3") == ES_EAUTH && SAYS("another hash") &&
+           is_untouched());
+    FILE *sums = fopen(path_in("2", "SHA256SUMS"), "r");
+    EXPECT(sums && fgets(hash, sizeof hash, sums) && fclose(sums) == 0);
+    const es_log_level level = es_log_set_level(ES_LOG_NOTICE);
+    esi_log_set_sink(note_logged);
+    EXPECT(UPGRADE("2") == ES_OK);
+    esi_log_set_sink(quiet_line);
+    es_log_set_level(level);
+    story_expect(strstr(logged, hash) && strstr(logged, "nonode@nohost asks for: upgrade 2"), logged,
+                 __FILE__, __LINE__);
+}
+
+static void opens_what_others_may_write(void)
+{
+    release.insecure_files = true;
+    EXPECT(chmod(path_in("2", "shop.so"), 0666) == 0 && opens() && UPGRADE("2") == ES_OK);
+}
+
+CASE(such_files_are_taken_if_the_node_is_told_so, 1, "SEC-13")
+{
+    folder_make();
+    play_real(opens_what_others_may_write);
+    remove_all(folder);
+}
+
+REAL_RELEASE_STORY(the_node_runs_a_copy_and_refuses_the_same_version_with_other_contents, "")
+{
+    EXPECT(truncate(path_in("1", "shop.so"), 0) == 0 && ANSWERS(till, edition, 1));
+    EXPECT(DO(LOAD, .version = "2") == ES_OK && DO(LOAD, .version = "2") == ES_OK);
+    remove_all(path_in("2", ""));
+    put("2", "shop.so", "shop_3.so");
+    EXPECT(UPGRADE("2") == ES_EEXIST && SAYS("other contents") && UPGRADE("3") == ES_OK &&
+           UPGRADE("3") == ES_EEXIST);
+}
+
+/* ---- the module ---- */
+
+REAL_RELEASE_STORY(a_module_that_cannot_be_loaded_is_refused_with_the_cause, "REL-16")
+{
+    const char *const modules[][2] = {
+        {"odd_symbol.so", "undefined symbol: of_the_library"},
+        {"odd_library.so", "libodd.so: cannot open"},
+        {"odd_flags.so", "-Wl,-Bsymbolic"},
+        {"odd_other.so", "the application another"},
+        {"libodd.so", "has no ES_APPLICATION"},
+        {"shop_2.so", "says that it is version 2"},
+        {"odd_lacks.so", "needs ES_CONVERT(till_server"},
+        {"odd_one_way.so", "no way back"},
+    };
+    for (size_t i = 0; i < sizeof modules / sizeof *modules; i++) {
+        put_odd(modules[i][0]);
+        if (i == 6) { /* no version in between has the conversion */
+            remove_all(path_in("2", ""));
+            remove_all(path_in("3", ""));
+        }
+        EXPECT(UPGRADE("9") == ES_EINVAL);
+        story_expect(SAYS(modules[i][1]), said, __FILE__, __LINE__);
+        EXPECT(DO(PURGE) == ES_OK && is_untouched());
+    }
+}
+
+static void tries_constructor(void)
+{
+    const char how = *getenv("ODD");
+    release.probe_ms = how == 'l' ? 300 : 0;
+    put_odd("odd_constructor.so");
+    EXPECT(opens());
+    EXPECT(UPGRADE("9") == (how == 'l' ? ES_ETIMEOUT : ES_EINVAL) && is_untouched());
+    EXPECT(SAYS(how == 'l'   ? "has not returned within 300 ms"
+                : how == 'e' ? "ends the program with status 0"
+                             : "a constructor"));
+}
+
+CASE(a_constructor_that_crashes_exits_or_loops_harms_only_the_probe, 1, "REL-16")
+{
+    const char *const ways[] = {"crash", "exit", "loop"};
+    for (size_t i = 0; i < sizeof ways / sizeof *ways; i++) {
+        folder_make();
+        assert_int_equal(setenv("ODD", ways[i], 1), 0);
+        play_real(tries_constructor);
+        remove_all(folder);
+    }
+    unsetenv("ODD");
+}
+
+REAL_RELEASE_STORY(a_library_that_a_module_brings_along_is_checked_and_loaded_from_its_copy, "")
+{
+    put("9", "libodd.so", "libodd.so");
+    put("9", "shop.so", "odd_library.so");
+    EXPECT(chmod(path_in("9", "libodd.so"), 0666) == 0 && DO(LOAD, .version = "9") == ES_EAUTH &&
+           SAYS("libodd.so"));
+    EXPECT(chmod(path_in("9", "libodd.so"), 0644) == 0 && DO(LOAD, .version = "9") == ES_OK &&
+           is_mapped("9"));
+    EXPECT(DO(PURGE, .version = "9") == ES_OK && !is_mapped("9"));
+}
+
+/* ---- unloading ---- */
+
+static es_pid started(es_atom by, es_atom what)
+{
+    es_pid pid = ES_NO_PID;
+    EXPECT(ANSWERS(by, ES_TUPLE(start, what), &pid));
+    return pid;
+}
+
+RELEASE_STORY(the_soft_purge_says_no_and_the_hard_one_ends_exactly_the_holders, "REL-02 REL-03")
+{
+    es_pid old = started(till, looper), waiting = started(till, reactor), changes = started(till, looper);
+    EXPECT(UPGRADE("2") == ES_OK && DO(PURGE, .version = "1") == ES_EINVAL && SAYS("known good") &&
+           DO(PROMOTE) == ES_OK);
+    es_pid newer = started(till, looper);
+    es_send(changes, change);
+    EXPECT(DO(LOAD, .version = "3") == ES_OK && DO(PURGE, .version = "1") == ES_EBUSY &&
+           SAYS("has 2 holders"));
+    EXPECT(SAYS("runs its code") && ANSWERS(old, edition, ES_TUPLE(1, 2, 5)) && is_mapped("1"));
+    const int64_t before = es_processes(NULL, 0);
+    EXPECT(DO(PURGE, .version = "1", .kill = true) == ES_OK && !is_mapped("1") &&
+           es_processes(NULL, 0) >= before - 3);
+    EXPECT(!es_is_alive(old) && !es_is_alive(waiting) && es_is_alive(newer) &&
+           ANSWERS(changes, edition, ES_TUPLE(2, 2, ES_ANY)));
+}
+
+/* Its own function is not the module's. */
+static void calls_into(es_term function)
+{
+    uint64_t address = 0;
+    (void)!es_match(function, &address);
+    ((void (*)(es_term))(uintptr_t)address)(es_nil());
+    waits();
+}
+
+RELEASE_STORY(a_return_address_on_a_stack_holds_the_version, "REL-03")
+{
+    es_info info;
+    es_pid model = started(till, looper);
+    EXPECT(es_process_info(model, &info));
+    es_pid pid = es_spawn(calls_into, (uint64_t)(uintptr_t)info.function);
+    es_send_exit(model, es_am_kill);
+    EXPECT(ANSWERS(pid, edition, ES_ANY) && UPGRADE("2") == ES_OK && DO(PROMOTE) == ES_OK);
+    EXPECT(DO(PURGE) == ES_EBUSY && SAYS("has 1 holders") && ANSWERS(pid, edition, ES_TUPLE(1, 2, ES_NIL)));
+    es_send(pid, change);
+    EXPECT(SOON(!is_mapped("1")) && ANSWERS(pid, edition, ES_TUPLE(2, 2, ES_ANY)));
+}
+
+RELEASE_STORY(a_destructor_a_log_handler_and_a_pointer_hold_the_version, "REL-03")
+{
+    EXPECT(ANSWERS(till, ES_TUPLE(start, owner), true) && ANSWERS(clerk, ES_TUPLE(start, pointer), true));
+    EXPECT(ANSWERS(porter, ES_TUPLE(start, logger), true) && UPGRADE("2") == ES_OK && DO(PROMOTE) == ES_OK);
+    EXPECT(DO(PURGE) == ES_EBUSY && SAYS("has one of its destructors") && SAYS("has a pointer") &&
+           SAYS("log handlers"));
+    EXPECT(DO(PURGE, .kill = true) == ES_OK && shop_switches()->destructors == 1 && !is_mapped("1"));
+    es_log(ES_LOG_ERROR, "no handler of version 1 gets this");
+    EXPECT(SOON(ANSWERS(till, edition, 2)) && SOON(ANSWERS(clerk, edition, 2)));
+}
+
+REAL_RELEASE_STORY(a_thread_that_still_runs_its_function_holds_the_version, "REL-03")
+{
+    EXPECT(ANSWERS(till, ES_TUPLE(start, blocker), true) && UPGRADE("2") == ES_OK && DO(PROMOTE) == ES_OK);
+    EXPECT(DO(PURGE, .kill = true) == ES_EBUSY && SAYS("es_blocking"));
+    shop_switches()->blocker_may_end = true;
+    EXPECT(SOON(DO(PURGE) == ES_OK) && !is_mapped("1"));
+}
+
+RELEASE_STORY(timers_messages_handlers_and_restarts_do_not_use_what_was_unloaded, "REL-03")
+{
+    es_pid pid, part = es_whereis(named("crowd_supervisor/0"));
+    es_term answer = es_none();
+    EXPECT(ANSWERS(till, ES_TUPLE(start, note), true) && ANSWERS(till, ES_TUPLE(sender, es_self(), 1), true));
+    EXPECT(ANSWERS(till, ES_TUPLE(start, listen_), true) && es_start_child(part, 0, &pid, NULL) == ES_OK);
+    EXPECT(UPGRADE("2") == ES_OK && DO(PROMOTE) == ES_OK && DO(PURGE) == ES_OK && !is_mapped("1"));
+    EXPECT(got(ES_TUPLE(note, "a text of this version")) && got(ES_TUPLE(named("slip"), 1, 2, "text")));
+    EXPECT(ANSWERS(till, listen_, ES_TUPLE(2, 0)));
+    const es_pid all[] = {pid, part, es_whereis(till), es_whereis(gate), es_whereis(staff)};
+    for (size_t i = 0; i < sizeof all / sizeof *all; i++) {
+        es_send_exit(all[i], es_am_kill);
+        wait_for_end(all[i]);
+    }
+    EXPECT(SOON(ANSWERS(till, edition, 2)) && SOON(ANSWERS(gate, total, ES_TUPLE(2, false))));
+    EXPECT(SOON(es_start_child(named("crowd_supervisor/0"), 0, &pid, NULL) == ES_OK) &&
+           ANSWERS(pid, edition, 2));
+    EXPECT(SOON(es_pool_call(staff, edition, ES_INFINITY, &answer) == ES_OK) && es_match(answer, 2));
+    EXPECT(es_application_stop("shop", ES_INFINITY) == ES_OK);
+    EXPECT(es_application_start("shop", ES_START_TEMPORARY, ES_INFINITY, NULL) == ES_OK &&
+           ANSWERS(till, edition, 2));
+}
+
+static int count_mappings(void)
+{
+    char line[512];
+    int count = 0;
+    FILE *maps = fopen("/proc/self/maps", "r");
+    while (maps && fgets(line, sizeof line, maps))
+        count += strstr(line, "memfd:") != NULL;
+    EXPECT(maps && fclose(maps) == 0);
+    return count;
+}
+
+static void changes_back_and_forth(long times)
+{
+    for (long i = 0; i < times; i++) {
+        EXPECT(UPGRADE("2") == ES_OK && DO(PROMOTE) == ES_OK && SOON(DO(PURGE) == ES_OK));
+        EXPECT(UPGRADE("1") == ES_OK && DO(PROMOTE) == ES_OK && SOON(DO(PURGE) == ES_OK));
+    }
+}
+
+SIMULATED_RELEASE_STORY(upgrades_back_and_forth_leave_no_memory_mapping_or_process, "")
+{
+    changes_back_and_forth(10);
+    const int mappings = count_mappings();
+    const int64_t processes = es_processes(NULL, 0);
+    const size_t bytes = mallinfo2().uordblks;
+    const long times = rounds(1000) + 10;
+    changes_back_and_forth(times);
+    EXPECT(count_mappings() == mappings && es_processes(NULL, 0) <= processes + 1);
+    EXPECT(mallinfo2().uordblks <= bytes + 16384); /* a table of modules has more than 2,000 */
+}
+
+REAL_RELEASE_STORY(a_module_that_the_loader_keeps_is_told_in_words, "")
+{
+    put_odd("odd_stays.so");
+    EXPECT(DO(LOAD, .version = "9") == ES_OK && DO(PURGE) == ES_OK &&
+           SAYS("stays in memory: it was linked with -z nodelete"));
+    EXPECT(UPGRADE("2") == ES_OK && ANSWERS(till, edition, 2));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_missing_version_or_file_is_found_before_anything_changes),
+        cmocka_unit_test(files_that_others_may_write_are_refused_and_the_hash_is_logged),
+        cmocka_unit_test(such_files_are_taken_if_the_node_is_told_so),
+        cmocka_unit_test(the_node_runs_a_copy_and_refuses_the_same_version_with_other_contents),
+        cmocka_unit_test(a_module_that_cannot_be_loaded_is_refused_with_the_cause),
+        cmocka_unit_test(a_constructor_that_crashes_exits_or_loops_harms_only_the_probe),
+        cmocka_unit_test(a_library_that_a_module_brings_along_is_checked_and_loaded_from_its_copy),
+        cmocka_unit_test(the_soft_purge_says_no_and_the_hard_one_ends_exactly_the_holders),
+        cmocka_unit_test(a_return_address_on_a_stack_holds_the_version),
+        cmocka_unit_test(a_destructor_a_log_handler_and_a_pointer_hold_the_version),
+        cmocka_unit_test(a_thread_that_still_runs_its_function_holds_the_version),
+        cmocka_unit_test(timers_messages_handlers_and_restarts_do_not_use_what_was_unloaded),
+        cmocka_unit_test(upgrades_back_and_forth_leave_no_memory_mapping_or_process),
+        cmocka_unit_test(a_module_that_the_loader_keeps_is_told_in_words),
+    };
+    be_quiet();
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

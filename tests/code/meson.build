@@ -1,0 +1,50 @@
+# The tests have the runtime in them, and give its functions to the modules.
+code_modules = []
+code_module_options = {'include_directories': public_include, 'name_prefix': '', 'override_options': ['optimization=0']}
+foreach version : ['1', '2', '3']
+  code_modules += shared_module('shop_' + version, 'shop.c', c_args: consumer_cflags + ('-DVERSION=' + version),
+    link_args: module_link_args, kwargs: code_module_options)
+endforeach
+odd_library = shared_library('odd', 'odd.c', c_args: consumer_cflags + '-DODD_foreign', include_directories: public_include,
+  link_args: module_link_args, override_options: ['optimization=0', 'b_lundef=false'])
+code_modules += odd_library
+odd_link_args = {
+  'flags': [],
+  'stays': module_link_args + '-Wl,-z,nodelete',
+  'library': module_link_args + odd_library.full_path(), # by its path, so that the module gets no RUNPATH
+}
+foreach name : ['constructor', 'symbol', 'library', 'flags', 'other', 'lacks', 'one_way', 'stays']
+  code_modules += shared_module('odd_' + name, 'odd.c', c_args: consumer_cflags + ('-DODD_' + name),
+    link_args: odd_link_args.get(name, module_link_args),
+    link_depends: odd_library, kwargs: code_module_options)
+endforeach
+
+code_args = consumer_cflags + ['-DMODULES="@0@"'.format(meson.current_build_dir()), '-DSAMPLES="@0@"'.format(meson.current_source_dir())]
+foreach name : ['upgrade', 'load', 'trial', 'record']
+  program = executable('test_code_' + name, name + '.c',
+    include_directories: [source_include, test_support_include],
+    c_args: code_args,
+    link_args: test_link_args,
+    export_dynamic: true,
+    override_options: ['optimization=0'],
+    dependencies: [module_dependencies['code'], cmocka])
+  races = name in ['upgrade', 'trial']
+  test('code/' + name, program, depends: code_modules, suite: races ? ['code', 'threads'] : 'code', env: test_env, timeout: test_timeout)
+  thread_test_programs += races ? [program] : []
+endforeach
+thread_test_programs += [code_modules[0], code_modules[1], code_modules[2]]
+
+# The command, with the versions of the tutorial. With a sanitizer each start takes longer than the test's work.
+if get_option('b_sanitize') == 'none'
+  command_modules = []
+  foreach version : ['1', '2', '3']
+    command_modules += shared_module('counter_' + version, '../../examples/upgrade/counter_' + version + '.c',
+      dependencies: engset_module_dep, kwargs: code_module_options)
+  endforeach
+  foreach version : ['1', '2']
+    command_modules += shared_module('relay_' + version, 'relay.c', c_args: '-DVERSION="@0@"'.format(version),
+      dependencies: engset_module_dep, kwargs: code_module_options)
+  endforeach
+  test('code/command', find_program('test_command.py'), args: [engset_command, command_modules], depends: engset_node,
+    suite: 'code', env: test_env, timeout: 3 * test_timeout)
+endif

@@ -1,0 +1,57 @@
+/* tests/code/odd.c - small modules that are wrong in one way each, by the macro that is defined. Each says that it is
+ * version 9 of `shop`. */
+#include <engset.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#if defined(ODD_constructor)
+/* The test chooses what it does. */
+__attribute__((constructor)) static void begin(void)
+{
+    const char *what = getenv("ODD");
+    if (what && *what == 'c')
+        __builtin_trap();
+    if (what && *what == 'e')
+        exit(0);
+    while (what && *what == 'l')
+        pause();
+}
+#endif
+
+#if defined(ODD_symbol) || defined(ODD_library)
+int of_the_library(void);
+int (*volatile odd_uses)(void) = of_the_library;
+#endif
+
+#if defined(ODD_lacks) || defined(ODD_one_way)
+typedef struct {
+    char other[200];
+} till_state;
+ES_SERVER(till_server, till_state, .init = NULL);
+#endif
+
+#if defined(ODD_one_way)
+typedef struct {
+    int32_t total;
+    char *memory;
+} till_v1;
+
+static es_err till_up(till_state *new, const till_v1 *old, es_term extra)
+{
+    (void)new, (void)old, (void)extra;
+    return ES_OK;
+}
+ES_CONVERT(till_server, "1", till_v1, till_up);
+#endif
+
+#if defined(ODD_foreign)
+__attribute__((visibility("default"))) int of_the_library(void);
+int of_the_library(void)
+{
+    return 1;
+}
+#elif defined(ODD_other)
+ES_APPLICATION(another, .version = "9");
+#else
+ES_APPLICATION(shop, .version = "9");
+#endif

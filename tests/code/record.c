@@ -1,0 +1,146 @@
+/* tests/code/record.c - the files of a release folder, the digest, and the verdicts of a trial. */
+#include "case.h"
+#include "code/record.h"
+#include "code/trial.h"
+
+static struct esi_record record;
+
+static es_err parse(const char *text)
+{
+    return esi_record_parse(text, strlen(text), &record);
+}
+
+static void the_digest_is_that_of_the_standard(void **state)
+{
+    static char million[1000000];
+    char hash[ESI_HASH_DIGITS + 1];
+    (void)state;
+    esi_sha256("", 0, hash);
+    assert_string_equal(hash, "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855");
+    esi_sha256("abcdbcdecdefdefgefghfghighijhijkijkljklmklmnlmnomnopnopq", 56, hash);
+    assert_string_equal(hash, "248d6a61d20638b8e5c026930c3e6039a33ce45964ff2167f6ecedd419db06c1");
+    esi_sha256(memset(million, 'a', sizeof million), sizeof million, hash);
+    assert_string_equal(hash, "cdc76e5c9914fb9281a1c7e284d73e67f1809a48a497200e046d39ccc7112cd0");
+}
+
+/* The sample never changes: each later version of Engset must read it. */
+static void the_record_of_format_1_is_read_and_written(void **state)
+{
+    static char text[ESI_RECORD_BYTES], again[ESI_RECORD_BYTES];
+    FILE *file = fopen(SAMPLES "/record-1.txt", "r");
+    (void)state;
+    assert_non_null(file);
+    assert_int_equal(esi_record_parse(text, fread(text, 1, sizeof text, file), &record), ES_OK);
+    assert_int_equal(fclose(file), 0);
+    assert_string_equal(esi_record_good(&record, 0), "1.10.0");
+    assert_string_equal(esi_record_good(&record, 1), "1.9.0");
+    assert_string_equal(esi_record_refusal(&record, "2.0.0-rc1"), "it was rolled back by command");
+    (void)esi_record_print(&record, again);
+    assert_string_equal(again, text);
+}
+
+static void a_record_may_come_from_an_editor_but_not_be_damaged(void **state)
+{
+    (void)state;
+    assert_int_equal(parse("\xef\xbb\xbf"
+                           "engset-release 1\r\n\r\ngood 1 \r\nrefused 2"),
+                     ES_OK);
+    assert_string_equal(esi_record_good(&record, 0), "1");
+    assert_non_null(esi_record_refusal(&record, "2"));
+    assert_int_equal(parse(""), ES_ESYNTAX);
+    assert_int_equal(parse("engset-release 2\ngood 1\n"), ES_ESYNTAX);
+    assert_int_equal(parse("engset-release 1\ngood 1\ngood ../1\n"), ES_ESYNTAX);
+    assert_non_null(strstr(es_last_detail(), "line 3"));
+}
+
+static void a_cause_stays_one_line_and_the_lists_drop_their_oldest(void **state)
+{
+    static char text[ESI_RECORD_BYTES];
+    (void)state;
+    assert_int_equal(parse("engset-release 1\n"), ES_OK);
+    for (int i = 0; i < 100; i++) {
+        snprintf(text, sizeof text, "%d", i);
+        esi_record_promote(&record, text);
+        snprintf(text, sizeof text, "bad%d", i);
+        esi_record_refuse(&record, text, "one\ngood 7");
+    }
+    assert_int_equal(esi_record_parse(text, esi_record_print(&record, text), &record), ES_OK);
+    assert_string_equal(esi_record_good(&record, 0), "99");
+    assert_null(esi_record_refusal(&record, "bad0"));
+    assert_string_equal(esi_record_refusal(&record, "bad99"), "one good 7");
+}
+
+static bool judge(const char *crashes)
+{
+    assert_int_equal(parse("engset-release 1\ngood 1\ngood 2\n"), ES_OK);
+    return esi_record_judge_crashes(&record, crashes, strlen(crashes), 1000);
+}
+
+static void one_crash_refuses_a_trial_and_three_in_ten_minutes_a_good_version(void **state)
+{
+    (void)state;
+    assert_true(judge("\n3 5\n") && esi_record_refusal(&record, "3"));
+    assert_false(judge("2 399\n2 900\n2 950\n1 990\n3"));
+    assert_true(judge("2 400\n2 900\n2 950\n"));
+    assert_string_equal(esi_record_good(&record, 0), "1");
+    assert_false(
+        esi_record_judge_crashes(&record, "1 999\n1 999\n1 999\n", 18, 1000)); /* the only one stays */
+}
+
+#define HASH "E3B0C44298FC1C149AFBF4C8996FB92427AE41E4649B934CA495991B7852B855"
+
+static es_err parse_sums(const char *text, struct esi_files *files)
+{
+    return esi_files_parse(text, strlen(text), files);
+}
+
+static void the_list_of_files_is_that_of_sha256sum_and_names_no_path(void **state)
+{
+    struct esi_files files;
+    (void)state;
+    assert_int_equal(parse_sums("\xef\xbb\xbf" HASH " *liba.so.1\r\n\n" HASH "  ./app.so", &files), ES_OK);
+    assert_int_equal(files.count, 2);
+    assert_string_equal(files.all[1].name, "app.so");
+    assert_int_equal(parse_sums(HASH "  ../app.so\n", &files), ES_ESYNTAX);
+    assert_int_equal(parse_sums(HASH "  /app.so\n", &files), ES_ESYNTAX);
+    assert_int_equal(parse_sums("e3b0  app.so\n", &files), ES_ESYNTAX);
+    assert_int_equal(parse_sums("\n", &files), ES_ESYNTAX);
+}
+
+static bool is_worse(struct esi_figures new, struct esi_figures old)
+{
+    char why[200];
+    return esi_trial_is_worse(&new, &old, why, sizeof why);
+}
+
+static void a_version_is_worse_only_by_a_clear_margin(void **state)
+{
+    const int64_t s = 1000000000, ms = 1000000;
+    const struct esi_figures old = {.calls = 1000, .errors = 50, .latency_ns = 1000 * ms};
+    (void)state;
+    assert_false(esi_trial_crashes_too_often((struct esi_crashes){4, s}, (struct esi_crashes){0, s}));
+    assert_true(esi_trial_crashes_too_often((struct esi_crashes){5, 100 * s}, (struct esi_crashes){0, s}));
+    assert_false(
+        esi_trial_crashes_too_often((struct esi_crashes){9, ms}, (struct esi_crashes){100, 100 * s}));
+    assert_true(
+        esi_trial_crashes_too_often((struct esi_crashes){11, ms}, (struct esi_crashes){100, 100 * s}));
+    assert_false(is_worse((struct esi_figures){.calls = 100, .errors = 10, .latency_ns = 390 * ms}, old));
+    assert_true(is_worse((struct esi_figures){.calls = 100, .errors = 12}, old));
+    assert_true(is_worse((struct esi_figures){.calls = 100, .latency_ns = 410 * ms}, old));
+    assert_false(is_worse((struct esi_figures){.calls = 19, .errors = 19, .latency_ns = s}, old));
+    assert_true(is_worse((struct esi_figures){.violations = 1}, old));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_digest_is_that_of_the_standard),
+        cmocka_unit_test(the_record_of_format_1_is_read_and_written),
+        cmocka_unit_test(a_record_may_come_from_an_editor_but_not_be_damaged),
+        cmocka_unit_test(a_cause_stays_one_line_and_the_lists_drop_their_oldest),
+        cmocka_unit_test(one_crash_refuses_a_trial_and_three_in_ten_minutes_a_good_version),
+        cmocka_unit_test(the_list_of_files_is_that_of_sha256sum_and_names_no_path),
+        cmocka_unit_test(a_version_is_worse_only_by_a_clear_margin),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,160 @@
+/* tests/code/release.h - a release folder with the versions of `shop`, for stories.
+ *
+ *     RELEASE_STORY(an_upgrade_converts_the_state, "REL-04") { ... }
+ *
+ * plays the story on a real node and in simulated worlds, each time with a new folder, in which version 1 runs. */
+#ifndef TESTS_CODE_RELEASE_H
+#define TESTS_CODE_RELEASE_H
+
+#include <ftw.h>
+#include <sys/stat.h>
+#include "quiet.h"
+#include "shop.h"
+#include "story.h"
+#include "code/sha256.h"
+
+static char folder[64];
+static es_release_options release;
+static char said[16384]; /* by the last command, with its error */
+
+static inline const char *path_in(const char *version, const char *name)
+{
+    static char path[256];
+    snprintf(path, sizeof path, "%s/%s/%s", folder, version, name);
+    return path;
+}
+
+/* Copies a module of the build to a version, and adds it to the list there. */
+static inline void put(const char *version, const char *name, const char *built)
+{
+    static char bytes[8 << 20];
+    char from[512], hash[ESI_HASH_DIGITS + 1];
+    snprintf(from, sizeof from, "%s/%s", MODULES, built);
+    (void)mkdir(path_in(version, ""), 0755);
+    FILE *in = fopen(from, "r"), *out = fopen(path_in(version, name), "w"),
+         *sums = fopen(path_in(version, "SHA256SUMS"), "a");
+    if (!in || !out || !sums)
+        abort();
+    const size_t size = fread(bytes, 1, sizeof bytes, in);
+    esi_sha256(bytes, size, hash);
+    if (fwrite(bytes, 1, size, out) != size || fprintf(sums, "%s  %s\n", hash, name) < 0 || fclose(in) ||
+        fclose(out) || fclose(sums))
+        abort();
+}
+
+static inline int remove_entry(const char *path, const struct stat *about, int kind, struct FTW *place)
+{
+    (void)about, (void)kind, (void)place;
+    return remove(path);
+}
+
+static inline void remove_all(const char *path)
+{
+    (void)nftw(path, remove_entry, 8, FTW_DEPTH | FTW_PHYS);
+}
+
+static inline void folder_make(void)
+{
+    snprintf(folder, sizeof folder, "/tmp/engset-release-XXXXXX");
+    umask(022);
+    assert_non_null(mkdtemp(folder));
+    put("1", "shop.so", "shop_1.so");
+    put("2", "shop.so", "shop_2.so");
+    put("3", "shop.so", "shop_3.so");
+    memset(shop_switches(), 0, sizeof(struct shop_switches));
+    release = (es_release_options){.folder = folder, .version = "1", .trial_ms = ES_INFINITY};
+}
+
+static inline bool opens(void)
+{
+    return EXPECT(es_release_open(&release) == ES_OK) &&
+           EXPECT(es_application_start("shop", ES_START_TEMPORARY, ES_INFINITY, NULL) == ES_OK);
+}
+
+static inline void note_line(const char *line, void *unused)
+{
+    (void)unused;
+    snprintf(said + strlen(said), sizeof said - strlen(said), "%s\n", line);
+}
+
+static inline es_err give(es_release_command command)
+{
+    said[0] = '\0';
+    command.say = note_line;
+    const es_err error = es_release_do(&command);
+    note_line(error == ES_OK ? "" : es_last_detail(), NULL);
+    return error;
+}
+#define DO(verb_, ...)                give((es_release_command){.verb = ES_RELEASE_##verb_, __VA_ARGS__})
+#define UPGRADE(...)                  DO(UPGRADE, .version = __VA_ARGS__)
+#define SAYS(text)                    (strstr(said, (text)) != NULL)
+#define RUNS(version)                 (strcmp(es_atom_text(es_release_version()), (version)) == 0)
+#define ANSWERS(to, request, pattern) (es_try_ask(to, request, STORY_PATIENCE_MS, pattern) == ES_OK)
+
+/* Waits until the condition holds. */
+#define SOON(condition)                                                                       \
+    __extension__({                                                                           \
+        bool esi_holds = false;                                                               \
+        for (int esi_i = 0; esi_i < STORY_PATIENCE_MS && !(esi_holds = (condition)); esi_i++) \
+            es_sleep(1);                                                                      \
+        esi_holds;                                                                            \
+    })
+
+static inline es_atom named(const char *text)
+{
+    es_atom atom = es_am_undefined;
+    (void)!es_atom_make(text, strlen(text), &atom);
+    return atom;
+}
+
+/* Is that version of the shop in memory? */
+static inline bool is_mapped(const char *version)
+{
+    char line[512], name[64];
+    bool is_there = false;
+    FILE *maps = fopen("/proc/self/maps", "r");
+    snprintf(name, sizeof name, "memfd:shop.so@%s ", version);
+    while (maps && fgets(line, sizeof line, maps))
+        is_there |= strstr(line, name) != NULL;
+    if (maps)
+        (void)fclose(maps);
+    return is_there;
+}
+
+static void (*release_body)(void);
+
+static inline void release_first(void)
+{
+    if (opens())
+        release_body();
+}
+
+static inline void play_release_real(void (*body)(void))
+{
+    release_body = body;
+    folder_make();
+    play_real(release_first);
+    remove_all(folder);
+}
+
+static inline void play_release_simulated(void (*body)(void))
+{
+    release_body = body;
+    for (unsigned long seed = 1; seed <= (ESI_TSAN ? 1 : 3); seed++) {
+        folder_make();
+        (void)story_trace(release_first, seed);
+        remove_all(folder);
+    }
+}
+
+static inline void play_release(void (*body)(void))
+{
+    play_release_real(body);
+    play_release_simulated(body);
+}
+
+#define RELEASE_STORY(name, ids)           STORY_WITH(name, 1, ids, play_release)
+#define REAL_RELEASE_STORY(name, ids)      STORY_WITH(name, 1, ids, play_release_real)
+#define SIMULATED_RELEASE_STORY(name, ids) STORY_WITH(name, 1, ids, play_release_simulated)
+
+#endif

@@ -1,0 +1,29 @@
+/* tests/code/shop.h - what the tests share with the versions of the module `shop`. */
+#ifndef TESTS_CODE_SHOP_H
+#define TESTS_CODE_SHOP_H
+
+#include <engset.h>
+#include <stdatomic.h>
+
+ES_ATOMS(till, clerk, porter, gate, news, staff, crowd, root, add, total, edition, via, start, change, open_,
+         told, note, crash, fine, looper, reactor, owner, logger, blocker, pointer, listen_, ask, sender,
+         tills, slow, read_);
+
+enum conversion { CONVERTS, FAILS, CRASHES, HANGS };
+
+struct shop_switches {
+    _Atomic int conversion; /* of a till whose total is 13 */
+    _Atomic int crashes_in; /* this version's till crashes at `add`, */
+    _Atomic int errs_in;    /* answers it with an error, */
+    _Atomic int is_slow_in; /* or late */
+    _Atomic int fails_to_start_in;
+    _Atomic int destructors; /* that have run */
+    _Atomic bool blocker_may_end;
+};
+
+static inline struct shop_switches *shop_switches(void)
+{
+    return es_persistent("shop", sizeof(struct shop_switches));
+}
+
+#endif

@@ -1,0 +1,224 @@
+#!/usr/bin/env python3
+"""test_command.py ENGSET COUNTER_1 COUNTER_2 COUNTER_3 RELAY_1 RELAY_2 - `engset run` and the verbs for a node, as an operator uses them."""
+import ctypes
+import os
+import pathlib
+import random
+import shutil
+import signal
+import socket
+import subprocess
+import sys
+import tempfile
+import time
+import unittest
+from typing import Callable, Optional
+
+ENGSET, *MODULES = (str(pathlib.Path(a).resolve()) for a in sys.argv[1:7])
+COUNTERS, RELAYS = MODULES[:3], MODULES[3:]
+PATIENCE_S = 60
+PR_SET_CHILD_SUBREAPER = 36
+
+
+def free_port(kind: socket.SocketKind) -> int:
+    with socket.socket(socket.AF_INET, kind) as s:
+        s.bind(('127.0.0.1', 0))
+        return int(s.getsockname()[1])
+
+
+def proves(case: str, test: unittest.TestCase) -> None:
+    folder = os.environ.get('ES_CASES_DIR')
+    if folder:
+        with open(f'{folder}/{os.getpid()}.tsv', 'a') as file:
+            file.write(f'{case}\t{test.id().split(".")[-1]}\t1\tpassed\n')
+
+
+class Node(unittest.TestCase):
+    """A release folder `app`, and the node that runs it."""
+    modules = COUNTERS
+
+    def setUp(self) -> None:
+        self.home = pathlib.Path(tempfile.mkdtemp())
+        self.addCleanup(shutil.rmtree, self.home)
+        self.env = {**os.environ, 'HOME': str(self.home), 'ERL_EPMD_PORT': str(free_port(socket.SOCK_STREAM))}
+        self.node: Optional[subprocess.Popen[bytes]] = None
+        self.addCleanup(self.kill)
+        os.umask(0o022)
+        for version, module in enumerate(self.modules, 1):
+            folder = self.home / 'app' / str(version)
+            folder.mkdir(parents=True)
+            shutil.copy(module, folder / 'app.so')
+            subprocess.run('sha256sum app.so > SHA256SUMS', shell=True, cwd=folder, check=True)
+
+    def kill(self) -> None:
+        if self.node:
+            self.node.kill()
+            self.node.wait()
+
+    def engset(self, *arguments: str, status: Optional[int] = 0) -> str:
+        done = subprocess.run([ENGSET, *arguments], cwd=self.home, env=self.env, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                              timeout=PATIENCE_S, check=False)
+        if status is not None:
+            self.assertEqual(done.returncode, status, done.stdout + self.log())
+        return done.stdout
+
+    def log(self) -> str:
+        return (self.home / 'log').read_text(errors='replace') if (self.home / 'log').exists() else ''
+
+    def soon(self, condition: Callable[[], object]) -> None:
+        deadline = time.monotonic() + PATIENCE_S
+        while not condition():
+            self.assertLess(time.monotonic(), deadline, self.log())
+            time.sleep(0.005)
+
+    def start(self, *options: str) -> None:
+        with open(self.home / 'log', 'w') as log:
+            self.node = subprocess.Popen([ENGSET, 'run', 'app', '--version', '1', *options], cwd=self.home, env=self.env, stderr=log)
+        self.soon(lambda: 'takes commands' in self.log() and (self.home / 'app/record').exists())
+
+
+class Commands(Node):
+    def test_the_tutorial_upgrades_and_comes_back_from_the_bad_version(self) -> None:
+        self.start()
+        self.assertIn('nothing has changed', self.engset('upgrade', 'app', '2', '--dry-run'))
+        self.assertIn('version 2 runs, on trial', self.engset('upgrade', 'app', '2'))
+        self.assertIn('version 2 is known good', self.engset('promote', 'app'))
+        self.engset('purge', 'app')
+        self.soon(lambda: 'version 1 is unloaded' in self.log())
+        self.engset('upgrade', 'app', '3')
+        self.soon(lambda: 'version 3 is refused, and 2 runs again' in self.log())
+        self.assertIn('refused: a supervisor would have given up', self.engset('status', 'app'))
+        self.assertRegex(self.log(), r'engset_\d+@127.0.0.1 asks for: upgrade 3')
+        self.assertIn('counter_call', self.log())
+        self.assertNotIn('invalid', self.log())
+        self.kill()
+        self.start()
+        self.assertIn('--again', self.engset('upgrade', 'app', '3', status=1))
+        self.assertIn('version 1 runs', self.engset('rollback', 'app'))
+
+    def test_a_node_that_dies_starts_in_the_known_good_version(self) -> None:
+        self.start()
+        self.engset('upgrade', 'app', '2')
+        self.kill()
+        self.start()
+        self.assertIn('runs version 1', self.engset('status', 'app'))
+        proves('REL-11', self)
+        self.engset('upgrade', 'app', '2')
+        self.engset('promote', 'app', '2')
+        self.kill()
+        self.start()
+        self.assertIn('runs version 2', self.engset('status', 'app'))
+        proves('REL-12', self)
+
+    def test_after_sigkill_at_any_moment_it_runs_one_version(self) -> None:
+        chance = random.Random(1)
+        for _ in range(max(200 // int(os.environ.get('ES_ROUNDS_DIVISOR', '1')), 8)):
+            self.start()
+            status = self.engset('status', 'app')
+            self.assertRegex(status, r'\A.*\n  [12] +current, known good +\d+ processes.*\n\Z')
+            other = '2' if 'runs version 1' in status else '1'
+            with subprocess.Popen(['sh', '-c', f'"$0" upgrade app {other} && "$0" promote app', ENGSET], cwd=self.home, env=self.env,
+                                  stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True) as commands:
+                wanted = chance.choice(('asks for: upgrade', 'is loaded, sha256 ', 'asks for: promote'))
+                self.soon(lambda: self.log().count(wanted) > wanted.startswith('is'))
+                time.sleep(chance.random() * 0.003)
+                self.kill()
+                said = commands.communicate()[0]
+            record = (self.home / 'app/record').read_text()
+            self.assertRegex(record, r'\Aengset-release 1\n(good [12]\n){1,2}\Z')
+            if 'is known good' in said:
+                self.assertTrue(record.endswith(f'good {other}\n'))
+            if 'on trial' not in said:
+                self.assertFalse(record.endswith(f'good {other}\n'))
+
+    def test_only_the_nodes_on_the_list_give_commands(self) -> None:
+        self.start('--operator', 'admin')
+        self.assertIn('may not give commands', self.engset('upgrade', 'app', '2', status=1))
+        self.assertIn('is no version', self.engset('load', 'app', '../app/2', '--name', 'admin', status=1))
+        self.assertIn('version 2 is loaded', self.engset('load', 'app', '2', '--name', 'admin'))
+
+    def test_mistakes_are_told_with_the_way_out(self) -> None:
+        self.assertIn('name one by --version', self.engset('run', 'app', status=1))
+        self.assertIn('No such file', self.engset('run', 'nowhere', status=1))
+        self.assertIn('cannot be reached', self.engset('status', 'app', status=1))
+        self.assertIn('needs NODE VERSION', self.engset('upgrade', 'app', status=2))
+        self.assertIn('has no option --kill', self.engset('upgrade', 'app', '2', '--kill', status=2))
+        self.assertIn('need --proxy', self.engset('upgrade', 'app', '2', '--steps', '5,100', status=2))
+        self.assertIn('--dry-run', self.engset('upgrade', '--help'))
+        (self.home / 'app/record').write_text('engset-release 2\n')
+        self.assertIn('correct or remove it', self.engset('run', 'app', status=1))
+
+
+class Restarts(Node):
+    modules = RELAYS
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.port = free_port(socket.SOCK_DGRAM)
+        self.phone = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+        self.addCleanup(self.phone.close)
+        self.phone.settimeout(PATIENCE_S)
+        self.systemd = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
+        self.addCleanup(self.systemd.close)
+        self.systemd.bind(str(self.home / 'notify'))
+        self.systemd.settimeout(PATIENCE_S)
+        self.env['NOTIFY_SOCKET'] = str(self.home / 'notify')
+        self.run_relay()
+
+    def run_relay(self) -> None:
+        self.start('--set', f'relay.port={self.port}')
+        self.soon(lambda: f':{self.port:04X} ' in pathlib.Path('/proc/net/udp').read_text())
+
+    def say(self, text: str) -> int:
+        self.phone.sendto(text.encode(), ('127.0.0.1', self.port))
+        return int(self.phone.recv(100))
+
+    def restart(self, *options: str) -> int:
+        self.engset('upgrade', 'app', '2', '--restart', *options)
+        new = int(self.systemd.recv(100).removeprefix(b'MAINPID='))
+
+        def end() -> None:
+            self.kill()  # the new one is a child of this program afterwards
+            os.kill(new, signal.SIGKILL)
+            os.waitpid(new, 0)
+        self.addCleanup(end)
+        return new
+
+    def test_the_new_os_process_takes_socket_and_name_and_the_old_one_finishes_its_calls(self) -> None:
+        assert self.node
+        old = self.say('1 begin')
+        new = self.restart()
+        self.soon(lambda: self.say('2 begin') == new or not self.say('2 end'))
+        self.assertEqual((old, self.say('1 more')), (self.node.pid, self.node.pid))
+        self.assertRegex(self.engset('status', 'app'), rf'(?s)runs version 2.*on trial.*drains as app_old{old}@')
+        self.assertIn('only drains', self.engset('promote', f'app_old{old}', status=1))
+        self.assertEqual(self.say('1 end'), old)
+        self.assertEqual(self.node.wait(PATIENCE_S), 0)
+        self.assertEqual(self.say('2 end'), new)
+
+    def test_the_old_one_ends_after_its_time_limit(self) -> None:
+        assert self.node
+        self.say('1 begin')
+        self.restart('--timeout', '0.05')
+        self.assertEqual(self.node.wait(PATIENCE_S), 0)
+
+    def test_the_old_one_goes_on_if_the_new_one_does_not_come_up(self) -> None:
+        old = self.say('1 begin')
+        self.assertIn('7: No such file', self.engset('upgrade', 'app', '7', '--restart', status=1))
+        (self.home / 'does-not-start').touch()
+        self.assertIn('has ended during its start', self.engset('upgrade', 'app', '2', '--restart', status=1))
+        self.assertIn('runs version 1', self.engset('status', 'app'))
+        self.assertEqual(self.say('1 more'), old)
+
+    def test_a_version_with_which_the_node_has_crashed_is_refused(self) -> None:
+        assert self.node
+        self.engset('upgrade', 'app', '2')
+        self.phone.sendto(b'1 crash', ('127.0.0.1', self.port))
+        self.assertNotEqual(self.node.wait(PATIENCE_S), 0)
+        self.run_relay()
+        self.assertRegex(self.engset('status', 'app'), '(?s)runs version 1.*refused: the node has crashed during its trial')
+
+
+if __name__ == '__main__':
+    ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
+    unittest.main(argv=[sys.argv[0], *sys.argv[7:]])

@@ -1,0 +1,344 @@
+/* tests/code/trial.c - a version becomes known good, or the node goes back; with a proxy and without. */
+#include "release.h"
+
+static void crash_a_till(void)
+{
+    es_pid pid = ES_NO_PID;
+    EXPECT(es_start_child(tills, 0, &pid, NULL) == ES_OK && !ANSWERS(pid, ES_TUPLE(crash, crash), ES_ANY));
+}
+
+RELEASE_STORY(the_node_goes_back_at_the_fifth_crash_also_of_temporary_children, "REL-10")
+{
+    EXPECT(ANSWERS(till, ES_TUPLE(add, 3), 3) && UPGRADE("2") == ES_OK);
+    for (int i = 0; i < 4; i++)
+        crash_a_till();
+    EXPECT(DO(STATUS) == ES_OK && SAYS("4 crashes") && RUNS("2"));
+    crash_a_till();
+    EXPECT(SOON(RUNS("1")) && ANSWERS(till, total, ES_TUPLE(3, 0, true)));
+    EXPECT(DO(STATUS) == ES_OK && SAYS("refused: it has crashed 5 times") && UPGRADE("2") == ES_EINVAL);
+    EXPECT(SOON(!is_mapped("2")));
+}
+
+RELEASE_STORY(the_node_goes_back_before_a_supervisor_gives_up, "REL-10")
+{
+    es_pid top = es_whereis(root);
+    shop_switches()->crashes_in = 3;
+    EXPECT(UPGRADE("3") == ES_OK);
+    EXPECT(SOON(ANSWERS(till, ES_TUPLE(add, 1), 1)) && RUNS("1") && es_is_alive(top));
+    EXPECT(DO(STATUS) == ES_OK && SAYS("a supervisor would have given up, after 3 crashes"));
+}
+
+RELEASE_STORY(a_state_that_cannot_go_back_costs_only_its_process, "")
+{
+    es_pid pid = es_whereis(till);
+    EXPECT(UPGRADE("2") == ES_OK && ANSWERS(till, ES_TUPLE(add, 13), 13));
+    shop_switches()->conversion = CRASHES;
+    for (int i = 0; i < 5; i++)
+        crash_a_till();
+    wait_for_end(pid);
+    EXPECT(SOON(ANSWERS(till, total, ES_TUPLE(0, 0, true))) && RUNS("1"));
+}
+
+SIMULATED_RELEASE_STORY(kills_do_not_count_and_crashes_are_compared_with_those_of_the_old_version, "")
+{
+    for (int i = 0; i < 10; i++) {
+        crash_a_till();
+        es_sleep(100);
+    }
+    EXPECT(UPGRADE("2") == ES_OK);
+    for (int i = 0; i < 200; i++) {
+        es_pid pid = es_whereis(till);
+        es_send_exit(pid, es_am_kill);
+        EXPECT(SOON(!es_is_alive(pid) && ANSWERS(till, edition, 2)));
+    }
+    for (int i = 0; i < 50; i++)
+        crash_a_till();
+    EXPECT(DO(STATUS) == ES_OK && SAYS("50 crashes") && RUNS("2"));
+    for (int i = 0; i < 50; i++)
+        crash_a_till();
+    EXPECT(SOON(RUNS("1")));
+}
+
+static void is_promoted_by_itself(void)
+{
+    release.trial_ms = 1000;
+    release.trial_reductions = 5000;
+    EXPECT(opens() && UPGRADE("2") == ES_OK);
+    es_sleep(5000);
+    EXPECT(DO(STATUS) == ES_OK && SAYS("on trial"));
+    for (int i = 0; i < 10000; i++)
+        EXPECT(ANSWERS(till, edition, 2));
+    es_sleep(2000);
+    EXPECT(DO(STATUS) == ES_OK && SAYS("current, known good") && !is_mapped("1"));
+    EXPECT(UPGRADE("3") == ES_OK);
+    for (int i = 0; i < 10000; i++)
+        EXPECT(ANSWERS(till, edition, 3));
+    EXPECT(DO(STATUS) == ES_OK && SAYS("on trial"));
+}
+
+static void a_version_is_known_good_after_its_time_and_its_load(void **state)
+{
+    (void)state;
+    folder_make();
+    (void)story_trace(is_promoted_by_itself, 1);
+    remove_all(folder);
+}
+
+/* ---- a proxy ---- */
+
+static const int half[] = {50, 0};
+static es_release_command by_proxy;
+
+static void upgrades(es_term boss)
+{
+    es_send(boss, ES_TUPLE(told, (int)give(by_proxy)));
+}
+
+static void begin_proxy(es_release_proxy how)
+{
+    es_pid pid = es_whereis(till);
+    how.service = "till";
+    how.step_ms = 20;
+    by_proxy = (es_release_command){.verb = ES_RELEASE_UPGRADE, .version = "2", .again = true, .proxy = how};
+    es_spawn_link(upgrades, es_self());
+    EXPECT(SOON(!es_pid_equal(es_whereis(till), pid)));
+}
+
+/* A conversation of three calls, all with one version. */
+static void visitor(es_term boss)
+{
+    int first = 0;
+    if (ANSWERS(till, edition, &first) && ANSWERS(till, ES_TUPLE(add, 1), ES_ANY))
+        (void)ANSWERS(till, edition, &(int){0});
+    es_send(boss, ES_TUPLE(edition, first));
+}
+
+static int visit(void)
+{
+    int version = 0;
+    es_spawn(visitor, es_self());
+    EXPECT(got(ES_TUPLE(edition, &version)));
+    es_sleep(1);
+    return version;
+}
+
+/* Returns the result of the command. */
+static int visit_until_it_ends(void)
+{
+    int result = 1;
+    while (!there_is(ES_TUPLE(told, &result)))
+        (void)visit();
+    return result;
+}
+
+static void regular(es_term boss)
+{
+    while (!there_is(fine)) {
+        EXPECT(ANSWERS(till, edition, 1));
+        es_send(boss, note);
+        es_sleep(1);
+    }
+}
+
+RELEASE_STORY(old_conversations_finish_on_the_old_version_and_new_ones_start_on_the_new, "REL-13")
+{
+    es_pid old = es_whereis(till), guest = es_spawn_link(regular, es_self());
+    int seen[3] = {0}, in_a_row = 0;
+    EXPECT(got(note));
+    begin_proxy((es_release_proxy){.steps = half});
+    es_pid proxy = es_whereis(till);
+    while (in_a_row < 60) {
+        const int version = visit();
+        seen[version]++;
+        in_a_row = version == 2 ? in_a_row + 1 : 0;
+    }
+    EXPECT(seen[0] == 0 && seen[1] > 0 && RUNS("1") && es_is_alive(old) && ANSWERS(proxy, edition, 2));
+    es_send(guest, fine);
+    EXPECT(got(ES_TUPLE(told, (int)ES_OK)) && RUNS("2") && SAYS("50 %") && ANSWERS(clerk, edition, 2));
+    wait_for_end(old);
+    es_pid new = es_whereis(till);
+    EXPECT(!es_pid_equal(new, proxy) && ANSWERS(new, edition, 2) && ANSWERS(proxy, edition, 2));
+    EXPECT(DO(STATUS) == ES_OK && SAYS("proxy of till: callers 1") && DO(PROMOTE) == ES_OK &&
+           SOON(!is_mapped("1")));
+    es_ref ref = es_monitor(proxy);
+    es_send_exit(new, es_am_kill);
+    EXPECT(got_down(ref, proxy, es_am_killed) &&
+           SOON(ANSWERS(till, edition, 2))); /* the new one is supervised */
+}
+
+RELEASE_STORY(the_proxy_ends_with_its_last_client, "REL-13")
+{
+    es_info info;
+    begin_proxy((es_release_proxy){.steps = half, .at_random = true});
+    es_pid proxy = es_whereis(till);
+    es_ref ref = es_monitor(proxy);
+    EXPECT(visit_until_it_ends() == ES_OK &&
+           !got_within(ES_TUPLE(es_am_DOWN, ref, ES_ANY, ES_ANY, ES_ANY), 500));
+    es_demonitor(ref, 0);
+    EXPECT(SOON(!es_process_info(proxy, &info)) && ANSWERS(till, edition, 2));
+}
+
+static void is_refused_by_the_proxy(_Atomic int *fault, const char *why)
+{
+    es_pid old = es_whereis(till);
+    *fault = 2;
+    begin_proxy((es_release_proxy){.steps = half, .step_calls = 200});
+    EXPECT(visit_until_it_ends() == ES_EPROTO && SAYS(why) && RUNS("1") &&
+           es_pid_equal(es_whereis(till), old));
+    EXPECT(UPGRADE("2") == ES_EINVAL && SAYS(why) && SOON(!is_mapped("2")));
+}
+
+RELEASE_STORY(the_proxy_goes_back_for_crashes, "")
+{
+    is_refused_by_the_proxy(&shop_switches()->crashes_in, "has crashed");
+}
+
+RELEASE_STORY(the_proxy_goes_back_for_errors, "")
+{
+    is_refused_by_the_proxy(&shop_switches()->errs_in, "of its answers are errors");
+}
+
+SIMULATED_RELEASE_STORY(the_proxy_goes_back_for_slow_answers, "")
+{
+    is_refused_by_the_proxy(&shop_switches()->is_slow_in, "it answers in");
+}
+
+SIMULATED_RELEASE_STORY(the_proxy_of_an_earlier_trial_is_no_old_conversation, "")
+{
+    begin_proxy((es_release_proxy){0});
+    es_monitor(es_whereis(till));
+    EXPECT(es_release_do(&(es_release_command){.verb = ES_RELEASE_ROLLBACK}) == ES_OK &&
+           got(ES_TUPLE(told, (int)ES_EPROTO)));
+    begin_proxy((es_release_proxy){0});
+    EXPECT(visit_until_it_ends() == ES_OK && !SAYS("the time is over"));
+}
+
+SIMULATED_RELEASE_STORY(a_key_keeps_its_version_whoever_calls, "")
+{
+    int first[40];
+    begin_proxy((es_release_proxy){.steps = half, .key = 2, .step_calls = 100000});
+    es_sleep(100);
+    for (int round = 0; round < 2; round++)
+        for (int i = 0; i < 40; i++) {
+            int version = 0;
+            es_atom key = named((char[]){'k', (char)('0' + i), '\0'});
+            EXPECT(ANSWERS(till, ES_TUPLE(edition, key), &version) && (round == 0 || version == first[i]));
+            first[i] = version;
+        }
+    EXPECT(memcmp(first, first + 1, sizeof first - sizeof *first) != 0); /* both versions have some */
+    EXPECT(!ANSWERS(till, never_sent, ES_ANY) && strstr(es_last_detail(), "undef"));
+    EXPECT(es_release_do(&(es_release_command){.verb = ES_RELEASE_ROLLBACK}) == ES_OK &&
+           got(ES_TUPLE(told, (int)ES_EPROTO)));
+}
+
+SIMULATED_RELEASE_STORY(the_service_has_its_name_again_when_it_or_its_proxy_has_ended, "")
+{
+    es_pid old = es_whereis(till);
+    begin_proxy((es_release_proxy){.steps = half});
+    es_send_exit(old, es_am_kill);
+    EXPECT(SOON(visit() == 1));
+    es_send_exit(es_whereis(till), es_am_kill);
+    EXPECT(got(ES_TUPLE(told, (int)ES_ECLOSED)) && ANSWERS(till, edition, 1));
+    EXPECT(UPGRADE("2", .proxy.service = "nobody") == ES_ENOTFOUND &&
+           UPGRADE("2", .proxy.service = "root") == ES_EINVAL);
+    shop_switches()->fails_to_start_in = 2;
+    EXPECT(UPGRADE("2", .proxy.service = "till") == ES_EINVAL && SAYS("its start has failed") &&
+           ANSWERS(till, edition, 1));
+}
+
+/* ---- under faults ---- */
+
+static void busy_customer(void)
+{
+    for (es_pid pid;; es_sleep(1)) {
+        (void)ANSWERS(clerk, ES_TUPLE(via, till, ES_TUPLE(add, 1)), ES_ANY);
+        if (es_random() % 8 == 0 && es_start_child(tills, 0, &pid, NULL) == ES_OK && es_random() % 2)
+            es_send_exit(pid, es_am_kill);
+    }
+}
+
+static void changes(void)
+{
+    for (es_release_command c = {.verb = ES_RELEASE_UPGRADE, .again = true, .timeout_ms = 50};; es_sleep(2)) {
+        c.version = (const char *const[]){"1", "2", "3"}[es_random() % 3];
+        (void)es_release_do(&c);
+    }
+}
+
+static bool all_run_one_version(void)
+{
+    const int version = *es_atom_text(es_release_version()) - '0';
+    es_term children = es_none(), child;
+    es_pid pid;
+    bool is_so = ANSWERS(till, edition, version) && ANSWERS(clerk, edition, version) &&
+                 ANSWERS(porter, edition, version) && ANSWERS(gate, total, ES_TUPLE(version, ES_ANY)) &&
+                 es_which_children(tills, &children) == ES_OK;
+    for (es_term rest = children; is_so && es_get_cons(rest, &child, &rest);)
+        is_so = !es_get_pid(es_tuple_get(child, 1), &pid) ||
+                (ANSWERS(pid, edition, version) && ANSWERS(pid, total, ES_TUPLE(ES_ANY, ES_ANY, true)));
+    es_drop(children);
+    return is_so;
+}
+
+enum { FAULTS_FROM_MS = 50, FAULTS_MS = 60 };
+
+static void upgrades_under_faults(void *unused)
+{
+    (void)unused;
+    if (!opens() || !EXPECT(DO(LOAD, .version = "2") == ES_OK && DO(LOAD, .version = "3") == ES_OK))
+        return;
+    es_sleep(FAULTS_FROM_MS - 10);
+    const es_pid busy[] = {es_spawn(busy_customer), es_spawn(busy_customer), es_spawn(changes)};
+    es_sleep(FAULTS_MS + 20);
+    for (size_t i = 0; i < sizeof busy / sizeof *busy; i++)
+        es_send_exit(busy[i], es_am_kill);
+    es_sleep(3000); /* a process may be frozen for a second */
+    if (es_pid_is_none(es_whereis(named("engset_release"))) || !es_application_runs("shop"))
+        return; /* a fault has ended them: nothing is left to ask */
+    EXPECT(SOON(all_run_one_version()));
+    EXPECT((RUNS("2") || UPGRADE("2", .again = true) == ES_OK) && all_run_one_version());
+    story_notes.is_told = true;
+}
+
+static void under_faults_all_processes_end_up_in_one_version(void **state)
+{
+    const uint64_t seeds = ESI_TSAN ? 2 : (uint64_t)rounds(2000) * (rounds(2000) < 2000 && !ESI_ASAN ? 5 : 1);
+    uint64_t whole = 0;
+    (void)state;
+    folder_make();
+    for (uint64_t seed = 1; seed <= seeds; seed++) {
+        const es_simulation how = {.seed = seed,
+                                   .faults = ES_FAULTS_ORDER | ES_FAULTS_PROCESSES,
+                                   .faults_from_ms = FAULTS_FROM_MS,
+                                   .faults_ms = FAULTS_MS};
+        story_begin(NULL);
+        const int status = es_simulate(upgrades_under_faults, NULL, &how);
+        if (story_notes.failures || status != 0)
+            fail_msg("seed %lu: status %d, %s", (unsigned long)seed, status, story_notes.first);
+        whole += story_notes.is_told;
+    }
+    remove_all(folder);
+    assert_true(whole >= seeds / 2);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_node_goes_back_at_the_fifth_crash_also_of_temporary_children),
+        cmocka_unit_test(the_node_goes_back_before_a_supervisor_gives_up),
+        cmocka_unit_test(a_state_that_cannot_go_back_costs_only_its_process),
+        cmocka_unit_test(kills_do_not_count_and_crashes_are_compared_with_those_of_the_old_version),
+        cmocka_unit_test(a_version_is_known_good_after_its_time_and_its_load),
+        cmocka_unit_test(old_conversations_finish_on_the_old_version_and_new_ones_start_on_the_new),
+        cmocka_unit_test(the_proxy_ends_with_its_last_client),
+        cmocka_unit_test(the_proxy_goes_back_for_crashes),
+        cmocka_unit_test(the_proxy_goes_back_for_errors),
+        cmocka_unit_test(the_proxy_goes_back_for_slow_answers),
+        cmocka_unit_test(the_proxy_of_an_earlier_trial_is_no_old_conversation),
+        cmocka_unit_test(a_key_keeps_its_version_whoever_calls),
+        cmocka_unit_test(the_service_has_its_name_again_when_it_or_its_proxy_has_ended),
+        cmocka_unit_test(under_faults_all_processes_end_up_in_one_version),
+    };
+    be_quiet();
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,265 @@
+/* tests/code/upgrade.c - processes change over from one version to another: all of them, or none. */
+#include "release.h"
+#include "dist/export.h"
+
+static es_pid started(es_atom what)
+{
+    es_pid pid = ES_NO_PID;
+    EXPECT(ANSWERS(till, ES_TUPLE(start, what), &pid));
+    return pid;
+}
+
+static es_pid new_till(int sum)
+{
+    es_pid pid = ES_NO_PID;
+    EXPECT(es_start_child(tills, 0, &pid, NULL) == ES_OK && ANSWERS(pid, ES_TUPLE(add, sum), sum));
+    return pid;
+}
+
+RELEASE_STORY(a_loop_keeps_its_version_until_it_asks_for_the_current_one, "REL-01")
+{
+    es_pid pid = started(looper), other = started(reactor);
+    EXPECT(DO(LOAD, .version = "2") == ES_OK && ANSWERS(pid, edition, ES_TUPLE(1, 1, 5)));
+    EXPECT(UPGRADE("2") == ES_OK && ANSWERS(pid, edition, ES_TUPLE(1, 2, 5)));
+    es_send(pid, change);
+    es_send(other, change);
+    EXPECT(ANSWERS(pid, edition, ES_TUPLE(2, 2, ES_TUPLE(5))) && ANSWERS(other, edition, ES_TUPLE(2, 2, 7)));
+}
+
+RELEASE_STORY(a_server_is_converted_and_keeps_its_name_links_monitors_and_mailbox, "REL-04")
+{
+    es_pid pid = es_whereis(till);
+    es_info before, after;
+    es_monitor(pid);
+    EXPECT(ANSWERS(till, ES_TUPLE(add, 5), 5) && es_process_info(pid, &before));
+    EXPECT(UPGRADE("2", .extra = "fine") == ES_OK && RUNS("2") && SAYS("state converted"));
+    EXPECT(ANSWERS(till, total, ES_TUPLE(5, 9, true)) && ANSWERS(till, edition, 2) &&
+           ANSWERS(porter, edition, 2));
+    EXPECT(ANSWERS(clerk, total, ES_TUPLE(2, "1")));
+    EXPECT(es_process_info(es_whereis(till), &after) && es_pid_equal(after.pid, pid));
+    EXPECT(after.links == before.links && after.monitored_by == before.monitored_by && is_quiet());
+}
+
+RELEASE_STORY(machines_handlers_pools_exports_and_settings_are_those_of_the_new_version, "")
+{
+    es_term answer = es_none();
+    EXPECT(ANSWERS(gate, open_, ES_TUPLE(1, false)) && ANSWERS(till, ES_TUPLE(start, listen_), true));
+    EXPECT(es_event_sync_notify(news, note) == ES_OK && DO(LOAD, .version = "2") == ES_OK);
+    EXPECT(esi_export_run(named("shop"), edition, es_nil(), &answer) && es_match(answer, 1));
+    EXPECT(UPGRADE("2") == ES_OK);
+    EXPECT(ANSWERS(gate, total, ES_TUPLE(2, true)) && ANSWERS(till, listen_, ES_TUPLE(2, 1)));
+    EXPECT(es_pool_call(staff, edition, ES_INFINITY, &answer) == ES_OK && es_match(answer, 2));
+    EXPECT(esi_export_run(named("shop"), edition, es_nil(), &answer) && es_match(answer, 2));
+    EXPECT(es_application_env("shop", edition, &answer) == ES_OK && es_match(answer, 2));
+    EXPECT(UPGRADE("3") == ES_OK && ANSWERS(till, listen_, ES_TUPLE(3, 1)));
+    EXPECT(DO(ROLLBACK) == ES_OK && ANSWERS(till, listen_, ES_TUPLE(1, 1)) &&
+           ANSWERS(gate, total, ES_TUPLE(1, true)));
+}
+
+RELEASE_STORY(all_go_on_with_the_old_state_when_one_conversion_fails_or_crashes, "REL-05")
+{
+    es_pid good = new_till(4), bad = new_till(13);
+    for (int how = FAILS; how <= CRASHES; how++) {
+        shop_switches()->conversion = how;
+        EXPECT(UPGRADE("2") == ES_EINVAL && SAYS(how == FAILS ? "has returned" : "has crashed") && RUNS("1"));
+        EXPECT(ANSWERS(good, total, ES_TUPLE(4, 0, true)) && ANSWERS(bad, total, ES_TUPLE(13, 0, true)));
+        EXPECT(ANSWERS(good, edition, 1) && ANSWERS(porter, edition, 1) && ANSWERS(clerk, total, ES_NIL));
+    }
+    shop_switches()->conversion = CONVERTS;
+    EXPECT(UPGRADE("2") == ES_OK && ANSWERS(bad, total, ES_TUPLE(13, 2, true)));
+}
+
+SIMULATED_RELEASE_STORY(a_conversion_that_does_not_return_costs_only_its_own_process, "REL-05")
+{
+    es_pid good = new_till(4), bad = new_till(13);
+    shop_switches()->conversion = HANGS;
+    EXPECT(UPGRADE("2", .timeout_ms = 300) == ES_ETIMEOUT && SAYS("conversion has not returned"));
+    wait_for_end(bad);
+    EXPECT(ANSWERS(good, total, ES_TUPLE(4, 0, true)) && UPGRADE("2") == ES_OK);
+}
+
+RELEASE_STORY(a_dry_run_converts_copies_and_changes_nothing, "")
+{
+    es_pid pid = new_till(13);
+    EXPECT(UPGRADE("2", .dry_run = true) == ES_OK && SAYS("till_server") && SAYS("nothing has changed"));
+    shop_switches()->conversion = FAILS;
+    EXPECT(UPGRADE("2", .dry_run = true) == ES_EINVAL && RUNS("1"));
+    EXPECT(ANSWERS(pid, total, ES_TUPLE(13, 0, true)) && ANSWERS(clerk, total, ES_NIL));
+}
+
+/* ---- under load ---- */
+
+/* Casts in order to one till, and calls another one through two servers that are converted, too. */
+static void customer(es_term boss)
+{
+    es_pid own = new_till(0), other = new_till(0), between = new_till(0);
+    int count = 0;
+    es_send(boss, told);
+    while (!there_is(fine)) {
+        count++;
+        es_cast(own, ES_TUPLE(add, count));
+        EXPECT(ANSWERS(clerk, ES_TUPLE(via, between, ES_TUPLE(via, other, ES_TUPLE(add, 1))), count));
+        if (count % 16 == 0)
+            es_sleep(1);
+    }
+    EXPECT(ANSWERS(own, total, ES_TUPLE(count, ES_ANY, true)) && is_quiet());
+    es_send(boss, fine);
+}
+
+RELEASE_STORY(no_call_fails_and_none_is_answered_twice_while_versions_change, "REL-06 REL-05")
+{
+    es_pid customers[4];
+    (void)new_till(13);
+    for (int i = 0; i < 4; i++) {
+        customers[i] = es_spawn_link(customer, es_self());
+        EXPECT(got(told));
+    }
+    for (long i = 0; i < rounds(1000) + 10; i++) {
+        shop_switches()->conversion = FAILS;
+        EXPECT(UPGRADE("3") == ES_EINVAL);
+        shop_switches()->conversion = CONVERTS;
+        EXPECT(UPGRADE("3") == ES_OK && SAYS("the longest pause was") && UPGRADE("1") == ES_OK);
+    }
+    for (int i = 0; i < 4; i++) {
+        es_send(customers[i], fine);
+        EXPECT(got(fine));
+    }
+}
+
+static void asks_slowly(es_term boss)
+{
+    es_ref request = es_make_ref();
+    es_send(clerk, ES_TUPLE(es_am_gen_call, ES_TUPLE(es_self(), request), slow));
+    EXPECT(got(told));
+    es_send(boss, told);
+    es_sleep(3); /* the till is held by now */
+    EXPECT(ANSWERS(till, edition, 1));
+    es_send(clerk, fine);
+}
+
+SIMULATED_RELEASE_STORY(members_are_released_when_a_late_one_waits_for_them_in_another_way_than_a_call, "")
+{
+    es_spawn_link(asks_slowly, es_self());
+    EXPECT(got(told) && UPGRADE("2") == ES_OK && ANSWERS(clerk, edition, 2));
+}
+
+RELEASE_STORY(a_process_without_a_conversion_is_not_waited_for, "")
+{
+    es_send(porter, ES_TUPLE(es_am_gen_call, ES_TUPLE(es_self(), note), slow));
+    EXPECT(got(told) && UPGRADE("2") == ES_OK && SAYS("1 more change over"));
+    EXPECT(UPGRADE("3") == ES_EBUSY && SAYS("porter") && DO(ROLLBACK, .dry_run = true) == ES_EBUSY);
+    es_send(porter, fine);
+    EXPECT(ANSWERS(porter, edition, 2) && UPGRADE("3") == ES_OK);
+}
+
+/* A process that is spawned with the old version's function, and runs only after the commit. */
+SIMULATED_RELEASE_STORY(a_process_that_has_not_begun_yet_takes_the_new_version, "")
+{
+    es_info model;
+    EXPECT(es_process_info(es_whereis(porter), &model));
+    es_pid pid = es_spawn((void (*)(es_term))(uintptr_t)model.function, 0);
+    EXPECT(es_suspend(pid) == ES_OK && UPGRADE("2") == ES_OK && es_resume(pid) == ES_OK);
+    EXPECT(ANSWERS(pid, edition, 2) && UPGRADE("3") == ES_OK && ANSWERS(pid, edition, 3));
+}
+
+/* ---- other ways ---- */
+
+RELEASE_STORY(the_way_back_converts_the_state_and_has_the_down_mark, "REL-07")
+{
+    EXPECT(UPGRADE("2") == ES_OK && ANSWERS(till, ES_TUPLE(add, 6), 6) && DO(ROLLBACK) == ES_OK && RUNS("1"));
+    EXPECT(ANSWERS(till, total, ES_TUPLE(6, 0, true)) &&
+           ANSWERS(clerk, total, ES_TUPLE(2, ES_TUPLE(named("down"), "1"))));
+    EXPECT(UPGRADE("2", .again = true, .proxy.service = "nobody") == ES_ENOTFOUND);
+    EXPECT(UPGRADE("2") == ES_EINVAL && SAYS("rolled back by command") &&
+           UPGRADE("2", .again = true) == ES_OK);
+}
+
+RELEASE_STORY(conversions_are_chained_over_a_version_that_is_skipped, "")
+{
+    EXPECT(ANSWERS(till, ES_TUPLE(add, 6), 6) && UPGRADE("3") == ES_OK &&
+           ANSWERS(till, total, ES_TUPLE(6, 23, true)));
+    EXPECT(UPGRADE("2") == ES_OK && ANSWERS(till, total, ES_TUPLE(6, 232, true)));
+}
+
+RELEASE_STORY(a_supervisor_takes_the_new_children_and_intensity_and_keeps_those_that_run, "REL-08")
+{
+    es_pid pid = es_whereis(clerk), top = es_whereis(root), early = es_whereis(named("early"));
+    EXPECT(UPGRADE("3") == ES_OK && DO(PROMOTE) == ES_OK);
+    EXPECT(SOON(!es_pid_is_none(es_whereis(named("late")))) && !es_is_alive(early) &&
+           es_pid_equal(es_whereis(clerk), pid));
+    for (int i = 0; i < 3; i++) { /* version 3 allows two restarts */
+        EXPECT(SOON(ANSWERS(clerk, edition, 3)) && es_is_alive(top));
+        es_send_exit(pid = es_whereis(clerk), es_am_kill);
+        wait_for_end(pid);
+    }
+    wait_for_end(top);
+}
+
+static void upgrades(es_term boss)
+{
+    es_send(boss, ES_TUPLE(told, (int)es_release_do(
+                                     &(es_release_command){.verb = ES_RELEASE_UPGRADE, .version = "2"})));
+}
+
+SIMULATED_RELEASE_STORY(a_second_upgrade_is_refused_while_one_runs, "REL-15")
+{
+    EXPECT(es_sys_suspend(till) == ES_OK);
+    es_spawn_link(upgrades, es_self());
+    es_sleep(100);
+    EXPECT(UPGRADE("3") == ES_EBUSY && DO(STATUS) == ES_OK && SAYS("under way"));
+    EXPECT(es_sys_resume(till) == ES_OK && got(ES_TUPLE(told, (int)ES_OK)) && RUNS("2"));
+}
+
+SIMULATED_RELEASE_STORY(the_upgrade_fails_cleanly_when_the_parent_of_a_held_process_ends, "REL-14")
+{
+    es_pid pid = new_till(1);
+    EXPECT(es_sys_suspend(till) == ES_OK);
+    es_spawn_link(upgrades, es_self());
+    es_sleep(3);
+    es_send_exit(es_whereis(tills), es_am_kill);
+    wait_for_end(pid);
+    EXPECT(es_sys_resume(till) == ES_OK && got(ES_TUPLE(told, (int)ES_ECLOSED)) && RUNS("1"));
+    EXPECT(ANSWERS(till, edition, 1) && UPGRADE("2") == ES_OK);
+}
+
+SIMULATED_RELEASE_STORY(a_suspended_process_is_named_when_the_time_is_over, "")
+{
+    EXPECT(es_sys_suspend(till) == ES_OK && UPGRADE("2") == ES_ETIMEOUT && SAYS("till <") &&
+           ANSWERS(clerk, edition, 1));
+}
+
+RELEASE_STORY(a_struct_of_another_layout_is_converted_by_its_fields_or_refused, "")
+{
+    es_pid old = es_whereis(porter);
+    es_send(porter, ES_TUPLE(es_am_gen_call, ES_TUPLE(es_self(), note), slow));
+    EXPECT(got(told) && ANSWERS(till, ES_TUPLE(sender, old, 1), true));
+    es_send(porter, ES_TUPLE(es_am_gen_call, ES_TUPLE(es_self(), 1), total));
+    EXPECT(ANSWERS(till, ES_TUPLE(sender, old, 300), true) && UPGRADE("2") == ES_OK);
+    es_send(porter, fine);
+    EXPECT(got(ES_TUPLE(1, ES_TUPLE(1, 2, "text"))) && ANSWERS(porter, total, es_am_undefined));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_loop_keeps_its_version_until_it_asks_for_the_current_one),
+        cmocka_unit_test(a_server_is_converted_and_keeps_its_name_links_monitors_and_mailbox),
+        cmocka_unit_test(machines_handlers_pools_exports_and_settings_are_those_of_the_new_version),
+        cmocka_unit_test(all_go_on_with_the_old_state_when_one_conversion_fails_or_crashes),
+        cmocka_unit_test(a_conversion_that_does_not_return_costs_only_its_own_process),
+        cmocka_unit_test(a_dry_run_converts_copies_and_changes_nothing),
+        cmocka_unit_test(no_call_fails_and_none_is_answered_twice_while_versions_change),
+        cmocka_unit_test(members_are_released_when_a_late_one_waits_for_them_in_another_way_than_a_call),
+        cmocka_unit_test(a_process_without_a_conversion_is_not_waited_for),
+        cmocka_unit_test(a_process_that_has_not_begun_yet_takes_the_new_version),
+        cmocka_unit_test(the_way_back_converts_the_state_and_has_the_down_mark),
+        cmocka_unit_test(conversions_are_chained_over_a_version_that_is_skipped),
+        cmocka_unit_test(a_supervisor_takes_the_new_children_and_intensity_and_keeps_those_that_run),
+        cmocka_unit_test(a_second_upgrade_is_refused_while_one_runs),
+        cmocka_unit_test(the_upgrade_fails_cleanly_when_the_parent_of_a_held_process_ends),
+        cmocka_unit_test(a_suspended_process_is_named_when_the_time_is_over),
+        cmocka_unit_test(a_struct_of_another_layout_is_converted_by_its_fields_or_refused),
+    };
+    be_quiet();
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
