@@ -34,6 +34,7 @@ test-long:
 bench:
 	@scripts/setup.sh bench
 	@scripts/bench.sh
+	@scripts/bench-upgrade
 
 install:
 	@PREFIX='$(PREFIX)' scripts/install.sh

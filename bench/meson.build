@@ -35,6 +35,13 @@ if openssl.found()
   executable('engset-bench-tls', 'tls.c', dependencies: [engset_dep, engset_tls_dep])
 endif
 
+# scripts/bench-upgrade
+executable('engset-bench-upgrade', 'upgrade.c', dependencies: engset_dep, build_by_default: false)
+foreach version : ['1', '2', '3']
+  shared_module('upgrade_' + version, 'upgrade_module.c', name_prefix: '', c_args: ['-DNUMBER=' + version, '-DVERSION="@0@"'.format(version)],
+    dependencies: engset_module_dep, build_by_default: false)
+endforeach
+
 # src/backtrace beside the libraries that are here: docs/decisions/0017-backtraces.md has the figures. It reads registers of x86-64.
 if host_machine.cpu_family() == 'x86_64'
   backtrace_others = {
