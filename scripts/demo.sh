@@ -7,8 +7,9 @@
 #   --crashes-per-second N   processes of calls that have a bug, and crash by it (0)
 #
 # Builds for release in build/demo, starts the exchange and SIPp as caller and callee, and shows each kill and what became of it. Ctrl-C ends
-# it in order. Then comes a record of the calls, and at the end two exchanges on two nodes, of which one is killed. The exit status is 0 when no call was lost but those whose own processes were killed, or
-# a supervisor above them.
+# it in order. Then come a record of the calls, and two exchanges on two nodes, of which one is killed. At the end the exchange is upgraded
+# under load, and goes back from a bad version. The exit status is 0 when no call was lost but those whose own processes were killed, or
+# a supervisor above them, and those that began in the bad version.
 set -u
 cd "$(dirname "$0")/.." || exit 1
 
@@ -32,7 +33,8 @@ log=build/demo.log
 mkdir -p build
 build() {
     [ -f $build/build.ninja ] || { rm -rf $build; meson setup $build --buildtype=release -Db_ndebug=false -Dtests=disabled -Dsip=enabled; } || return 1
-    ninja -C $build examples/exchange/exchange examples/exchange/exchange_attacked
+    ninja -C $build examples/exchange/exchange examples/exchange/exchange_attacked examples/exchange/exchange_{1,2,3}.so \
+        src/cli/engset src/cli/engset-node
 }
 echo 'demo: building'
 if ! build >$log 2>&1; then
@@ -66,6 +68,11 @@ fi
 if [ $status -eq 0 ]; then
     printf '\nThe same exchange twice, as two nodes of a cluster:\n'
     scripts/exchange-cluster $build/examples/exchange/exchange build/demo-logs/cluster || status=1
+fi
+if [ $status -eq 0 ]; then
+    printf '\nThe exchange gets new code while it runs.\n'
+    scripts/exchange-upgrade $build/src/cli/engset $build/examples/exchange/exchange_{1,2,3}.so --rate "$rate" --hold-ms 3000 --seconds 4 \
+        --folder build/demo-logs/upgrade || status=1
 fi
 printf '\n%s\n' "$next"
 exit $status

@@ -1,4 +1,4 @@
-/* exchange/application.c - the exchange as an application: its settings, its tree, its end in order.
+/* exchange/application.c - version 1 of the exchange as an application: its settings, its tree, its end in order.
  *
  *   port      where it listens; 0: any
  *   address   at which of the machine's addresses; anything but 127.0.0.1 needs passwords
@@ -9,7 +9,15 @@
  *   quiet     no screen, only the summary
  *   node      the name of this node in a cluster of exchanges, and the names of the others: see neighbours.h
  *   nodes */
-#include "exchange.h"
+#include "registrar_server.h"
+
+ES_SERVER(registrar_server, clerk, .init = registrar_start, .info = registrar_info, .cast = registrar_cast,
+          .call = registrar_call);
+
+void exchange_find_callee(const struct sip_message *invite, struct bindings *out)
+{
+    exchange_lookup(invite->target.user, out);
+}
 
 ES_APPLICATION(exchange, .version = "1.0.0", .supervisor = &exchange_root, .prep_stop = exchange_close,
                .env = "#{port => 5060, address => <<\"127.0.0.1\">>, folder => <<>>, sha256 => true, "

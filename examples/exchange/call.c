@@ -199,7 +199,7 @@ static es_step begin(connection *c, parcel *invite)
     introduce(c, m);
     new_side(c, in, es_from_atom(none), parcel_copy(invite, false));
     c->where = es_alloc(sizeof *c->where);
-    exchange_lookup(m->target.user, c->where);
+    exchange_find_callee(m, c->where);
     return es_next_state(setting_up);
 }
 

@@ -2,6 +2,7 @@
 #include "exchange.h"
 #include <arpa/inet.h>
 #include <netinet/in.h>
+#include <stdlib.h>
 
 ES_ATOMS(calls, legs, retired, journal, begun, registrar, lookup, farewell, farewells);
 
@@ -17,6 +18,17 @@ __attribute__((constructor(300))) static void name_groups(void)
     exchange_legs = legs;
     exchange_retired = retired;
     exchange_journal = journal;
+}
+
+void *exchange_persistent(const char *name, size_t size_bytes)
+{
+    void *memory = es_persistent(name, size_bytes);
+    if (!memory) {
+        fprintf(stderr, "exchange: %s has another size in the version that runs, or there is no memory\n",
+                name);
+        abort();
+    }
+    return memory;
 }
 
 void exchange_join(es_atom group)

@@ -89,7 +89,15 @@ void exchange_read_settings(struct exchange *to);
  * its summary. */
 void exchange_close(void);
 
+/* ---- what each version defines (application.c, application_2.c) ---- */
+
+/* Finds the telephones that ring for `invite`. Call it in the call's process. */
+void exchange_find_callee(const struct sip_message *invite, struct bindings *out);
+
 /* ---- what they have in common (common.c) ---- */
+
+/* As es_persistent(), for a constructor: it ends the OS process where that returns NULL. */
+void *exchange_persistent(const char *name, size_t size_bytes);
 
 /* The groups: calls, legs, and those of both whose telephones are released: the injector does not choose
  * them. Groups are the node's, and outlive

@@ -22,17 +22,30 @@ endif
 exchange_protocol = declare_dependency(link_with: [exchange_protocol_lib, exchange_talks_lib], dependencies: [osip, openssl],
   include_directories: include_directories('.'))
 # The process half, and two programs: the exchange, and the same under attack.
-exchange_processes = files('application.c', 'tree.c', 'common.c', 'site.c', 'store.c', 'keeper.c', 'journal.c', 'records.c', 'board.c',
+exchange_processes = files('tree.c', 'common.c', 'site.c', 'store.c', 'keeper.c', 'journal.c', 'records.c', 'board.c',
   'histogram.c', 'guard_server.c', 'registrar_server.c', 'neighbours.c', 'old_calls.c', 'directory.c', 'routes.c', 'router.c', 'post.c', 'listener.c', 'call.c',
   'leg.c', 'bugs.c')
 if not is_variable('exchange_objects')
-  exchange_objects = static_library('exchange_processes', exchange_processes, exchange_talks[0], dependencies: [engset_dep, engset_tls_dep, exchange_protocol],
-    build_by_default: false).extract_all_objects(recursive: false)
+  exchange_compiled = static_library('exchange_processes', 'application.c', exchange_processes, exchange_talks[0],
+    dependencies: [engset_dep, engset_tls_dep, exchange_protocol], pic: true, build_by_default: false)
+  exchange_objects = exchange_compiled.extract_all_objects(recursive: false)
+  exchange_common_objects = exchange_compiled.extract_objects(exchange_processes)
 endif
 exchange_program = executable('exchange', 'main.c', objects: exchange_objects, dependencies: [engset_dep, engset_tls_dep, exchange_protocol])
 exchange_attacked = executable('exchange_attacked', 'attack.c', 'injector.c',
   objects: exchange_objects,
   dependencies: [engset_dep, engset_tls_dep, exchange_protocol])
+
+# The exchange as a module, in three versions. They differ in application.c and application_2.c only.
+exchange_module_needs = [engset_module_dep, engset_tls_dep, exchange_protocol]
+exchange_forwarding = custom_target('exchange_forwarding', input: 'forwarding.contract', output: ['forwarding.h', 'forwarding.c'],
+  command: [engset_command, 'contract', '-o', '@OUTDIR@', '@INPUT@'])
+exchange_forwarding_lib = static_library('exchange_forwarding', exchange_forwarding, dependencies: engset_dep)
+exchange_versions = [shared_module('exchange_1', objects: exchange_objects, name_prefix: '', dependencies: exchange_module_needs)]
+foreach version, flags : {'2': [], '3': ['-DEXCHANGE_HAS_BUG']}
+  exchange_versions += shared_module('exchange_' + version, 'application_2.c', exchange_forwarding[0], c_args: flags, name_prefix: '',
+    objects: exchange_common_objects, link_with: exchange_forwarding_lib, dependencies: exchange_module_needs)
+endforeach
 
 # Telephones call through it while processes crash and are killed, and while memory is short. Alone, since times are judged,
 # too; and first, so that nothing waits for the tests beside it.
@@ -42,4 +55,11 @@ if exchange_sipp.found() and not example_is_sanitized and is_variable('exchange_
   test('exchange/soaks', find_program('../../tests/exchange/soaks.sh'),
     args: [exchange_pressed, exchange_attacked, is_long ? 'long' : []],
     suite: 'exchange', is_parallel: false, priority: 1, timeout: is_long ? 800 : 150)
+endif
+
+# Telephones call through it while it is upgraded, and while it goes back from a bad version.
+if exchange_sipp.found() and not example_is_sanitized
+  test('exchange/upgrade', find_program('../../scripts/exchange-upgrade'),
+    args: [engset_command, exchange_versions, '--rate', '10', '--hold-ms', '1000', '--seconds', '1'],
+    suite: 'exchange', timeout: 300)
 endif

@@ -2,9 +2,8 @@
  *
  * What changed is with the keeper before the telephone hears that it is registered, and where there is a
  * folder, on the disk: the keeper sends the answer. What the keeper has this process begins with. */
-#include "exchange.h"
+#include "registrar_server.h"
 #include "neighbours.h"
-#include "registrar.h"
 #include "saved.h"
 #include "site.h"
 #include "word.h"
@@ -12,10 +11,6 @@
 ES_ATOMS(keeper, fetch, registrar, hand_over, share, find, lookup, undefined);
 
 enum { ANSWER_ROOM = 8192 };
-
-typedef struct {
-    struct registrar table;
-} clerk;
 
 /* The table grows with the telephones. */
 static void make_room(clerk *self)
@@ -62,7 +57,7 @@ static void take_from_keeper(clerk *self)
     es_drop(kept);
 }
 
-static es_answer registrar_start(clerk *self, es_term args)
+es_answer registrar_start(clerk *self, es_term args)
 {
     (void)args;
     registrar_init(&self->table, es_alloc(REGISTRAR_BINDINGS * sizeof(struct registrar_binding)),
@@ -168,7 +163,7 @@ static void share_all(const clerk *self, int64_t now_ms)
             neighbours_tell(&self->table.bindings[i], now_ms);
 }
 
-static es_answer registrar_info(clerk *self, es_term message)
+es_answer registrar_info(clerk *self, es_term message)
 {
     const int64_t now_ms = exchange_now_ms();
     struct registrar_binding told;
@@ -189,7 +184,7 @@ static es_answer registrar_info(clerk *self, es_term message)
 }
 
 /* The keeper has crashed, and what was in its mailbox is lost. */
-static es_answer registrar_cast(clerk *self, es_term message)
+es_answer registrar_cast(clerk *self, es_term message)
 {
     const int64_t now_ms = exchange_now_ms();
     if (!es_is(message, hand_over))
@@ -225,7 +220,7 @@ static struct bindings where_is(const clerk *self, const char *user)
 }
 
 /* {lookup, User}: a struct bindings. {find, User}: {Uri, Ip, Port} of one, or undefined. */
-static es_answer registrar_call(clerk *self, es_term request, es_from from)
+es_answer registrar_call(clerk *self, es_term request, es_from from)
 {
     es_bin name;
     char user[SIP_USER_MAX] = "";
@@ -242,6 +237,3 @@ static es_answer registrar_call(clerk *self, es_term request, es_from from)
                ? es_reply(ES_TUPLE(found.all[0].uri, found.all[0].address.ip, found.all[0].address.port))
                : es_reply(undefined);
 }
-
-ES_SERVER(registrar_server, clerk, .init = registrar_start, .info = registrar_info, .cast = registrar_cast,
-          .call = registrar_call);

@@ -212,17 +212,12 @@ struct sip_body sip_body_of(const struct sip_message *message)
                              message->body_length};
 }
 
-static void say_nothing(const char *file, int line, osip_trace_level_t level, const char *format,
-                        va_list values)
-{
-    (void)file, (void)line, (void)level, (void)format, (void)values;
-}
-
 enum sip_err sip_prepare(void)
 {
     if (parser_init() != 0)
         return SIP_ENOMEM;
-    osip_trace_initialize_func(OSIP_FATAL, say_nothing);
+    /* Turns all levels off. libosip2 must keep no function of ours: it outlives a version of the exchange. */
+    osip_trace_initialize(OSIP_FATAL, NULL);
     return SIP_GOOD;
 }
 

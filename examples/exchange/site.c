@@ -6,9 +6,14 @@
 
 ES_ATOMS(address, folder, sha256);
 
-static struct site is;
-const struct site *const site = &is;
+static struct site *is;
+const struct site *site;
 static char sentence[600];
+
+__attribute__((constructor)) static void find_site(void)
+{
+    site = is = exchange_persistent("exchange.site", sizeof *is);
+}
 
 #define SAY(...) (snprintf(sentence, sizeof sentence, __VA_ARGS__), sentence)
 
@@ -41,7 +46,7 @@ static const char *look_for_passwords(void)
     if (!site_path("passwords", path) || es_file_stat(path, &file) != ES_OK)
         return NULL;
     const char *what = passwords_read(path, &found);
-    is.asks = what == NULL;
+    is->asks = what == NULL;
     passwords_free(&found);
     return what;
 }
@@ -50,41 +55,41 @@ const char *site_open(void)
 {
     enum { LOOPBACK = 127 };
     char text[32];
-    is = (struct site){.offers_sha256 = is_on(sha256)};
-    if (!site_read_text(address, text, sizeof text) || !sip_ip_parse(text, &is.ip))
+    *is = (struct site){.offers_sha256 = is_on(sha256)};
+    if (!site_read_text(address, text, sizeof text) || !sip_ip_parse(text, &is->ip))
         return SAY("the setting 'address' is no IPv4 address; say for instance --address 192.168.1.10");
-    if (!site_read_text(folder, is.folder, sizeof is.folder))
+    if (!site_read_text(folder, is->folder, sizeof is->folder))
         return SAY("the setting 'folder' is no text of less than %d bytes", SITE_FOLDER_MAX);
-    if (is.ip == 0)
+    if (is->ip == 0)
         return SAY("0.0.0.0 is no address that telephones can answer to: give the one that this machine has "
                    "in their "
                    "network ('hostname -I' lists them)");
-    if (is.folder[0] && es_file_make_directory(is.folder, 0700) != ES_OK && es_last_error() != ES_EEXIST)
+    if (is->folder[0] && es_file_make_directory(is->folder, 0700) != ES_OK && es_last_error() != ES_EEXIST)
         return SAY("%s", es_last_detail());
     const char *what = look_for_passwords();
     if (what)
         return what;
-    if (is.ip >> 24 != LOOPBACK && !is.asks)
+    if (is->ip >> 24 != LOOPBACK && !is->asks)
         return SAY("at %s everybody in the network could call and take others' calls, since there are no "
                    "passwords. Add "
                    "each user first: exchange --folder %s --add-user NAME",
-                   text, is.folder[0] ? is.folder : "FOLDER");
+                   text, is->folder[0] ? is->folder : "FOLDER");
     return NULL;
 }
 
 bool site_path(const char *name, char out[static SITE_PATH_MAX])
 {
-    if (is.folder[0])
-        snprintf(out, SITE_PATH_MAX, "%s/%s", is.folder, name);
+    if (is->folder[0])
+        snprintf(out, SITE_PATH_MAX, "%s/%s", is->folder, name);
     else
         out[0] = '\0';
-    return is.folder[0] != '\0';
+    return is->folder[0] != '\0';
 }
 
 int64_t site_wall_ms(void)
 {
     struct timespec now;
-    if (!is.folder[0])
+    if (!is->folder[0])
         return exchange_now_ms();
     clock_gettime(CLOCK_REALTIME, &now);
     return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;

@@ -24,7 +24,7 @@ struct site {
 };
 
 /* Written by site_open() before the tree starts, never after: so it may be shared. */
-extern const struct site *const site;
+extern const struct site *site;
 
 /* Reads the settings and sees whether they can be used. Gives NULL, or a sentence that says what is wrong and
  * what to do, valid until the next call. Process only. */

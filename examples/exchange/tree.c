@@ -45,7 +45,12 @@ ES_SUPERVISOR(front_supervisor, .intensity = OFTEN, .period_s = WITHIN_S,
  * The socket is its own, as an ets table is that a supervisor makes for its workers: it does nothing that
  * could fail, and who reads and writes there may come and go. */
 
-static struct exchange office;
+static struct exchange *office;
+
+__attribute__((constructor)) static void find_office(void)
+{
+    exchange = office = exchange_persistent("exchange.office", sizeof *office);
+}
 
 static int64_t setting(es_atom key, int64_t otherwise)
 {
@@ -109,22 +114,23 @@ static es_answer open_office(es_supervisor_spec *spec, es_term args)
 {
     (void)spec;
     (void)args;
+    if (es_pid_equal(es_whereis(named_exchange), es_self())) /* an upgrade asks for the specification */
+        return es_ok();
     const char *what = site_open();
     if (what) {
         es_log(ES_LOG_ERROR, "%s", what);
         return es_stop(ES_TUPLE(es_am_error, settings));
     }
-    exchange_read_settings(&office);
+    exchange_read_settings(office);
     if (es_register(named_exchange, es_self()) != ES_OK)
         return es_stop(ES_TUPLE(es_am_error, "another exchange runs"));
     if (sip_prepare() != SIP_GOOD)
         return es_stop(es_am_system_limit);
-    int64_t fd = open_socket(office.address);
+    int64_t fd = open_socket(office->address);
     if (fd < 0)
         return es_stop(ES_TUPLE(es_am_error, es_last_detail()));
-    office.fd = (int)fd;
-    office.address.port = port_of(office.fd);
-    exchange = &office;
+    office->fd = (int)fd;
+    office->address.port = port_of(office->fd);
     return es_ok();
 }
 

@@ -12,8 +12,9 @@ exchange_talks = custom_target('exchange_talks', input: '../../examples/exchange
   command: [engset_command, 'contract', '-o', '@OUTDIR@', '@INPUT@'])
 # Without engset_dep: exchange_pressed has the library inside.
 exchange_talks_lib = static_library('exchange_talks', exchange_talks, include_directories: [exchange_include, public_include], c_args: consumer_cflags)
+exchange_application = files('../../examples/exchange/application.c')
 exchange_processes = []
-foreach name : ['application', 'tree', 'common', 'site', 'store', 'keeper', 'journal', 'records', 'board', 'histogram',
+foreach name : ['tree', 'common', 'site', 'store', 'keeper', 'journal', 'records', 'board', 'histogram',
                 'guard_server', 'registrar_server', 'neighbours', 'old_calls', 'directory', 'routes', 'router', 'post', 'listener', 'call', 'leg', 'bugs']
   exchange_processes += files('../../examples/exchange' / name + '.c')
 endforeach
@@ -28,13 +29,16 @@ test('exchange/histogram', executable('test_exchange_histogram', 'histogram.c', 
 test('exchange/routes', executable('test_exchange_routes', 'routes.c', '../../examples/exchange/routes.c', link_with: test_exchange_lib,
   include_directories: [exchange_include, test_support_include], dependencies: [engset_dep, osip, openssl, cmocka]), suite: 'exchange', env: test_env, timeout: 60)
 
-tree_program = executable('test_exchange_tree', 'tree.c', exchange_processes, exchange_talks[0], link_with: [test_exchange_lib, exchange_talks_lib],
+# -fPIC: the modules of examples/exchange are linked from these objects, too.
+tree_program = executable('test_exchange_tree', 'tree.c', exchange_application, exchange_processes, exchange_talks[0], c_args: '-fPIC',
+  link_with: [test_exchange_lib, exchange_talks_lib],
   include_directories: [exchange_include, test_support_include], dependencies: [engset_dep, engset_tls_dep, osip, openssl, cmocka])
 test('exchange/tree', tree_program, suite: 'exchange', env: test_env, timeout: 120)
 test('exchange/store', executable('test_exchange_store', 'store.c', '../../examples/exchange/store.c', link_with: [test_exchange_lib, exchange_talks_lib],
   include_directories: [exchange_include, test_support_include], dependencies: [engset_dep, engset_tls_dep, osip, openssl, cmocka]),
   args: files('store-1'), suite: 'exchange', env: test_env, timeout: 60)
-exchange_objects = tree_program.extract_objects(exchange_processes)
+exchange_objects = tree_program.extract_objects(exchange_application, exchange_processes)
+exchange_common_objects = tree_program.extract_objects(exchange_processes)
 test('exchange/restart', executable('test_exchange_restart', 'restart.c', objects: exchange_objects, link_with: [test_exchange_lib, exchange_talks_lib],
   include_directories: [exchange_include, test_support_include], dependencies: [engset_dep, engset_tls_dep, osip, openssl, cmocka]),
   suite: 'exchange', env: test_env, timeout: 120)
