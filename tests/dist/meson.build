@@ -34,7 +34,12 @@ executable('soak_node', 'soak_node.c', dependencies: engset_dep)
 erlang_node_static = executable('erlang_node_static', '../../examples/erlang_node.c', link_with: libengset.get_static_lib(),
   dependencies: threads, include_directories: public_include, c_args: consumer_cflags,
   link_args: get_option('b_sanitize') == 'none' ? [] : cc.get_supported_link_arguments('-static-libsan'))
-foreach release, erlang : {'installed': 'erl', 'otp27': 'trixie:' + meson.project_source_root() / 'build/trixie'}
+erlang_releases = {'installed': 'erl'}
+# What differs between two releases does not depend on a sanitizer.
+if get_option('b_sanitize') == 'none' or get_option('rounds') == 1
+  erlang_releases += {'otp27': 'trixie:' + meson.project_source_root() / 'build/trixie'}
+endif
+foreach release, erlang : erlang_releases
   foreach what, program : erlang_programs
     test('dist/' + what.split()[1] + '/' + release, import('python').find_installation(),
       args: [files('against_erlang.py'), what.split()[0] == 'tls' ? 'tls:' + engset_command.full_path() : what.split()[0], what.split()[1],
