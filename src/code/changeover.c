@@ -134,6 +134,7 @@ static es_err changeover_begin(const struct esi_changeover *changeover, struct e
         change->count[i] = 0;
     }
     change->routes = *routes;
+    *routes = (struct esi_routes){0};
     change->count_of_route = counts;
     change->is_forced = changeover->mode == ESI_CHANGEOVER_FORCED;
     change->total = 0;

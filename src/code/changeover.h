@@ -22,7 +22,7 @@ struct esi_changeover {
     int64_t longest_pause_ns;
 };
 
-/* Takes over `routes`. After ES_OK `to` is the current version, unless the run was dry. After an error nothing has
+/* Takes over `routes`, and leaves it empty. After ES_OK `to` is the current version, unless the run was dry. After an error nothing has
  * changed: ES_EINVAL, ES_ETIMEOUT, ES_ECLOSED (a supervisor has ended), ES_ENOMEM, and ES_EBUSY as below. */
 es_err esi_changeover_run(struct esi_changeover *changeover, struct esi_routes *routes);
 

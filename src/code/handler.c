@@ -4,11 +4,13 @@
 #include <engset/logger.h>
 #include <engset/receive.h>
 #include <stdio.h>
+#include <string.h>
 #include "behaviour/retry.h"
 #include "code/changeover.h"
 #include "code/commands.h"
 #include "code/successor.h"
 #include "proc/process/process.h"
+#include "supervise/application.h"
 
 ES_ATOMS(order);
 
@@ -122,6 +124,18 @@ static int64_t handler_see_to_all(struct times *t)
     return wait_ms < 0 && next_ns != INT64_MAX ? 0 : wait_ms;
 }
 
+/* The handler before this one may have ended anywhere in a command. */
+static void handler_take_over(void)
+{
+    if (esi_restart_drains())
+        return;
+    esi_changeover_abandon();
+    esi_proxy_trial_end(esi_version_candidate == esi_version_current);
+    esi_release.is_on_trial = strcmp(esi_version_current->name, esi_release_good()) != 0;
+    if (esi_release.was_up)
+        esi_applications_renew();
+}
+
 void esi_release_handler_main(void)
 {
     struct times t;
@@ -129,8 +143,7 @@ void esi_release_handler_main(void)
     es_pid caller;
     es_label("release handler");
     esi_release.client = ES_NO_PID;
-    esi_changeover_abandon(); /* of the handler before this one */
-    esi_proxy_trial_end(false);
+    handler_take_over();
     for (times_reset(&t);;)
         es_receive {
             es_case_call(from, ES_TUPLE(order, &esi_release.client, &esi_release.tag, &map)) {

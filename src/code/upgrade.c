@@ -26,6 +26,15 @@ static es_err upgrade_save(void)
 
 /* ---- the change ---- */
 
+/* Until a change takes them over. Static: the handler may end before that. */
+static struct esi_routes routes;
+
+static es_err upgrade_find_routes(const struct esi_version *from, const struct esi_version *to, es_term extra)
+{
+    esi_routes_close(&routes);
+    return esi_routes_open(&release->options, from, to, extra, &routes);
+}
+
 static void upgrade_say_route(const struct esi_route *route, int64_t processes)
 {
     const char *how = !route                                     ? "their handlers change over"
@@ -44,7 +53,7 @@ static void upgrade_begin_count(struct esi_version *version)
 }
 
 /* The trial begins before the commit: the first crashes may come at once. */
-static es_err upgrade_change(struct esi_changeover *change, struct esi_routes *routes)
+static es_err upgrade_change(struct esi_changeover *change)
 {
     struct esi_version *from = esi_version_current;
     const bool was_on_trial = release->is_on_trial,
@@ -56,7 +65,7 @@ static es_err upgrade_change(struct esi_changeover *change, struct esi_routes *r
     }
     upgrade_begin_count(change->to);
     release->is_on_trial = was_on_trial || !is_good;
-    es_err error = esi_changeover_run(change, routes);
+    es_err error = esi_changeover_run(change, &routes);
     if (error != ES_OK) {
         release->is_on_trial = was_on_trial;
         if (!was_on_trial)
@@ -81,11 +90,10 @@ static es_err upgrade_change_to(struct esi_version *to, const struct esi_order *
         .to = to,
         .timeout_ms = command->timeout_ms && !command->proxy.service ? command->timeout_ms : CHANGE_MS,
         .tell = upgrade_say_route};
-    struct esi_routes routes;
     const int64_t begun_ns = es_now_ns();
-    es_err error = esi_routes_open(&release->options, from, to, order->extra, &routes);
+    es_err error = upgrade_find_routes(from, to, order->extra);
     if (error == ES_OK)
-        error = command->dry_run ? esi_changeover_run(&change, &routes) : upgrade_change(&change, &routes);
+        error = command->dry_run ? esi_changeover_run(&change, &routes) : upgrade_change(&change);
     if (error != ES_OK)
         return esi_fail_within(error, "version %s stays", from->name);
     if (command->dry_run)
@@ -123,15 +131,6 @@ es_err esi_command_load(const struct esi_order *order)
     return ES_OK;
 }
 
-static es_err upgrade_check_routes(const struct esi_version *from, const struct esi_version *to)
-{
-    struct esi_routes routes;
-    es_err error = esi_routes_open(&release->options, from, to, es_nil(), &routes);
-    if (error == ES_OK)
-        esi_routes_close(&routes);
-    return error;
-}
-
 /* Finds all that can be known before a process is asked. */
 static es_err upgrade_check(const struct esi_version *to)
 {
@@ -148,11 +147,11 @@ static es_err upgrade_check(const struct esi_version *to)
     es_drop(settings);
     if (error != ES_OK)
         return esi_fail_within(error == ES_ENOMEM ? error : ES_EINVAL, "the .env of version %s", to->name);
-    if ((error = upgrade_check_routes(esi_version_current, to)) != ES_OK)
+    if ((error = upgrade_find_routes(esi_version_current, to, es_nil())) != ES_OK)
         return error;
     if ((error = esi_version_load(&release->options, esi_release_good(), false, &good)) == ES_OK &&
         good != to)
-        error = upgrade_check_routes(to, good);
+        error = upgrade_find_routes(to, good, es_nil());
     return error == ES_OK ? ES_OK : esi_fail_within(error, "there is no way back");
 }
 
@@ -316,7 +315,6 @@ void esi_upgrade_go_back(void)
 {
     const struct esi_version *bad = esi_version_current;
     struct esi_changeover change = {.mode = ESI_CHANGEOVER_FORCED, .timeout_ms = CHANGE_MS};
-    struct esi_routes routes;
     char why[ESI_WHY_BYTES], cause[ESI_DETAIL_BYTES];
     if (!release->is_on_trial || release->trouble == ESI_TROUBLE_ASKED) {
         release->trouble = ESI_TROUBLE_NONE;
@@ -324,9 +322,8 @@ void esi_upgrade_go_back(void)
     }
     upgrade_explain(bad, why);
     es_err error = esi_version_load(&release->options, esi_release_good(), false, &change.to);
-    if (error == ES_OK &&
-        (error = esi_routes_open(&release->options, bad, change.to, es_nil(), &routes)) == ES_OK)
-        error = upgrade_change(&change, &routes);
+    if (error == ES_OK && (error = upgrade_find_routes(bad, change.to, es_nil())) == ES_OK)
+        error = upgrade_change(&change);
     if (error == ES_EBUSY || error == ES_ENOMEM) { /* the handler tries again */
         if (!esi_record_refusal(&release->record, bad->name))
             upgrade_refuse(bad->name, why);

@@ -92,7 +92,7 @@ REAL_RELEASE_STORY(a_module_that_cannot_be_loaded_is_refused_with_the_cause, "RE
         {"odd_library.so", "libodd.so: cannot open"},
         {"odd_flags.so", "-Wl,-Bsymbolic"},
         {"odd_other.so", "the application another"},
-        {"libodd.so", "has no ES_APPLICATION"},
+        {"odd_foreign.so", "has no ES_APPLICATION"},
         {"shop_2.so", "says that it is version 2"},
         {"odd_lacks.so", "needs ES_CONVERT(till_server"},
         {"odd_one_way.so", "no way back"},
@@ -135,7 +135,7 @@ CASE(a_constructor_that_crashes_exits_or_loops_harms_only_the_probe, 1, "REL-16"
 
 REAL_RELEASE_STORY(a_library_that_a_module_brings_along_is_checked_and_loaded_from_its_copy, "")
 {
-    put("9", "libodd.so", "libodd.so");
+    put("9", "libodd.so", "odd_foreign.so");
     put("9", "shop.so", "odd_library.so");
     EXPECT(chmod(path_in("9", "libodd.so"), 0666) == 0 && DO(LOAD, .version = "9") == ES_EAUTH &&
            SAYS("libodd.so"));

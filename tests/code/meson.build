@@ -5,8 +5,9 @@ foreach version : ['1', '2', '3']
   code_modules += shared_module('shop_' + version, 'shop.c', c_args: consumer_cflags + ('-DVERSION=' + version),
     link_args: module_link_args, kwargs: code_module_options)
 endforeach
-odd_library = shared_library('odd', 'odd.c', c_args: consumer_cflags + '-DODD_foreign', include_directories: public_include,
-  link_args: module_link_args, override_options: ['optimization=0', 'b_lundef=false'])
+# Its file has another name than its soname, so that only a release folder has it.
+odd_library = shared_module('odd_foreign', 'odd.c', c_args: consumer_cflags + '-DODD_foreign',
+  link_args: module_link_args + '-Wl,-soname,libodd.so', kwargs: code_module_options)
 code_modules += odd_library
 odd_link_args = {
   'flags': [],

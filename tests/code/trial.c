@@ -314,14 +314,14 @@ static void under_faults_all_processes_end_up_in_one_version(void **state)
         story_begin(NULL);
         const int status = es_simulate(upgrades_under_faults, NULL, &how);
         if (story_notes.failures || status != 0)
-            fail_msg("seed %lu: status %d, %s", (unsigned long)seed, status, story_notes.first);
+            fail_msg("seed %lu: status %d, %s\n%s", (unsigned long)seed, status, story_notes.first, said);
         whole += story_notes.is_told;
     }
     remove_all(folder);
     assert_true(whole >= seeds / 2);
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_node_goes_back_at_the_fifth_crash_also_of_temporary_children),
@@ -340,5 +340,7 @@ int main(void)
         cmocka_unit_test(under_faults_all_processes_end_up_in_one_version),
     };
     be_quiet();
+    if (argc > 1)
+        cmocka_set_test_filter(argv[1]);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

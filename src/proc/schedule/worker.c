@@ -168,7 +168,10 @@ static bool owns_something(const struct esi_process *p)
 static void cannot_run(struct esi_process *p)
 {
     if (!p->is_doomed && (p->suspend_count || (p->react && (!p->mailbox.count || p->is_held)))) {
-        esi_go_to_sleep(p);
+        if (!p->suspend_count && esi_process_may_react(p)) /* its interlude waits for a stack */
+            esi_make_runnable(p, false);
+        else
+            esi_go_to_sleep(p);
         return;
     }
     if (p->is_doomed && p->frame_refs) {
