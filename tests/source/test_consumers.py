@@ -3,12 +3,14 @@
 Installs this build into a folder of its own and builds tests/source/consumer there with plain cc and pkg-config,
 shared and static, with CMake, and with Meson's dependency(). Each result must run. examples/hello.c, once it is there,
 is built the same ways; libengset-tls, if it was built, with pkg-config and CMake; both from the build alone, too. A program with a
-contract is built with make, CMake and Meson.
+contract is built with make, CMake and Meson, and so are the versions of a module, which the installed command runs.
 The sources must also configure with every optional feature off; `scripts/test.sh minimal` builds them so, as a subproject.
 """
 import os
 import pathlib
 import shutil
+import socket
+import subprocess
 import sys
 import tempfile
 
@@ -55,6 +57,17 @@ teller: bank.c teller.c teller.h
 	cc $$(pkg-config --cflags engset) bank.c teller.c -o $@ $$(pkg-config --libs engset)
 %.c %.h: %.contract
 	$$(pkg-config --variable=engset engset) contract $<
+"""
+CMAKE_MODULE = """
+cmake_minimum_required(VERSION 3.16)
+project(consumer C)
+find_package(engset 0.1 REQUIRED)
+add_library(counter MODULE counter_2.c)
+target_link_libraries(counter PRIVATE engset::module)
+"""
+MESON_MODULE = """
+project('consumer', 'c')
+shared_module('counter', 'counter_3.c', dependencies: dependency('engset-module'))
 """
 
 
@@ -141,6 +154,36 @@ def check_contracts(root, temp, env, libraries):
             raise Failed(f'the program with a contract, by {way}, does not print what it should')
 
 
+def check_modules(root: pathlib.Path, temp: pathlib.Path, env: dict[str, str], libraries: str) -> None:
+    """Version 1 by pkg-config, 2 by CMake and 3 by Meson. The command finds the library without help."""
+    folder = shutil.copytree(root / 'examples/upgrade', temp / 'module')
+    (folder / 'CMakeLists.txt').write_text(CMAKE_MODULE)
+    (folder / 'meson.build').write_text(MESON_MODULE)
+    flags = must('pkg-config engset-module', 'pkg-config', '--cflags', '--libs', 'engset-module', env=env).split()
+    (folder / '1').mkdir()
+    must('a module by pkg-config', 'cc', '-o', folder / '1/libcounter.so', folder / 'counter_1.c', *flags, env=env)
+    must('a module by CMake', 'cmake', '-G', 'Ninja', '-S', folder, '-B', folder / '2', f'-Dengset_DIR={libraries}/cmake/engset', env=env)
+    must('a module by Meson', 'meson', 'setup', folder / '3', folder, env=env)
+    for version in '123':
+        if version != '1':
+            must('a module', 'ninja', '-C', folder / version, env=env)
+        (folder / version / 'SHA256SUMS').write_text(must('sha256sum', 'sha256sum', 'libcounter.so', cwd=folder / version))
+    with socket.socket() as free:
+        free.bind(('127.0.0.1', 0))
+        env = dict(env, HOME=str(temp), ERL_EPMD_PORT=str(free.getsockname()[1]), LD_LIBRARY_PATH='')
+    engset = temp / 'root/usr/local/bin/engset'
+    command = [engset, 'run', folder, '--version', '1', '--insecure-files']  # whatever the umask is
+    with subprocess.Popen(command, env=env, stderr=subprocess.PIPE, text=True) as node:
+        try:
+            said = ''
+            while 'takes commands' not in said and (line := node.stderr.readline()):
+                said += line
+            for version in '23':
+                must(f'{said}the installed command', engset, 'load', 'module', version, env=env)
+        finally:
+            node.kill()
+
+
 def check_uninstalled(root, build, temp, env):
     """From the build, without installing: pkg-config takes NAME-uninstalled.pc by itself."""
     env = {k: v for k, v in env.items() if k != 'PKG_CONFIG_SYSROOT_DIR'}
@@ -191,11 +234,12 @@ def main():
                 check_tls(root / 'tests' / 'source' / 'consumer_tls.c', temp, env, libraries)
             except Failed as fault:
                 faults.append(str(fault))
-        looked_at += 1
-        try:
-            check_contracts(root, temp, env, libraries)
-        except Failed as fault:
-            faults.append(str(fault))
+        for check in (check_contracts, check_modules):
+            looked_at += 1
+            try:
+                check(root, temp, env, libraries)
+            except Failed as fault:
+                faults.append(str(fault))
         looked_at += 1
         try:
             check_uninstalled(root, build, temp, env)
