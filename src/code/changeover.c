@@ -341,7 +341,7 @@ void esi_changeover_clear(void)
     esi_routes_close(&change->routes);
 }
 
-es_err esi_changeover_settle(bool leaves_late)
+static es_err changeover_try_to_settle(bool leaves_late)
 {
     char whom[96];
     if (change->phase == ESI_CHANGE_NONE)
@@ -363,6 +363,16 @@ es_err esi_changeover_settle(bool leaves_late)
     return late ? es_fail(ES_EBUSY,
                           "%s has not finished the last change: it is suspended, or in a long callback", whom)
                 : ES_OK;
+}
+
+es_err esi_changeover_settle(int64_t wait_ms)
+{
+    const uint64_t deadline_ns = esi_deadline_in_ms(wait_ms);
+    es_err error;
+    while ((error = changeover_try_to_settle(false)) != ES_OK && esi_clock_now_ns() < deadline_ns &&
+           !is_hurried())
+        es_sleep(1);
+    return error;
 }
 
 void esi_changeover_abandon(void)
@@ -407,7 +417,8 @@ static es_err changeover_lead(struct esi_process *self, struct esi_changeover *c
 es_err esi_changeover_run(struct esi_changeover *changeover, struct esi_routes *routes)
 {
     char why[ESI_DETAIL_BYTES] = "there is no memory";
-    es_err error = esi_changeover_settle(changeover->mode == ESI_CHANGEOVER_FORCED);
+    es_err error = changeover->mode == ESI_CHANGEOVER_FORCED ? changeover_try_to_settle(true)
+                                                             : esi_changeover_settle(changeover->timeout_ms);
     if (error != ES_OK) {
         esi_routes_close(routes);
         return error;
@@ -422,6 +433,6 @@ es_err esi_changeover_run(struct esi_changeover *changeover, struct esi_routes *
         if (change->count_of_route[i] > 0)
             changeover->tell(i < change->routes.count ? &change->routes.all[i] : NULL,
                              change->count_of_route[i]);
-    (void)!esi_changeover_settle(false); /* otherwise later */
+    (void)!esi_changeover_settle(0); /* otherwise later */
     return error == ES_OK ? ES_OK : es_fail(error, "%s", why);
 }

@@ -9,7 +9,7 @@ struct esi_changeover {
     enum {
         ESI_CHANGEOVER_WHOLE,
         ESI_CHANGEOVER_DRY,    /* converts the states, and drops the results */
-        ESI_CHANGEOVER_FORCED, /* waits for no process; one that cannot be converted ends */
+        ESI_CHANGEOVER_FORCED, /* waits for no process, also of the last change; one that fails ends */
     } mode;
     struct esi_version *to;
     int64_t timeout_ms;
@@ -26,9 +26,9 @@ struct esi_changeover {
  * changed: ES_EINVAL, ES_ETIMEOUT, ES_ECLOSED (a supervisor has ended), ES_ENOMEM, and ES_EBUSY as below. */
 es_err esi_changeover_run(struct esi_changeover *changeover, struct esi_routes *routes);
 
-/* Frees what is left of the last change, and kills a process whose conversion is overdue. `leaves_late`: processes
- * that have not changed over yet stay in their version. ES_EBUSY: a process is late, and es_last_detail() names it. */
-es_err esi_changeover_settle(bool leaves_late);
+/* Frees what is left of the last change, and kills a process whose conversion is overdue. ES_EBUSY: a process is
+ * still late after `wait_ms`, and es_last_detail() names it. */
+es_err esi_changeover_settle(int64_t wait_ms);
 
 /* Ends a change whose leader has ended. Does not wait. */
 void esi_changeover_abandon(void);

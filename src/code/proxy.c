@@ -206,7 +206,7 @@ static void call_answer(struct proxy *p, struct call *call, es_term answer, bool
     ESI_RETRY(is_refused ? esi_refuse_call(call->from, answer) : esi_reply_to(call->from, answer));
     p->board->of[call->side].errors +=
         is_refused || es_is(answer, es_am_error) || es_is(es_tuple_get(answer, 0), es_am_error);
-    p->board->of[call->side].latency_ns += es_now_ns() - call->begun_ns;
+    p->board->of[call->side].times[esi_trial_class_of(es_now_ns() - call->begun_ns)]++;
     p->board->of[call->side].calls++;
     call_forget(p, call);
 }

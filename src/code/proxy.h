@@ -8,6 +8,7 @@
 
 #include <engset/release.h>
 #include <stdatomic.h>
+#include "code/trial.h"
 
 enum esi_side { ESI_OLD, ESI_NEW, ESI_SIDES };
 
@@ -16,7 +17,7 @@ struct esi_proxy_board {
     es_release_proxy how; /* `key`, `at_random` and `idle_ms`; written before the proxy starts */
     _Atomic int share;    /* of new conversations for ESI_NEW, in per cent */
     struct {
-        _Atomic int64_t calls, errors, latency_ns, violations;
+        _Atomic int64_t calls, errors, violations, times[ESI_TIME_CLASSES];
         _Atomic int64_t conversations, unanswered;
     } of[ESI_SIDES];
 };

@@ -18,10 +18,19 @@ static struct {
     es_pid proxy, pids[ESI_SIDES];
 } trial;
 
+static int64_t latency_of(enum esi_side side)
+{
+    int time_class = 0;
+    for (int64_t left = (board->of[side].calls * 9 + 9) / 10; time_class < ESI_TIME_CLASSES - 5; time_class++)
+        if ((left -= board->of[side].times[time_class]) <= 0)
+            break;
+    return esi_trial_least_of(time_class);
+}
+
 static struct esi_figures figures_of(enum esi_side side)
 {
     return (struct esi_figures){
-        board->of[side].calls, board->of[side].errors, board->of[side].latency_ns, board->of[side].violations,
+        board->of[side].calls, board->of[side].errors, latency_of(side), board->of[side].violations,
         esi_release_crashes_of(side == ESI_OLD ? esi_version_current : esi_version_candidate)};
 }
 
@@ -92,9 +101,9 @@ static es_err trial_look(void)
 static void trial_say_side(enum esi_side side, const struct esi_version *version)
 {
     const struct esi_figures f = figures_of(side);
-    esi_release_say("  version %s: %lld calls, %lld errors, %lld crashes, %.3f ms a call", version->name,
+    esi_release_say("  version %s: %lld calls, %lld errors, %lld crashes, 9 of 10 in %.3f ms", version->name,
                     (long long)f.calls, (long long)f.errors, (long long)f.crashes.count,
-                    f.calls ? (double)f.latency_ns / (double)f.calls / NS_PER_MS : 0);
+                    (double)f.latency_ns / NS_PER_MS);
 }
 
 static es_err trial_step(int share, int64_t limit_ms)

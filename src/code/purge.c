@@ -92,7 +92,7 @@ static es_err purge_one(struct esi_version *version, bool kills)
 es_err esi_command_purge(const struct esi_order *order)
 {
     struct esi_version *named = esi_version_named(order->version);
-    es_err error = esi_changeover_settle(false);
+    es_err error = esi_changeover_settle(ANSWER_MS);
     int count = 0;
     if (error != ES_OK)
         return error;
@@ -134,7 +134,7 @@ static bool purge_is_on_the_way(const struct esi_version *version)
 bool esi_purge_spent(void)
 {
     bool is_done = true;
-    if (esi_changeover_settle(false) != ES_OK)
+    if (esi_changeover_settle(0) != ES_OK)
         return false;
     for (struct esi_version *v = esi_versions; v < esi_versions + ESI_VERSIONS; v++)
         if (v->end && v->is_spent && !v->is_builtin && !purge_is_in_use(v) && !purge_is_on_the_way(v))

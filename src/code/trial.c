@@ -16,6 +16,19 @@ bool esi_trial_crashes_too_often(struct esi_crashes new, struct esi_crashes old)
     return new.count >= LEAST_CRASHES &&crash_rate(new) >= CRASH_FACTOR *crash_rate(old);
 }
 
+int esi_trial_class_of(int64_t time_ns)
+{
+    if (time_ns < 4)
+        return 0;
+    const int power = 63 - __builtin_clzll((uint64_t)time_ns);
+    return 4 * power + (int)(time_ns >> (power - 2) & 3);
+}
+
+int64_t esi_trial_least_of(int time_class)
+{
+    return time_class < 8 ? 0 : (int64_t)(4 + time_class % 4) << (time_class / 4 - 2);
+}
+
 static double for_each_call(int64_t sum, const struct esi_figures *figures)
 {
     return figures->calls > 0 ? (double)sum / (double)figures->calls : 0;
@@ -24,7 +37,7 @@ static double for_each_call(int64_t sum, const struct esi_figures *figures)
 bool esi_trial_is_worse(const struct esi_figures *new, const struct esi_figures *old, char *why, size_t size)
 {
     double errors = for_each_call(new->errors, new), old_errors = for_each_call(old->errors, old);
-    double latency_ns = for_each_call(new->latency_ns, new), old_ns = for_each_call(old->latency_ns, old);
+    double latency_ns = (double)new->latency_ns, old_ns = (double)old->latency_ns;
     bool are_comparable = new->calls >= LEAST_CALLS && old->calls >= LEAST_CALLS;
     if (esi_trial_crashes_too_often(new->crashes, old->crashes))
         snprintf(why, size, "it has crashed %lld times, the old version %lld times",

@@ -15,9 +15,15 @@ struct esi_crashes {
  * second counts as a second: a few crashes in a row say little about a rate. */
 bool esi_trial_crashes_too_often(struct esi_crashes new, struct esi_crashes old);
 
+/* Times are counted in classes, four for each power of two. Unlike a mean, a percentile does not change
+ * when the machine stalls once. */
+enum { ESI_TIME_CLASSES = 4 * 64 };
+int esi_trial_class_of(int64_t time_ns);
+int64_t esi_trial_least_of(int time_class);
+
 /* What a proxy has seen of one version. */
 struct esi_figures {
-    int64_t calls, errors, latency_ns; /* calls that were answered, and the sum of their times */
+    int64_t calls, errors, latency_ns; /* calls that were answered, and the time that 9 of 10 took */
     int64_t violations;                /* its process has ended for the violation of a contract */
     struct esi_crashes crashes;
 };

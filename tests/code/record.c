@@ -116,7 +116,7 @@ static bool is_worse(struct esi_figures new, struct esi_figures old)
 static void a_version_is_worse_only_by_a_clear_margin(void **state)
 {
     const int64_t s = 1000000000, ms = 1000000;
-    const struct esi_figures old = {.calls = 1000, .errors = 50, .latency_ns = 1000 * ms};
+    const struct esi_figures old = {.calls = 1000, .errors = 50, .latency_ns = ms};
     (void)state;
     assert_false(esi_trial_crashes_too_often((struct esi_crashes){4, s}, (struct esi_crashes){0, s}));
     assert_true(esi_trial_crashes_too_often((struct esi_crashes){5, 100 * s}, (struct esi_crashes){0, s}));
@@ -124,11 +124,12 @@ static void a_version_is_worse_only_by_a_clear_margin(void **state)
         esi_trial_crashes_too_often((struct esi_crashes){9, ms}, (struct esi_crashes){100, 100 * s}));
     assert_true(
         esi_trial_crashes_too_often((struct esi_crashes){11, ms}, (struct esi_crashes){100, 100 * s}));
-    assert_false(is_worse((struct esi_figures){.calls = 100, .errors = 10, .latency_ns = 390 * ms}, old));
+    assert_false(is_worse((struct esi_figures){.calls = 100, .errors = 10, .latency_ns = 39 * ms / 10}, old));
     assert_true(is_worse((struct esi_figures){.calls = 100, .errors = 12}, old));
-    assert_true(is_worse((struct esi_figures){.calls = 100, .latency_ns = 410 * ms}, old));
+    assert_true(is_worse((struct esi_figures){.calls = 100, .latency_ns = 41 * ms / 10}, old));
     assert_false(is_worse((struct esi_figures){.calls = 19, .errors = 19, .latency_ns = s}, old));
     assert_true(is_worse((struct esi_figures){.violations = 1}, old));
+    assert_in_range(esi_trial_least_of(esi_trial_class_of(ms)), ms * 4 / 5, ms);
 }
 
 int main(void)

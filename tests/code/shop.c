@@ -79,6 +79,7 @@ static es_err log_nothing(const es_log_event *event, void *state)
 static void block(void *unused)
 {
     (void)unused;
+    shop_switches()->blocker_runs = true;
     while (!shop_switches()->blocker_may_end)
         usleep(1000);
 }
@@ -136,8 +137,9 @@ static es_answer start_one(es_term what, es_pid to)
         return es_reply((bool)(es_own(NULL, destructor) == ES_OK));
     if (es_is(what, logger))
         return es_reply((bool)(es_log_add_handler("shop", ES_LOG_ERROR, log_nothing, NULL) == ES_OK));
-    if (es_is(what, blocker))
-        return es_reply((bool)(es_blocking(block, NULL, 0, es_now_ns() + 50000000) == ES_ETIMEOUT));
+    while (es_is(what, blocker) &&
+           !shop_switches()->blocker_runs) /* a call that no thread has taken is dropped */
+        (void)!es_blocking(block, NULL, 0, es_now_ns() + 20000000);
     if (es_is(what, listen_))
         return es_reply((bool)(es_event_add(news, ES_HANDLER(tally_handler), 0, NULL) == ES_OK));
     if (es_is(what, pointer))

@@ -18,7 +18,7 @@ struct shop_switches {
     _Atomic int is_slow_in; /* or late */
     _Atomic int fails_to_start_in;
     _Atomic int destructors; /* that have run */
-    _Atomic bool blocker_may_end;
+    _Atomic bool blocker_runs, blocker_may_end;
 };
 
 static inline struct shop_switches *shop_switches(void)

@@ -87,7 +87,7 @@ class Commands(Node):
         self.soon(lambda: 'version 1 is unloaded' in self.log())
         self.engset('upgrade', 'app', '3')
         self.soon(lambda: 'version 3 is refused, and 2 runs again' in self.log())
-        self.assertIn('refused: a supervisor would have given up', self.engset('status', 'app'))
+        self.assertRegex(self.engset('status', 'app'), r'3 +refused: .*crash')
         self.assertRegex(self.log(), r'engset_\d+@127.0.0.1 asks for: upgrade 3')
         self.assertIn('counter_call', self.log())
         self.assertNotIn('invalid', self.log())

@@ -140,7 +140,7 @@ static void regular(es_term boss)
     }
 }
 
-RELEASE_STORY(old_conversations_finish_on_the_old_version_and_new_ones_start_on_the_new, "REL-13")
+SIMULATED_RELEASE_STORY(old_conversations_finish_on_the_old_version_and_new_ones_start_on_the_new, "REL-13")
 {
     es_pid old = es_whereis(till), guest = es_spawn_link(regular, es_self());
     int seen[3] = {0}, in_a_row = 0;

@@ -146,8 +146,9 @@ SIMULATED_RELEASE_STORY(members_are_released_when_a_late_one_waits_for_them_in_a
 RELEASE_STORY(a_process_without_a_conversion_is_not_waited_for, "")
 {
     es_send(porter, ES_TUPLE(es_am_gen_call, ES_TUPLE(es_self(), note), slow));
-    EXPECT(got(told) && UPGRADE("2") == ES_OK && SAYS("1 more change over"));
-    EXPECT(UPGRADE("3") == ES_EBUSY && SAYS("porter") && DO(ROLLBACK, .dry_run = true) == ES_EBUSY);
+    EXPECT(got(told) && UPGRADE("2") == ES_OK && SAYS(" more change over"));
+    EXPECT(UPGRADE("3", .timeout_ms = 1) == ES_EBUSY && SAYS("has not finished") &&
+           DO(ROLLBACK, .dry_run = true, .timeout_ms = 1) == ES_EBUSY);
     es_send(porter, fine);
     EXPECT(ANSWERS(porter, edition, 2) && UPGRADE("3") == ES_OK);
 }
