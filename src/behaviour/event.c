@@ -856,6 +856,7 @@ static const struct esi_gen_kind event_kind = {
     .go_on = event_run,
     .prepare = event_prepare,
     .commit = event_commit,
+    .has_handlers = true,
 };
 
 static void event_main(es_term args)

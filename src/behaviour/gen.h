@@ -44,6 +44,7 @@ struct esi_gen_kind {
     /* The kind's part of esi_move_prepare() and esi_move_commit(). */
     es_err (*prepare)(struct esi_gen *gen, struct esi_move *move);
     void (*commit)(struct esi_gen *gen, struct esi_move *move);
+    bool has_handlers; /* they have versions, and its own behaviour has none */
 };
 
 enum esi_gen_phase { ESI_GEN_NEW, ESI_GEN_UP, ESI_GEN_ENDING };

@@ -1,7 +1,6 @@
 /* move.c - see move.h. */
 #include "behaviour/move.h"
 
-#include <engset/event.h>
 #include <string.h>
 #include "proc/process/memory.h"
 #include "proc/process/tentative.h"
@@ -107,7 +106,7 @@ static void move_defer_frees(bool defers)
 /* A process that was spawned in the old version may have begun in the new one. */
 static bool move_has_work(const struct esi_move *move, const struct esi_gen *gen)
 {
-    return move->route || gen->behaviour == &es_event_manager;
+    return move->route || gen->kind->has_handlers;
 }
 
 es_err esi_move_prepare(struct esi_move *move)

@@ -3,11 +3,13 @@
 
 #include <engset/link.h>
 #include <engset/logger.h>
+#include <engset/receive.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 #include "behaviour/part.h"
+#include "behaviour/retry.h"
 #include "code/changeover.h"
 #include "code/commands.h"
 #include "code/handler.h"
@@ -17,6 +19,10 @@
 #include "proc/node/hooks.h"
 #include "proc/node/node.h"
 #include "supervise/application.h"
+
+ES_ATOMS(opened);
+
+static const char *const opened_already = "release_open: this node has opened a release already";
 
 enum { TRIAL_MS = 600000, TRIAL_REDUCTIONS = 10000 };
 
@@ -145,26 +151,56 @@ static es_err open_all(const es_release_options *options)
     esi_code_hooks.has_versions = true;
     if ((error = open_load_first()) != ES_OK || (error = esi_successor_await_name()) != ES_OK)
         return error;
-    if (es_pid_is_none(es_spawn_opt(ES_WITH(.name = "engset_release"), esi_release_server_main)))
-        return es_last_error();
     if (options->node && (error = esi_release_join(options, options->node, false)) == ES_OK)
         es_log(ES_LOG_NOTICE, "release: the node %s takes commands", options->node);
     return error;
 }
 
+/* Opens the release, and then is its server. So it does not matter when the caller ends. `about` is {Caller,
+ * Options}. */
+static void open_main(es_term about)
+{
+    char why[ESI_DETAIL_BYTES];
+    es_release_options options;
+    es_pid caller = ES_NO_PID;
+    es_bin bytes;
+    if (!es_match(about, ES_TUPLE(&caller, &bytes)) || atomic_exchange(&is_open, true))
+        es_exit(ES_TUPLE(es_am_shutdown, ES_TUPLE((int)ES_EEXIST, opened_already)));
+    es_set_group_leader(es_self(), es_self()); /* it does not end with an application */
+    const es_err error = open_all(memcpy(&options, bytes.data, sizeof options));
+    if (error != ES_OK) {
+        snprintf(why, sizeof why, "%s", es_last_detail());
+        esi_successor_tell(false);
+        esi_version_current = NULL;
+        open_close();
+        es_exit(ES_TUPLE(es_am_shutdown, ES_TUPLE((int)error, why)));
+    }
+    ESI_RETRY(es_send(caller, ES_TUPLE(opened, es_self())));
+    esi_release_server_main();
+}
+
 es_err es_release_open(const es_release_options *options)
 {
+    es_ref monitor;
+    es_bin why;
+    int code;
     if (es_pid_is_none(es_self()))
         return es_fail(ES_ENOPROC, "release_open: only a process may ask this");
-    if (atomic_exchange(&is_open, true))
-        return es_fail(ES_EEXIST, "release_open: this node has opened a release already");
-    es_err error = open_all(options);
-    if (error == ES_OK)
-        return ES_OK;
-    esi_successor_tell(false);
-    if (!esi_version_current) /* otherwise only the cluster is missing */
-        open_close();
-    return error;
+    const es_pid server = es_spawn_opt(ES_WITH(.name = "engset_release", .monitor = &monitor), open_main,
+                                       ES_TUPLE(es_self(), es_bytes(options, sizeof *options)));
+    if (es_pid_is_none(server))
+        return es_last_error() == ES_ETAKEN ? es_fail(ES_EEXIST, "%s", opened_already) : es_last_error();
+    es_receive {
+        es_case(ES_TUPLE(opened, server))
+            es_demonitor(monitor, ES_DEMONITOR_FLUSH);
+        es_case(
+            ES_TUPLE(es_am_DOWN, monitor, ES_ANY, ES_ANY, ES_TUPLE(es_am_shutdown, ES_TUPLE(&code, &why))))
+            return es_fail((es_err)code, "%.*s", (int)why.size, (const char *)why.data);
+        es_case(ES_TUPLE(es_am_DOWN, monitor, ES_ANY, ES_ANY, ES_ANY))
+            return es_fail(ES_ENOMEM,
+                           "release_open: its process has ended: there is no memory, or it was killed");
+    }
+    return ES_OK;
 }
 
 /* ---- a program that is a release ---- */

@@ -156,7 +156,6 @@ void esi_release_server_main(void)
     es_pid client;
     es_ref tag;
     es_term map;
-    es_set_group_leader(es_self(), es_self()); /* it does not end with an application */
     esi_reserve_use(true);
     for (es_ref handler = server_start_handler();;)
         es_receive {

@@ -77,11 +77,13 @@ SWEEP(es_release_do, MAY_END)
     EXPECT(error == ES_ECLOSED || error == ES_ENOMEM);
 }
 
-SWEEP(es_release_open, AT_TIMES | KEEPS_BLOCKS)
+SWEEP(es_release_open, MAY_END | KEEPS_BLOCKS)
 {
     es_release_options missing = release;
     missing.folder = "/no such folder";
-    EXPECT(TRY(es_release_open(&missing)) == ES_ENOTFOUND && es_pid_is_none(es_whereis(engset_release)));
+    const es_err error = TRY(es_release_open(&missing));
+    EXPECT((error == ES_ENOTFOUND || (error == ES_ENOMEM && !had_memory())) &&
+           es_pid_is_none(es_whereis(engset_release)));
 }
 
 SWEEP(es_release_run, OUTSIDE | KEEPS_BLOCKS)

@@ -121,7 +121,7 @@ static _Noreturn void __attribute__((format(printf, 1, 2))) refuse(const char *f
     va_list arguments;
     fputs("error: ", stderr);
     va_start(arguments, format);
-    vfprintf(stderr, format, arguments);
+    (void)vfprintf(stderr, format, arguments); /* the status tells it, too */
     va_end(arguments);
     fprintf(stderr, ". engset %s --help tells more.\n", verbs[verb].name);
     exit(ESI_MISUSED);
