@@ -167,9 +167,10 @@ typedef struct es_log_counts {
 /* Reads the counters of a handler. ES_ENOTFOUND: there is no handler of that name. Any thread. */
 ES_API es_err es_log_handler_counts(const char *id, es_log_counts *out);
 
-/* Waits until all earlier events are handled, at most `timeout_ms` (ES_INFINITY: no limit). ES_ETIMEOUT: some
- * are not handled yet. ES_EINVAL: the time-out is negative. The end of the program does this by itself, for
- * at most a second. Any thread except that of a handler. */
+/* Waits until all earlier events are handled, at most `timeout_ms` (ES_INFINITY: no limit). In the time that
+ * is left it also waits for the reports of handlers that failed on them. ES_ETIMEOUT: some events are not
+ * handled yet. ES_EINVAL: the time-out is negative. The end of the program does this by itself, for at most a
+ * second. Any thread except that of a handler. */
 ES_API es_err es_log_flush(int64_t timeout_ms);
 
 ES_END_DECLS

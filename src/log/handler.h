@@ -122,6 +122,10 @@ bool esi_handler_next(struct esi_log_handler *handler, bool *is_over);
 /* Counts the event in `record` as handled or lost. */
 void esi_handler_done(struct esi_log_handler *handler, bool is_handled);
 
+/* A handler that fails reports that to the others while it handles an event. So a thread that waits for the
+ * events waits ESI_HANDLERS_WAITS times: for the events, and then for these reports. */
+enum { ESI_HANDLERS_WAITS = 2 };
+
 /* esi_handlers_mark() notes how many events each handler has received. esi_handlers_reached() tells whether
  * all of them are done. `with_processes`: includes handlers with functions of the program. */
 void esi_handlers_mark(uint64_t marks[ESI_LOG_HANDLERS], bool with_processes);

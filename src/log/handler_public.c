@@ -272,14 +272,17 @@ es_err es_log_flush(int64_t timeout_ms)
     uint64_t marks[ESI_LOG_HANDLERS];
     if (timeout_ms < 0 && timeout_ms != ES_INFINITY)
         return ES_EINVAL;
-    struct esi_process *self = esi_enter();
-    esi_handlers_mark(marks, true);
-    if (self)
-        esi_leave();
-    for (int64_t i = 0; i <= timeout_ms || timeout_ms == ES_INFINITY; i++) {
-        if (esi_handlers_reached(marks))
-            return ES_OK;
-        wait_1_ms(self);
+    int64_t waited_ms = 0;
+    for (int i = 0; i < ESI_HANDLERS_WAITS; i++) {
+        struct esi_process *self = esi_enter();
+        esi_handlers_mark(marks, true);
+        if (self)
+            esi_leave();
+        for (; !esi_handlers_reached(marks); waited_ms++) {
+            if (waited_ms > timeout_ms && timeout_ms != ES_INFINITY)
+                return i == 0 ? ES_ETIMEOUT : ES_OK;
+            wait_1_ms(self);
+        }
     }
-    return ES_ETIMEOUT;
+    return ES_OK;
 }

@@ -222,9 +222,11 @@ static bool logger_take(const struct esi_log_event *event)
 static void logger_settle(int ms)
 {
     uint64_t marks[ESI_LOG_HANDLERS];
-    esi_handlers_mark(marks, false);
-    for (int i = 0; i < ms && !esi_handlers_reached(marks); i++)
-        nanosleep(&(struct timespec){.tv_nsec = 1000000}, NULL);
+    for (int i = 0; i < ESI_HANDLERS_WAITS; i++) {
+        esi_handlers_mark(marks, false);
+        for (; ms > 0 && !esi_handlers_reached(marks); ms--)
+            nanosleep(&(struct timespec){.tv_nsec = 1000000}, NULL);
+    }
 }
 
 enum { SETTLE_MS = 1000 };

@@ -191,6 +191,34 @@ CASE(a_full_disk_loses_lines_and_nothing_else, 1, "RES-07")
     assert_int_equal(story_notes.failures, 0);
 }
 
+static es_err logs_slowly(const es_log_event *event, void *state)
+{
+    (void)event, (void)state;
+    es_sleep(5);
+    es_log(ES_LOG_ERROR, "from the first handler");
+    return ES_OK;
+}
+
+static es_err counts_slowly(const es_log_event *event, void *count)
+{
+    (void)event;
+    es_sleep(5);
+    atomic_fetch_add((atomic_int *)count, 1);
+    return ES_OK;
+}
+
+STORY(a_flush_waits_for_what_a_handler_reports_about_the_events, "")
+{
+    static atomic_int count;
+    atomic_store(&count, 0);
+    EXPECT(es_log_add_handler("first", ES_LOG_NOTICE, logs_slowly, NULL) == ES_OK);
+    EXPECT(es_log_add_handler("second", ES_LOG_ERROR, counts_slowly, &count) == ES_OK);
+    es_log(ES_LOG_NOTICE, "for the first handler");
+    EXPECT(es_log_flush(STORY_PATIENCE_MS) == ES_OK);
+    EXPECT(atomic_load(&count) == 1);
+    EXPECT(es_log_remove_handler("first") == ES_OK && es_log_remove_handler("second") == ES_OK);
+}
+
 /* Writes the first line in part and nothing of the second one. Then there is room again. */
 static void write_two_lines_in_part(void)
 {
@@ -277,6 +305,7 @@ int main(void)
         cmocka_unit_test(test_journald_gets_its_own_protocol),
         cmocka_unit_test(test_it_is_known_whether_stderr_is_the_journals),
         cmocka_unit_test(a_full_disk_loses_lines_and_nothing_else),
+        cmocka_unit_test(a_flush_waits_for_what_a_handler_reports_about_the_events),
         cmocka_unit_test(after_lines_that_failed_the_next_begins_on_a_line_of_its_own),
         cmocka_unit_test(a_new_handler_knows_nothing_of_what_the_one_before_lost),
         cmocka_unit_test(a_new_handler_knows_nothing_of_what_the_one_before_dropped),
