@@ -1,4 +1,6 @@
 /* contract/distance.c - how far a misspelt word is from a known one. */
+#include <stdbool.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 #include "contract/distance.h"
@@ -33,6 +35,8 @@ int esi_distance(const char *a, const char *b)
 
 int esi_is_near(const char *written, const char *known)
 {
-    int length = (int)strlen(written);
-    return strcasecmp(written, known) == 0 || esi_distance(written, known) <= (length < 4 ? 1 : 2);
+    int length = (int)strlen(written), most = length < 4 ? 1 : 2;
+    if (abs(length - (int)strlen(known)) > most)
+        return false;
+    return strcasecmp(written, known) == 0 || esi_distance(written, known) <= most;
 }

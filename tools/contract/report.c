@@ -1,22 +1,22 @@
 /* contract/report.c - errors with their place in the text. */
 #include <stdarg.h>
+#include <string.h>
 #include "contract/report.h"
 
 enum { BEFORE = 100, SHOWN = 160 }; /* of a long line: bytes before the word, and at all */
 
 static size_t line_start(const struct esi_word *where)
 {
-    size_t start = where->offset;
-    while (start > 0 && where->source->text[start - 1] != '\n')
-        start--;
-    return start;
+    const char *text = where->source->text, *before = memrchr(text, '\n', where->offset);
+    return before ? (size_t)(before + 1 - text) : 0;
 }
 
 unsigned esi_line_of(const struct esi_word *where)
 {
     unsigned line = 1;
-    for (size_t i = 0; i < where->offset; i++)
-        line += where->source->text[i] == '\n';
+    const char *at = where->source->text, *end = at + where->offset;
+    for (; (at = memchr(at, '\n', (size_t)(end - at))); at++)
+        line++;
     return line;
 }
 
@@ -25,22 +25,26 @@ static bool is_control(char c)
     return (unsigned char)c < ' ' || c == 127;
 }
 
+/* Shows the line of the word, and marks the word in a second line. Both are written at once: standard error
+ * has no buffer. */
 static void show_line(FILE *to, const struct esi_word *where, size_t start)
 {
     const struct esi_source *source = where->source;
+    char lines[2 * (2 + SHOWN + 1)], *end = lines;
     if (where->offset - start > BEFORE)
         start = where->offset - BEFORE;
-    fputs("  ", to);
+    end = mempcpy(end, "  ", 2);
     for (size_t i = start; i < source->length && source->text[i] != '\n' && i - start < SHOWN; i++)
-        fputc(is_control(source->text[i]) && source->text[i] != '\t' ? '?' : source->text[i], to);
-    fputs("\n  ", to);
+        *end++ = is_control(source->text[i]) && source->text[i] != '\t' ? '?' : source->text[i];
+    end = mempcpy(end, "\n  ", 3);
     for (size_t i = start; i < where->offset; i++)
         if (((unsigned char)source->text[i] & 0xc0) != 0x80) /* the further bytes of a letter need no room */
-            fputc(source->text[i] == '\t' ? '\t' : ' ', to);
-    fputc('^', to);
+            *end++ = source->text[i] == '\t' ? '\t' : ' ';
+    *end++ = '^';
     for (uint32_t i = 1; i < where->length && i < SHOWN - BEFORE; i++)
-        fputc('~', to);
-    fputc('\n', to);
+        *end++ = '~';
+    *end++ = '\n';
+    fwrite(lines, 1, (size_t)(end - lines), to);
 }
 
 void esi_report(struct esi_report *report, const struct esi_word *where, const char *format, ...)
