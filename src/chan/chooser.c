@@ -117,6 +117,9 @@ es_err esi_chooser_wait(struct esi_process *self, struct esi_chooser *chooser, u
 
 bool esi_chooser_abandon(struct esi_chooser *chooser)
 {
+    /* The partner of a usual clause makes no claim (usual.h), so the lock of the channel decides. */
+    if (chooser->count == 1 && chooser->clauses->is_usual)
+        remove_clauses(chooser);
     bool has_no_partner = chooser_give_up(chooser);
     remove_clauses(chooser);
     return has_no_partner;

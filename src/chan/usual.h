@@ -27,12 +27,12 @@ ESI_USUAL void esi_usual_copy(void *to, const void *from, uint32_t size)
 }
 
 /* As esi_exchange_send() or esi_exchange_recv(), by `end`. A clause is in the list only while both ends are
- * open. */
+ * open. The process of a usual clause needs no claim: all that can end its wait hold this channel's lock. */
 ESI_USUAL es_err esi_usual_exchange(struct esi_chan *chan, int end, void *value, struct esi_process **woken)
 {
     struct esi_list *first = esi_list_first(&chan->waiting[!end]);
     struct esi_clause *clause = first ? ESI_CONTAINER_OF(first, struct esi_clause, in_waiting) : NULL;
-    if (clause && clause->is_usual && chan->count == 0 && esi_chooser_claim(clause->chooser)) {
+    if (clause && clause->is_usual && chan->count == 0) {
         if (end == ESI_CHAN_OUT)
             esi_usual_copy(clause->value, value, chan->size);
         else

@@ -1,10 +1,12 @@
 /* leave.c - a process has left its stack: does what it asked for, and keeps the stack, or gives it back. */
 #include "base/assert.h"
 #include "base/probe.h"
+#include "proc/schedule/enter.h"
 #include "proc/schedule/hibernate.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/slice.h"
 #include "proc/schedule/thread_settings.h"
+#include "proc/schedule/wait.h"
 #include "proc/schedule/worker.h"
 
 /* The stack that was given back last is kept for the next process that needs the default size: its top is in
@@ -62,7 +64,7 @@ bool esi_has_stack(struct esi_worker *w, struct esi_process *p, esi_fiber_entry 
 
 /* Puts the process to sleep. False: a signal came meanwhile, and it continues. After true it may already run
  * in another thread. */
-static bool park(struct esi_process *p)
+static inline bool park(struct esi_process *p)
 {
     if (!esi_inbox_park(&p->inbox))
         return false;
@@ -79,7 +81,7 @@ void esi_park_again(struct esi_process *p)
         esi_make_runnable(p, false);
 }
 
-void esi_go_to_sleep(struct esi_process *p)
+static inline __attribute__((always_inline)) void leave_to_sleep(struct esi_process *p)
 {
     esi_show(p, p->suspend_count ? ES_STATE_SUSPENDED : ES_STATE_WAITING);
     esi_probe(PARK, p->id, 0, 0);
@@ -91,6 +93,11 @@ void esi_go_to_sleep(struct esi_process *p)
         esi_make_runnable(p, true);
 }
 
+void esi_go_to_sleep(struct esi_process *p)
+{
+    leave_to_sleep(p);
+}
+
 void esi_sleep_doomed(struct esi_process *p)
 {
     esi_show(p, ES_STATE_WAITING);
@@ -100,7 +107,7 @@ void esi_sleep_doomed(struct esi_process *p)
 }
 
 /* Does what the process asked for when it left its stack. */
-static void leave_serve(struct esi_worker *w, struct esi_process *p)
+static __attribute__((noinline)) void leave_serve(struct esi_worker *w, struct esi_process *p)
 {
     if (__builtin_expect(p->has_thread_settings, 0))
         esi_thread_settings_off(p);
@@ -140,11 +147,26 @@ static void leave_serve(struct esi_worker *w, struct esi_process *p)
     }
 }
 
-void esi_arrived(struct esi_worker *w)
+static inline __attribute__((always_inline)) void leave_finish(struct esi_worker *w)
 {
     struct esi_process *left = w->leaving;
     if (!left)
         return;
     w->leaving = NULL;
-    leave_serve(w, left);
+    if (__builtin_expect(left->request == ESI_REQUEST_PARK && !left->has_thread_settings, 1))
+        leave_to_sleep(left);
+    else
+        leave_serve(w, left);
+}
+
+void esi_arrived(struct esi_worker *w)
+{
+    leave_finish(w);
+}
+
+void esi_wait_end(struct esi_process *self)
+{
+    struct esi_worker *w = esi_worker_now();
+    leave_finish(w);
+    *w->errno_address = self->errno_value;
 }

@@ -27,7 +27,7 @@ static inline bool is_plainly_ready(struct esi_worker *w, struct esi_process *q)
 
 /* Returns where to switch to: the process in the next slot, which from now on is the running one, or the
  * worker's loop. */
-static inline struct esi_fiber *wait_leave_for(struct esi_worker *w, struct esi_process *self)
+static inline __attribute__((always_inline)) struct esi_fiber *wait_leave_for(struct esi_worker *w, struct esi_process *self)
 {
     esi_slice_end(w, self);
     struct esi_process *q = w->scheduler ? esi_scheduler_take_next(w) : NULL;
@@ -42,13 +42,6 @@ static inline struct esi_fiber *wait_leave_for(struct esi_worker *w, struct esi_
     q->budget = w->scheduler->slice_budget;
     esi_slice_begin(w, q);
     return &q->fiber;
-}
-
-void esi_wait_end(struct esi_process *self)
-{
-    struct esi_worker *w = esi_worker_now();
-    esi_arrived(w);
-    *w->errno_address = self->errno_value;
 }
 
 __attribute__((noinline)) void esi_switch_out(struct esi_process *self, enum esi_request request)
