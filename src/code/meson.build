@@ -4,7 +4,7 @@ module_sources = files(
   # versions in the node
   'holders.c', 'layout.c', 'persistent.c', 'route.c', 'trial.c', 'version.c',
   # from one version to another
-  'changeover.c', 'member.c', 'proxy.c', 'proxy_trial.c', 'restart.c', 'successor.c',
+  'changeover.c', 'conversations.c', 'member.c', 'proxy.c', 'proxy_trial.c', 'restart.c', 'successor.c',
   # commands
   'command.c', 'handler.c', 'open.c', 'purge.c', 'order.c', 'server.c', 'state.c', 'status.c', 'upgrade.c',
 )

@@ -9,8 +9,6 @@
 
 enum { LOOK_MS = 5, NS_PER_MS = 1000000, DRAIN_MS = 600000, ANSWERS_MS = 1000, PROXIES_MOST = 64 };
 
-static struct esi_proxy_board *const board = &esi_proxy_board;
-
 /* Static: the next handler ends a trial whose handler has ended. */
 static struct {
     bool runs;
@@ -18,19 +16,18 @@ static struct {
     es_pid proxy, pids[ESI_SIDES];
 } trial;
 
-static int64_t latency_of(enum esi_side side)
+static struct esi_side_counts counts_of(enum esi_side side)
 {
-    int time_class = 0;
-    for (int64_t left = (board->of[side].calls * 9 + 9) / 10; time_class < ESI_TIME_CLASSES - 5; time_class++)
-        if ((left -= board->of[side].times[time_class]) <= 0)
-            break;
-    return esi_trial_least_of(time_class);
+    struct esi_side_counts counts;
+    esi_conversations_read(side, &counts);
+    return counts;
 }
 
 static struct esi_figures figures_of(enum esi_side side)
 {
+    const struct esi_side_counts counts = counts_of(side);
     return (struct esi_figures){
-        board->of[side].calls, board->of[side].errors, latency_of(side), board->of[side].violations,
+        counts.calls, counts.errors, esi_trial_latency_of(counts.times), counts.violations,
         esi_release_crashes_of(side == ESI_OLD ? esi_version_current : esi_version_candidate)};
 }
 
@@ -49,12 +46,10 @@ static es_err trial_open(const struct esi_order *order, struct esi_version *vers
     trial.runs = true;
     trial.pids[ESI_OLD] = old;
     trial.pids[ESI_NEW] = trial.proxy = ES_NO_PID;
-    memset(board, 0, sizeof *board);
-    board->how = order->command.proxy;
     esi_version_candidate = version;
     if ((error = esi_proxied_twin(trial.child, &trial.pids[ESI_NEW])) != ES_OK)
         return esi_fail_within(ES_EINVAL, "in version %s", version->name);
-    trial.proxy = es_spawn(esi_proxy_main, name);
+    trial.proxy = esi_proxy_spawn(name, &order->command.proxy);
     if (es_pid_is_none(trial.proxy))
         return es_last_error();
     esi_proxy_tell(trial.proxy, ESI_PROXY_SIDE, ESI_OLD, old);
@@ -106,17 +101,17 @@ static void trial_say_side(enum esi_side side, const struct esi_version *version
                     (double)f.latency_ns / NS_PER_MS);
 }
 
-static es_err trial_step(int share, int64_t limit_ms)
+static es_err trial_step(const es_release_proxy *how, int share, int64_t limit_ms)
 {
     const int64_t begun_ns = es_now_ns(),
-                  calls = board->of[ESI_NEW].calls + (share > 0 ? board->how.step_calls : 0);
+                  calls = counts_of(ESI_NEW).calls + (share > 0 ? how->step_calls : 0);
     es_err error = ES_OK;
-    board->share = share;
+    esi_conversations_set_share(share);
     esi_release_tell("proxy: %d %% of the new conversations go to version %s", share,
                      esi_version_candidate->name);
     for (int64_t passed_ms = 0;
-         error == ES_OK && (passed_ms < board->how.step_ms || board->of[ESI_NEW].calls < calls);) {
-        if (passed_ms >= board->how.step_ms + limit_ms)
+         error == ES_OK && (passed_ms < how->step_ms || counts_of(ESI_NEW).calls < calls);) {
+        if (passed_ms >= how->step_ms + limit_ms)
             return es_fail(ES_ETIMEOUT,
                            "the new version has had too few calls for a comparison: lower --step-calls");
         error = trial_look();
@@ -146,7 +141,7 @@ static int64_t trial_old_conversations(void)
     es_info info;
     const int64_t watchers =
         es_process_info(trial.pids[ESI_OLD], &info) ? info.monitored_by - trial_proxies() : 0;
-    return board->of[ESI_OLD].conversations + (watchers > 0 ? watchers : 0);
+    return counts_of(ESI_OLD).conversations + (watchers > 0 ? watchers : 0);
 }
 
 static es_err trial_drain(int64_t limit_ms)
@@ -166,12 +161,13 @@ static es_err trial_drain(int64_t limit_ms)
 es_err esi_proxy_trial_run(const struct esi_order *order, struct esi_version *version)
 {
     const int64_t limit_ms = order->command.timeout_ms ? order->command.timeout_ms : DRAIN_MS;
+    const es_release_proxy *how = &order->command.proxy;
     es_err error = trial_open(order, version);
     if (error != ES_OK)
         return esi_fail_within(error, "no proxy for %s", order->service);
-    error = trial_step(0, limit_ms); /* the proxy gets to know the conversations that go on */
+    error = trial_step(how, 0, limit_ms); /* the proxy gets to know the conversations that go on */
     for (const int *share = order->steps; error == ES_OK && *share; share++)
-        error = trial_step(*share, limit_ms);
+        error = trial_step(how, *share, limit_ms);
     return error == ES_OK ? trial_drain(limit_ms) : error;
 }
 
@@ -186,7 +182,7 @@ void esi_proxy_trial_end(bool takes_new)
         return;
     if (has_proxy)
         esi_proxy_tell(trial.proxy, ESI_PROXY_ONLY, side, ES_NO_PID);
-    while (has_proxy && board->of[other].unanswered > 0 && es_now_ns() < deadline_ns)
+    while (has_proxy && counts_of(other).unanswered > 0 && es_now_ns() < deadline_ns)
         es_sleep(1);
     es_pid pid = esi_proxied_end(trial.child, trial.pids[ESI_NEW], takes_new);
     if (es_pid_is_none(pid) &&

@@ -24,8 +24,15 @@ int esi_trial_class_of(int64_t time_ns)
     return 4 * power + (int)(time_ns >> (power - 2) & 3);
 }
 
-int64_t esi_trial_least_of(int time_class)
+int64_t esi_trial_latency_of(const int64_t times[static ESI_TIME_CLASSES])
 {
+    int64_t all = 0;
+    int time_class = 0;
+    for (int i = 0; i < ESI_TIME_CLASSES; i++)
+        all += times[i];
+    for (int64_t left = (all * 9 + 9) / 10; time_class < ESI_TIME_CLASSES - 5; time_class++)
+        if ((left -= times[time_class]) <= 0)
+            break;
     return time_class < 8 ? 0 : (int64_t)(4 + time_class % 4) << (time_class / 4 - 2);
 }
 

@@ -19,7 +19,9 @@ bool esi_trial_crashes_too_often(struct esi_crashes new, struct esi_crashes old)
  * when the machine stalls once. */
 enum { ESI_TIME_CLASSES = 4 * 64 };
 int esi_trial_class_of(int64_t time_ns);
-int64_t esi_trial_least_of(int time_class);
+
+/* Returns the time that the fastest 9 of 10 took: the least of its class. */
+int64_t esi_trial_latency_of(const int64_t times[static ESI_TIME_CLASSES]);
 
 /* What a proxy has seen of one version. */
 struct esi_figures {

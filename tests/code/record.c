@@ -129,7 +129,12 @@ static void a_version_is_worse_only_by_a_clear_margin(void **state)
     assert_true(is_worse((struct esi_figures){.calls = 100, .latency_ns = 41 * ms / 10}, old));
     assert_false(is_worse((struct esi_figures){.calls = 19, .errors = 19, .latency_ns = s}, old));
     assert_true(is_worse((struct esi_figures){.violations = 1}, old));
-    assert_in_range(esi_trial_least_of(esi_trial_class_of(ms)), ms * 4 / 5, ms);
+    int64_t times[ESI_TIME_CLASSES] = {0};
+    times[esi_trial_class_of(ms)] = 90;
+    times[esi_trial_class_of(9 * ms)] = 10;
+    assert_in_range(esi_trial_latency_of(times), ms * 4 / 5, ms);
+    times[esi_trial_class_of(9 * ms)]++;
+    assert_in_range(esi_trial_latency_of(times), 7 * ms, 9 * ms);
 }
 
 int main(void)

@@ -1,5 +1,6 @@
 /* tests/code/trial.c - a version becomes known good, or the node goes back; with a proxy and without. */
 #include "release.h"
+#include "proc/call/call.h"
 
 static void crash_a_till(void)
 {
@@ -98,7 +99,7 @@ static void begin_proxy(es_release_proxy how)
 {
     es_pid pid = es_whereis(till);
     how.service = "till";
-    how.step_ms = 20;
+    how.step_ms = how.step_ms ? how.step_ms : 20;
     by_proxy = (es_release_command){.verb = ES_RELEASE_UPGRADE, .version = "2", .again = true, .proxy = how};
     es_spawn_link(upgrades, es_self());
     EXPECT(SOON(!es_pid_equal(es_whereis(till), pid)));
@@ -203,12 +204,17 @@ SIMULATED_RELEASE_STORY(the_proxy_goes_back_for_slow_answers, "")
     is_refused_by_the_proxy(&shop_switches()->is_slow_in, "it answers in");
 }
 
+static void roll_back_proxy(void)
+{
+    EXPECT(es_release_do(&(es_release_command){.verb = ES_RELEASE_ROLLBACK}) == ES_OK &&
+           got(ES_TUPLE(told, (int)ES_EPROTO)));
+}
+
 SIMULATED_RELEASE_STORY(the_proxy_of_an_earlier_trial_is_no_old_conversation, "")
 {
     begin_proxy((es_release_proxy){0});
     es_monitor(es_whereis(till));
-    EXPECT(es_release_do(&(es_release_command){.verb = ES_RELEASE_ROLLBACK}) == ES_OK &&
-           got(ES_TUPLE(told, (int)ES_EPROTO)));
+    roll_back_proxy();
     begin_proxy((es_release_proxy){0});
     EXPECT(visit_until_it_ends() == ES_OK && !SAYS("the time is over"));
 }
@@ -227,8 +233,7 @@ SIMULATED_RELEASE_STORY(a_key_keeps_its_version_whoever_calls, "")
         }
     EXPECT(memcmp(first, first + 1, sizeof first - sizeof *first) != 0); /* both versions have some */
     EXPECT(!ANSWERS(till, never_sent, ES_ANY) && strstr(es_last_detail(), "undef"));
-    EXPECT(es_release_do(&(es_release_command){.verb = ES_RELEASE_ROLLBACK}) == ES_OK &&
-           got(ES_TUPLE(told, (int)ES_EPROTO)));
+    roll_back_proxy();
 }
 
 SIMULATED_RELEASE_STORY(the_service_has_its_name_again_when_it_or_its_proxy_has_ended, "")
@@ -244,6 +249,182 @@ SIMULATED_RELEASE_STORY(the_service_has_its_name_again_when_it_or_its_proxy_has_
     shop_switches()->fails_to_start_in = 2;
     EXPECT(UPGRADE("2", .proxy.service = "till") == ES_EINVAL && SAYS("its start has failed") &&
            ANSWERS(till, edition, 1));
+}
+
+/* ---- calls that go past the proxy's process ---- */
+
+static const int all[] = {100, 0};
+
+static void waits_for_new_version(es_term boss)
+{
+    EXPECT(SOON(visit() == 2));
+    es_send(boss, fine);
+}
+
+/* Begins a trial that does not end by itself. The old version has had enough calls for a comparison, and gets no
+ * new conversation. */
+static void begin_last_step(es_release_proxy how)
+{
+    how.steps = all;
+    how.step_ms = 100;
+    how.step_calls = 1000000;
+    begin_proxy(how);
+    for (int i = 0; i < 20; i++)
+        EXPECT(visit() > 0);
+    es_spawn_link(waits_for_new_version, es_self());
+    EXPECT(got(fine));
+}
+
+static void holds_for_a_while(es_term boss)
+{
+    EXPECT(es_suspend(es_whereis(till)) == ES_OK);
+    es_send(boss, note);
+    es_sleep(10);
+}
+
+SIMULATED_RELEASE_STORY(a_call_goes_past_the_proxy_unless_that_has_a_message_of_the_caller, "")
+{
+    es_term answer = es_none();
+    begin_proxy((es_release_proxy){.step_ms = ES_INFINITY});
+    EXPECT(ANSWERS(till, edition, 1));
+    for (int way = 1; way <= 4; way++) {
+        es_spawn_link(holds_for_a_while, es_self());
+        EXPECT(got(note) && es_try_ask(till, edition, 1, 1) == ES_OK);
+        if (way == 1)
+            es_cast(till, ES_TUPLE(add, way));
+        else if (way == 2)
+            EXPECT(es_send_wait(till, ES_TUPLE(es_am_gen_cast, ES_TUPLE(add, way)), 0) == ES_OK);
+        else if (way == 3)
+            es_send(till, ES_TUPLE(es_am_gen_call, ES_TUPLE(es_self(), told), ES_TUPLE(add, 1)));
+        else
+            EXPECT(esi_try_call_as(es_from_atom(es_am_system), es_lend(till), es_lend(named("suspend")), 0,
+                                   &answer) == ES_ETIMEOUT);
+        EXPECT(way < 4 ? ANSWERS(till, total, ES_TUPLE(way, 0, true))
+                       : es_try_ask(till, total, 100, ES_ANY) == ES_ETIMEOUT);
+    }
+}
+
+/* One caller, so that the proxy's process sees only the first call. */
+static bool calls_until_refused(int64_t timeout_ms, const char *why)
+{
+    int result = 1;
+    for (int i = 0; i < 5000 && !there_is(ES_TUPLE(told, &result)); i++) {
+        (void)!es_try_ask(till, i % 4 == 3 ? es_lend(ES_TUPLE(add, 1)) : es_lend(edition), timeout_ms, ES_ANY);
+        es_sleep(i % 4 == 3 ? 6 : 0);
+    }
+    return result == ES_EPROTO && SAYS(why);
+}
+
+SIMULATED_RELEASE_STORY(errors_and_late_answers_count_in_a_long_conversation, "")
+{
+    begin_last_step((es_release_proxy){0});
+    shop_switches()->errs_in = 2;
+    EXPECT(calls_until_refused(ES_INFINITY, "of its answers are errors"));
+    shop_switches()->errs_in = 0;
+    begin_last_step((es_release_proxy){0});
+    for (int i = 0; i < 1100; i++) /* from now on only a sample is timed */
+        EXPECT(ANSWERS(till, edition, 2));
+    shop_switches()->is_slow_in = 2;
+    EXPECT(calls_until_refused(ES_INFINITY, "it answers in"));
+}
+
+SIMULATED_RELEASE_STORY(an_answer_counts_with_its_whole_time_when_its_caller_does_not_wait, "")
+{
+    begin_last_step((es_release_proxy){0});
+    shop_switches()->is_slow_in = 2;
+    EXPECT(calls_until_refused(1, "it answers in"));
+}
+
+static void crashes_when_told(es_term boss)
+{
+    EXPECT(ANSWERS(till, edition, 2) && es_send(boss, fine) == ES_OK && got(go));
+    EXPECT(!ANSWERS(till, ES_TUPLE(crash, crash), ES_ANY) && strstr(es_last_detail(), "crash"));
+    EXPECT(ANSWERS(till, edition, 1) && es_send(boss, fine) == ES_OK);
+}
+
+SIMULATED_RELEASE_STORY(the_old_version_takes_the_calls_of_a_new_process_that_has_crashed, "")
+{
+    begin_last_step((es_release_proxy){0});
+    const es_pid other = es_spawn_link(crashes_when_told, es_self());
+    EXPECT(got(fine) && ANSWERS(till, edition, 2));
+    es_spawn_link(holds_for_a_while, es_self());
+    EXPECT(got(note));
+    es_send(till, ES_TUPLE(es_am_gen_call, ES_TUPLE(es_self(), told), edition)); /* before the proxy's DOWN */
+    es_send(other, go);
+    EXPECT(got(ES_TUPLE(told, 1)) && got(fine));
+}
+
+SIMULATED_RELEASE_STORY(a_conversation_ends_when_it_is_silent_and_no_earlier, "")
+{
+    begin_proxy((es_release_proxy){.steps = all, .step_ms = 100, .step_calls = 1000000, .idle_ms = 250});
+    for (int i = 0; i < 10; i++) {
+        EXPECT(ANSWERS(till, edition, 1));
+        es_sleep(249);
+    }
+    es_sleep(200);
+    EXPECT(ANSWERS(till, edition, 2));
+}
+
+static void calls_slowly(es_term boss)
+{
+    EXPECT(ANSWERS(till, edition, 2));
+    es_send(boss, note);
+    EXPECT(ANSWERS(till, ES_TUPLE(add, 1), ES_ANY));
+    es_send(boss, fine);
+}
+
+SIMULATED_RELEASE_STORY(going_back_waits_for_the_calls_of_callers_that_live, "")
+{
+    begin_last_step((es_release_proxy){0});
+    shop_switches()->is_slow_in = 2;
+    const es_pid doomed = es_spawn(calls_slowly, es_self());
+    for (int i = 0; i < 5; i++)
+        es_spawn_link(calls_slowly, es_self());
+    for (int i = 0; i < 6; i++)
+        EXPECT(got(note));
+    es_sleep(1);
+    es_send_exit(doomed, es_am_kill);
+    const int64_t begun_ns = es_now_ns();
+    roll_back_proxy();
+    EXPECT(es_now_ns() - begun_ns < 500000000);
+    for (int i = 0; i < 5; i++)
+        EXPECT(got(fine));
+}
+
+static void calls_and_casts(es_term boss)
+{
+    for (int i = 0;; i++) {
+        (void)ANSWERS(till, i % 2 ? es_lend(edition) : es_lend(ES_TUPLE(edition, i % 6)), ES_ANY);
+        if (i % 16 == 0)
+            es_cast(till, note);
+        if (i % 200 == 199)
+            es_send(boss, note);
+    }
+}
+
+/* For ThreadSanitizer and AddressSanitizer. */
+REAL_RELEASE_STORY(callers_and_the_proxy_may_end_at_any_moment, "")
+{
+    for (int round = 0; round < 6; round++) {
+        es_pid callers[3] = {0};
+        begin_proxy((es_release_proxy){
+            .steps = half, .step_ms = 1, .step_calls = 1000000000, .key = 2, .idle_ms = 1});
+        for (int i = 0; i < 9; i++) {
+            if (!es_pid_is_none(callers[i % 3]))
+                es_send_exit(callers[i % 3], es_am_kill);
+            callers[i % 3] = es_spawn(calls_and_casts, es_self());
+            while (there_is(note)) {
+            }
+            EXPECT(got(note));
+        }
+        if (round % 2)
+            es_send_exit(es_whereis(till), es_am_kill);
+        else /* a busy machine may have made a version slow, and ended the trial already */
+            (void)!es_release_do(&(es_release_command){.verb = ES_RELEASE_ROLLBACK});
+        EXPECT(got(ES_TUPLE(told, ES_ANY)) && SOON(ANSWERS(till, edition, 1)));
+        for (int i = 0; i < 3; i++)
+            es_send_exit(callers[i], es_am_kill);
+    }
 }
 
 /* ---- under faults ---- */
@@ -337,6 +518,13 @@ int main(int argc, char **argv)
         cmocka_unit_test(the_proxy_of_an_earlier_trial_is_no_old_conversation),
         cmocka_unit_test(a_key_keeps_its_version_whoever_calls),
         cmocka_unit_test(the_service_has_its_name_again_when_it_or_its_proxy_has_ended),
+        cmocka_unit_test(a_call_goes_past_the_proxy_unless_that_has_a_message_of_the_caller),
+        cmocka_unit_test(errors_and_late_answers_count_in_a_long_conversation),
+        cmocka_unit_test(an_answer_counts_with_its_whole_time_when_its_caller_does_not_wait),
+        cmocka_unit_test(the_old_version_takes_the_calls_of_a_new_process_that_has_crashed),
+        cmocka_unit_test(a_conversation_ends_when_it_is_silent_and_no_earlier),
+        cmocka_unit_test(going_back_waits_for_the_calls_of_callers_that_live),
+        cmocka_unit_test(callers_and_the_proxy_may_end_at_any_moment),
         cmocka_unit_test(under_faults_all_processes_end_up_in_one_version),
     };
     be_quiet();

@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "platform/clock.h"
 #include "proc/call/held.h"
+#include "proc/call/shortcut.h"
 #include "proc/node/hooks.h"
 #include "proc/mailbox/block.h"
 #include "proc/mailbox/send.h"
@@ -183,6 +184,41 @@ static __attribute__((noinline)) es_err call_elsewhere(struct esi_call *call, es
 }
 
 /* As esi_call_await(), or ES_ENOMEM, ES_EINVAL. */
+static inline __attribute__((always_inline)) es_err call_local(struct esi_process *self,
+                                                               struct esi_call *call, es_term label,
+                                                               uint32_t tag, es_term request,
+                                                               int64_t timeout_ms)
+{
+    uint64_t deadline_ns = esi_deadline_in_ms(timeout_ms);
+    esi_check(!self->call);
+    self->call = call;
+    es_err error = send_call(self, call, label, tag, request);
+    if (error != ES_OK) {
+        self->call = NULL;
+        return error;
+    }
+    return esi_call_await(self, call, deadline_ns);
+}
+
+/* The proxy passes a request with another label on as a plain message. */
+static __attribute__((noinline)) es_err call_proxy(struct esi_process *self, struct esi_call *call,
+                                                   es_term label, uint32_t tag, es_term request,
+                                                   int64_t timeout_ms)
+{
+    struct esi_shortcut shortcut = {.proxy = call->server, .server = call->server, .timeout_ms = timeout_ms};
+    const bool is_plain = !es_is(label, es_am_gen_call);
+    if (is_plain)
+        esi_shortcut_hooks.sends(self);
+    else
+        esi_shortcut_hooks.begin(self, request, &shortcut);
+    call->server = shortcut.server;
+    es_err error = call_local(self, call, label, tag, request, timeout_ms);
+    if (!is_plain)
+        esi_shortcut_hooks.end(self, &shortcut, call, error);
+    return error;
+}
+
+/* As call_local(), to any process. */
 static inline __attribute__((always_inline)) es_err call_and_wait(struct esi_process *self,
                                                                   struct esi_call *call, es_term to,
                                                                   es_term label, uint32_t tag,
@@ -196,15 +232,10 @@ static inline __attribute__((always_inline)) es_err call_and_wait(struct esi_pro
         call->answer = es_from_atom(es_am_calling_self);
         return ES_ECLOSED;
     }
-    uint64_t deadline_ns = esi_deadline_in_ms(timeout_ms);
-    esi_check(!self->call);
-    self->call = call;
-    es_err error = send_call(self, call, label, tag, request);
-    if (error != ES_OK) {
-        self->call = NULL;
-        return error;
-    }
-    return esi_call_await(self, call, deadline_ns);
+    const uint64_t server = call->server;
+    if (__builtin_expect(server == atomic_load_explicit(&esi_shortcut_hooks.proxy, memory_order_relaxed), 0))
+        return call_proxy(self, call, label, tag, request, timeout_ms);
+    return call_local(self, call, label, tag, request, timeout_ms);
 }
 
 static void check_timeout(struct esi_process *self, int64_t timeout_ms)

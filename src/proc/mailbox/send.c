@@ -1,5 +1,6 @@
 /* send.c - copies a message into one block and pushes it into the receiver's inbox. */
 #include "base/probe.h"
+#include "proc/call/shortcut.h"
 #include "proc/node/hooks.h"
 #include "proc/mailbox/block.h"
 #include "proc/node/node.h"
@@ -67,13 +68,15 @@ static bool admit(struct esi_process *p, uint64_t to, struct esi_message *messag
  * it receives them in half the time. */
 enum { REDUCTIONS_TO_ONE_BEHIND = ESI_BUDGET / 2 };
 
-/* `flags` of `p` say that it has a message limit or is far behind. False: the message must not be
+/* `flags` of `p` say that it has a message limit, is far behind, or is a proxy. False: the message must not be
  * delivered. */
 static __attribute__((noinline)) bool heed_receiver(struct esi_process *self, struct esi_process *p,
                                                     uint32_t flags, uint64_t to, struct esi_message *message)
 {
     if (p == self || !esi_process_is(p, to))
         return true;
+    if (self && (flags & ESI_FLAG_PROXY))
+        esi_shortcut_hooks.sends(self);
     if (self && (flags & ESI_FLAG_BEHIND) && !esi_inbox_is_waiting(&p->inbox))
         self->budget -= REDUCTIONS_TO_ONE_BEHIND;
     return !(flags & ESI_FLAG_LIMITED) || admit(p, to, message);
@@ -84,7 +87,7 @@ void esi_send_block(struct esi_process *self, uint64_t to, struct esi_message *m
     struct esi_process *p = esi_process_slot(to);
     esi_probe(SEND, self ? self->id : 0, to, (uintptr_t)message);
     uint32_t flags = p ? atomic_load_explicit(&p->flags, memory_order_relaxed) : 0;
-    if (__builtin_expect(flags & (ESI_FLAG_LIMITED | ESI_FLAG_BEHIND), 0) &&
+    if (__builtin_expect(flags & (ESI_FLAG_LIMITED | ESI_FLAG_BEHIND | ESI_FLAG_PROXY), 0) &&
         !heed_receiver(self, p, flags, to, message)) {
         esi_message_free(message);
         return;

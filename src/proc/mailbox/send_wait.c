@@ -2,6 +2,7 @@
  * and the receiver's side. */
 #include "platform/clock.h"
 #include "proc/call/call.h"
+#include "proc/call/shortcut.h"
 #include "proc/node/hooks.h"
 #include "proc/mailbox/room.h"
 #include "proc/mailbox/send.h"
@@ -118,7 +119,10 @@ static es_err send_wait(struct esi_process *self, uint64_t to, es_term term, int
     struct esi_process *p = esi_process_slot(to);
     if (!p || !esi_process_is(p, to))
         return ES_ECLOSED;
-    bool is_limited = p != self && atomic_load_explicit(&p->flags, memory_order_relaxed) & ESI_FLAG_LIMITED;
+    const uint32_t flags = atomic_load_explicit(&p->flags, memory_order_relaxed);
+    bool is_limited = p != self && flags & ESI_FLAG_LIMITED;
+    if (flags & ESI_FLAG_PROXY)
+        esi_shortcut_hooks.sends(self);
     es_err error = is_limited ? take_place_in_time(self, p, to, timeout_ms) : ES_OK;
     return error == ES_OK ? send_counted(p, to, term, is_limited) : error;
 }

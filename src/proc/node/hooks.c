@@ -1,5 +1,7 @@
-/* hooks.c - the variables of hooks.h. */
+/* hooks.c - the variables of hooks.h and of proc/call/shortcut.h. */
 #include "proc/node/hooks.h"
+
+#include "proc/call/shortcut.h"
 
 struct esi_name_hooks esi_name_hooks;
 struct esi_link_hooks esi_link_hooks;
@@ -25,4 +27,5 @@ void esi_node_hooks_add(struct esi_node_hooks *hooks)
     esi_node_hooks = hooks;
 }
 struct esi_code_hooks esi_code_hooks;
+struct esi_shortcut_hooks esi_shortcut_hooks;
 struct esi_watched_code esi_watched_code;

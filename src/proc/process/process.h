@@ -51,6 +51,7 @@ enum esi_flag {
     /* A process that waits without a stack calls esi_behaviour_hooks.interlude before its next message. Set
      * before esi_wake(). */
     ESI_FLAG_INTERLUDE = 16384,
+    ESI_FLAG_PROXY = 32768, /* calls may go past it, so senders tell of their messages: call/shortcut.h */
     /* This bit and the 15 above it: link/timer.c notes which timer wheels have timers for the process. */
     ESI_FLAG_TIMERS = 1 << 16,
 };

@@ -1,0 +1,473 @@
+/* conversations.c - see conversations.h.
+ *
+ * `lock` guards `open_table`, and the tables with their clients. It is taken in the runtime, so that no kill meets
+ * its holder, and no other lock is taken under it.
+ *
+ * I1  Only the proxy changes `pids`, `only`, the map and a client's `side`. It reads them without the lock.
+ * I2  A caller uses a table only while it is open. The proxy closes it before its memory is freed.
+ * I3  The entry of a caller stays until the caller has ended, or the table is closed.
+ * I4  While a caller `may_skip`, the proxy has none of its messages. The proxy works in order, so that holds when
+ *     it has answered a call of the caller, and until the caller sends it something again.
+ * I5  `unanswered` of a side counts the calls that the proxy has passed on, and the clients that are `calling`. */
+#include "code/conversations.h"
+
+#include <engset/link.h>
+#include <string.h>
+#include "base/map.h"
+#include "behaviour/retry.h"
+#include "platform/clock.h"
+#include "platform/spin.h"
+#include "proc/call/shortcut.h"
+#include "proc/node/hooks.h"
+#include "proc/schedule/schedule.h"
+
+enum { WHOLE = 100, NO_SIDE = -1 };
+/* Two looks at the clock take a third of a call's time. So after TIMED_ALL calls of a side, one of 2^SAMPLE_BITS
+ * is timed. */
+enum { TIMED_ALL = 1000, SAMPLE_BITS = 4 };
+
+/* A caller, or a key. A caller is kept until it ends: it may have the proxy's pid. */
+struct esi_client {
+    struct esi_map_node in_map;
+    struct esi_list in_talking; /* while it has a side */
+    int side;
+    int64_t last_tick;
+    es_ref monitor; /* id 0: it is a key */
+    int calling;    /* the side that it calls itself at present, or NO_SIDE */
+    bool may_skip;
+    bool has_timed_out; /* only the proxy sees a late answer, so all its calls go there from now on */
+};
+
+struct esi_conversations {
+    uint64_t proxy;
+    es_release_proxy how;
+    es_pid pids[ESI_SIDES];
+    int only; /* a side, or NO_SIDE */
+    int share;
+    int64_t callers, ticks;
+    uint64_t dice; /* chooses the calls that are timed */
+    struct esi_map clients;
+    struct esi_list talking[ESI_SIDES]; /* the client that has been silent longest comes first */
+    struct esi_side_counts of[ESI_SIDES];
+};
+
+static struct esi_spin lock;
+static struct esi_conversations *open_table;
+
+static void conversations_lock(void)
+{
+    esi_enter();
+    esi_spin_lock(&lock);
+}
+
+static void conversations_unlock(void)
+{
+    esi_spin_unlock(&lock);
+    esi_leave();
+}
+
+/* ---- opening and closing ---- */
+
+/* With the lock held. */
+static void conversations_set_open(struct esi_conversations *table)
+{
+    open_table = table;
+    atomic_store_explicit(&esi_shortcut_hooks.proxy, table ? table->proxy : 0, memory_order_relaxed);
+}
+
+void esi_conversations_close(struct esi_conversations *table)
+{
+    conversations_lock();
+    if (open_table == table)
+        conversations_set_open(NULL);
+    conversations_unlock();
+}
+
+static void conversations_proxy_ends(void *table)
+{
+    esi_conversations_close(table);
+}
+
+struct esi_conversations *esi_conversations_open(const es_release_proxy *how)
+{
+    struct esi_conversations *table = es_alloc(sizeof *table);
+    table->proxy = es_self().id;
+    table->how = *how;
+    table->only = NO_SIDE;
+    esi_list_init(&table->talking[ESI_OLD]);
+    esi_list_init(&table->talking[ESI_NEW]);
+    ESI_RETRY(es_own(table, conversations_proxy_ends));
+    /* relaxed: a caller that may skip has had an answer of the proxy, which orders this before its sends. */
+    atomic_fetch_or_explicit(&esi_process_slot(table->proxy)->flags, ESI_FLAG_PROXY, memory_order_relaxed);
+    conversations_lock();
+    conversations_set_open(table);
+    conversations_unlock();
+    return table;
+}
+
+void esi_conversations_set_share(int share)
+{
+    conversations_lock();
+    if (open_table)
+        open_table->share = share;
+    conversations_unlock();
+}
+
+void esi_conversations_read(enum esi_side side, struct esi_side_counts *out)
+{
+    conversations_lock();
+    *out = open_table ? open_table->of[side] : (struct esi_side_counts){0};
+    conversations_unlock();
+}
+
+/* ---- clients ---- */
+
+static uint64_t hash_bytes(const void *data, size_t size)
+{
+    uint64_t hash = 14695981039346656037u; /* FNV-1a */
+    for (size_t i = 0; i < size; i++)
+        hash = (hash ^ ((const uint8_t *)data)[i]) * 1099511628211u;
+    return hash ^ hash >> 32;
+}
+
+static struct esi_key key_of_caller(es_pid pid)
+{
+    return (struct esi_key){pid.id, (uint64_t)pid.node << 32 | pid.creation};
+}
+
+static __attribute__((noinline)) uint64_t hash_printed(es_term term)
+{
+    char text[256];
+    es_print(text, sizeof text, term);
+    return hash_bytes(text, strlen(text));
+}
+
+/* The key depends on the term alone, so all nodes give it to the same version. */
+static struct esi_key key_of_term(es_term term)
+{
+    int64_t number;
+    es_bin bytes;
+    if (es_get_int64(term, &number))
+        return (struct esi_key){(uint64_t)number, UINT64_MAX - 1};
+    return (struct esi_key){
+        es_get_bin(term, &bytes) ? hash_bytes(bytes.data, bytes.size) : hash_printed(term), UINT64_MAX};
+}
+
+/* None: the request has no key. */
+static es_term key_in(const struct esi_conversations *table, es_term request)
+{
+    return table->how.key > 0 ? es_tuple_get(request, (size_t)table->how.key - 1) : es_none();
+}
+
+static struct esi_client *client_find(const struct esi_conversations *table, struct esi_key key)
+{
+    struct esi_map_node *node = esi_map_find(&table->clients, key);
+    return node ? ESI_CONTAINER_OF(node, struct esi_client, in_map) : NULL;
+}
+
+static struct esi_client *client_of(struct esi_conversations *table, struct esi_key key)
+{
+    struct esi_client *client = client_find(table, key);
+    if (!client) {
+        client = es_alloc(sizeof *client);
+        client->side = client->calling = NO_SIDE;
+        conversations_lock();
+        (void)esi_map_insert(&table->clients, &client->in_map, key);
+        conversations_unlock();
+    }
+    return client;
+}
+
+/* With the lock held. */
+static void client_leave_side(struct esi_conversations *table, struct esi_client *client)
+{
+    if (client->side == NO_SIDE)
+        return;
+    table->of[client->side].conversations--;
+    esi_list_remove(&client->in_talking);
+    client->side = NO_SIDE;
+}
+
+/* With the lock held. `client` has a side. */
+static void client_speaks(struct esi_conversations *table, struct esi_client *client)
+{
+    if (client->last_tick == table->ticks)
+        return;
+    client->last_tick = table->ticks;
+    esi_list_remove(&client->in_talking);
+    esi_list_push_back(&table->talking[client->side], &client->in_talking);
+}
+
+struct esi_client *esi_conversations_caller(struct esi_conversations *table, es_pid pid)
+{
+    struct esi_client *client = client_of(table, key_of_caller(pid));
+    if (!client->monitor.id) {
+        client->monitor = es_monitor(pid);
+        table->callers++;
+    }
+    return client;
+}
+
+int64_t esi_conversations_callers(const struct esi_conversations *table)
+{
+    return table->callers;
+}
+
+bool esi_conversations_caller_ended(struct esi_conversations *table, es_pid pid, es_ref monitor)
+{
+    struct esi_client *caller = client_find(table, key_of_caller(pid));
+    if (!caller || !es_ref_equal(caller->monitor, monitor))
+        return false;
+    table->callers--;
+    conversations_lock();
+    if (caller->calling != NO_SIDE)
+        table->of[caller->calling].unanswered--;
+    client_leave_side(table, caller);
+    esi_map_remove(&table->clients, &caller->in_map);
+    conversations_unlock();
+    es_free(caller);
+    return true;
+}
+
+/* Ends the conversations of a side that have been silent since `tick` or longer. */
+static void conversations_end(struct esi_conversations *table, enum esi_side side, int64_t tick)
+{
+    for (;;) {
+        conversations_lock();
+        struct esi_client *client =
+            esi_list_is_empty(&table->talking[side])
+                ? NULL
+                : ESI_CONTAINER_OF(table->talking[side].next, struct esi_client, in_talking);
+        const bool ends = client && client->last_tick <= tick, is_key = ends && !client->monitor.id;
+        if (ends)
+            client_leave_side(table, client);
+        if (is_key)
+            esi_map_remove(&table->clients, &client->in_map);
+        conversations_unlock();
+        if (!ends)
+            return;
+        if (is_key)
+            es_free(client);
+    }
+}
+
+/* A client has spoken at some time before the tick after its `last_tick`. */
+void esi_conversations_tick(struct esi_conversations *table)
+{
+    const int64_t idle_ticks = (table->how.idle_ms - 1) / ESI_CONVERSATIONS_TICK_MS + 1;
+    conversations_lock();
+    table->ticks++;
+    conversations_unlock();
+    conversations_end(table, ESI_OLD, table->ticks - 1 - idle_ticks);
+    conversations_end(table, ESI_NEW, table->ticks - 1 - idle_ticks);
+}
+
+/* ---- the two sides ---- */
+
+es_pid esi_conversations_pid(const struct esi_conversations *table, enum esi_side side)
+{
+    return table->pids[side];
+}
+
+void esi_conversations_set_pid(struct esi_conversations *table, enum esi_side side, es_pid pid)
+{
+    conversations_lock();
+    table->pids[side] = pid;
+    conversations_unlock();
+}
+
+void esi_conversations_side_ended(struct esi_conversations *table, enum esi_side side, es_term reason)
+{
+    conversations_lock();
+    table->pids[side] = ES_NO_PID;
+    table->of[side].violations +=
+        es_is(reason, es_am_protocol) || es_is(es_tuple_get(reason, 0), es_am_protocol);
+    conversations_unlock();
+    conversations_end(table, side, INT64_MAX);
+}
+
+void esi_conversations_set_only(struct esi_conversations *table, enum esi_side side)
+{
+    conversations_lock();
+    table->only = (int)side;
+    conversations_unlock();
+    conversations_end(table, ESI_OLD, INT64_MAX);
+    conversations_end(table, ESI_NEW, INT64_MAX);
+}
+
+/* A caller may learn of the end of the side's process before the proxy does, and call again. The inbox is closed
+ * before anyone is told. relaxed: that answer orders the close before this read. */
+static bool side_runs(const struct esi_conversations *table, int side)
+{
+    const uint64_t id = table->pids[side].id;
+    struct esi_process *p = id ? esi_process_slot(id) : NULL;
+    return p && atomic_load_explicit(&p->inbox, memory_order_relaxed) != ESI_INBOX_CLOSED &&
+           esi_process_is(p, id);
+}
+
+/* With the lock held. While the new process restarts, the old one takes its share. */
+static enum esi_side side_for(const struct esi_conversations *table, uint64_t chance)
+{
+    return chance % WHOLE < (uint64_t)table->share && side_runs(table, ESI_NEW) ? ESI_NEW : ESI_OLD;
+}
+
+enum esi_side esi_conversations_side_of(struct esi_conversations *table, struct esi_client *caller,
+                                        es_term request)
+{
+    if (table->only != NO_SIDE)
+        return (enum esi_side)table->only;
+    const es_term key = key_in(table, request);
+    struct esi_client *client = es_is_none(key) ? caller : client_of(table, key_of_term(key));
+    const uint64_t chance = !client                ? WHOLE - 1
+                            : table->how.at_random ? es_random()
+                                                   : hash_bytes(&client->in_map.key, sizeof(struct esi_key));
+    conversations_lock();
+    if (client && client->side == ESI_NEW && !side_runs(table, ESI_NEW))
+        client_leave_side(table, client);
+    const enum esi_side side =
+        client && client->side != NO_SIDE ? (enum esi_side)client->side : side_for(table, chance);
+    if (client && client->side == NO_SIDE) {
+        client->side = (int)side;
+        client->last_tick = table->ticks;
+        esi_list_push_back(&table->talking[side], &client->in_talking);
+        table->of[side].conversations++;
+    } else if (client) {
+        client_speaks(table, client);
+    }
+    conversations_unlock();
+    return side;
+}
+
+/* ---- calls ---- */
+
+/* With the lock held. The time stands for `weight` calls, which may be 0. */
+static void counts_add(struct esi_side_counts *counts, es_term answer, bool is_refused, int64_t time_ns,
+                       int64_t weight)
+{
+    counts->calls++;
+    counts->errors += is_refused || es_is(answer, es_am_error) || es_is(es_tuple_get(answer, 0), es_am_error);
+    if (weight)
+        counts->times[esi_trial_class_of(time_ns)] += weight;
+}
+
+void esi_conversations_add_unanswered(struct esi_conversations *table, enum esi_side side, int more)
+{
+    conversations_lock();
+    table->of[side].unanswered += more;
+    conversations_unlock();
+}
+
+void esi_conversations_answered(struct esi_conversations *table, enum esi_side side, es_term answer,
+                                bool is_refused, int64_t time_ns)
+{
+    conversations_lock();
+    counts_add(&table->of[side], answer, is_refused, time_ns, 1);
+    conversations_unlock();
+}
+
+/* ---- in the caller's process: proc/call/shortcut.h ---- */
+
+/* With the lock held. NULL: that proxy has no open table. */
+static struct esi_conversations *shortcut_table(const struct esi_shortcut *shortcut)
+{
+    return open_table && open_table->proxy == shortcut->proxy ? open_table : NULL;
+}
+
+/* With the lock held. NO_SIDE: the proxy decides. */
+static int shortcut_side(struct esi_conversations *table, struct esi_client *caller, es_term request)
+{
+    if (table->only != NO_SIDE)
+        return table->only;
+    const es_term key = key_in(table, request);
+    struct esi_client *client = es_is_none(key) ? caller : client_find(table, key_of_term(key));
+    if (!client || client->side == NO_SIDE)
+        return NO_SIDE;
+    client_speaks(table, client);
+    return client->side;
+}
+
+/* With the lock held. Returns for how many calls the time of this one stands; 0: it is not timed. The choice is
+ * random, since the work of a service may repeat with any period. */
+static int64_t shortcut_weight(struct esi_conversations *table, int side)
+{
+    if (table->of[side].calls < TIMED_ALL)
+        return 1;
+    table->dice = table->dice * 6364136223846793005u + 1442695040888963407u; /* Knuth's MMIX */
+    return table->dice >> (64 - SAMPLE_BITS) ? 0 : 1 << SAMPLE_BITS;
+}
+
+static void shortcut_begin(struct esi_process *self, es_term request, struct esi_shortcut *shortcut)
+{
+    esi_spin_lock(&lock);
+    struct esi_conversations *table = shortcut_table(shortcut);
+    struct esi_client *caller = table ? client_find(table, key_of_caller(esi_process_pid(self))) : NULL;
+    const int side = caller && caller->may_skip ? shortcut_side(table, caller, request) : NO_SIDE;
+    if (caller)
+        caller->may_skip = false; /* until the answer */
+    if (side != NO_SIDE && side_runs(table, side) && table->pids[side].id != self->id) {
+        caller->calling = side;
+        table->of[side].unanswered++;
+        shortcut->server = table->pids[side].id;
+        shortcut->weight = shortcut_weight(table, side);
+    }
+    shortcut->client = caller;
+    esi_spin_unlock(&lock);
+    if (shortcut->weight)
+        shortcut->begun_ns = (int64_t)esi_clock_now_ns();
+}
+
+/* With the lock held. A call without an answer in time counts with its time-out, which is too little. */
+static void shortcut_count(struct esi_side_counts *counts, const struct esi_shortcut *shortcut,
+                           const struct esi_call *call, es_err result, int64_t time_ns)
+{
+    counts->unanswered--;
+    if (call->is_answered)
+        counts_add(counts, call->answer, call->is_down, time_ns, shortcut->weight);
+    else if (result == ES_ETIMEOUT)
+        counts_add(counts, es_nil(), false, shortcut->timeout_ms * (int64_t)ESI_NS_PER_MS, 1);
+}
+
+static void shortcut_end(struct esi_process *self, const struct esi_shortcut *shortcut,
+                         const struct esi_call *call, es_err result)
+{
+    const int64_t time_ns = shortcut->weight ? (int64_t)esi_clock_now_ns() - shortcut->begun_ns : 0;
+    esi_spin_lock(&lock);
+    struct esi_conversations *table = shortcut_table(shortcut);
+    struct esi_client *caller = !table             ? NULL
+                                : shortcut->client ? shortcut->client /* I3 */
+                                                   : client_find(table, key_of_caller(esi_process_pid(self)));
+    if (caller && caller->calling != NO_SIDE)
+        shortcut_count(&table->of[caller->calling], shortcut, call, result, time_ns);
+    if (caller) {
+        caller->calling = NO_SIDE;
+        caller->has_timed_out |= result == ES_ETIMEOUT;
+        caller->may_skip = call->is_answered && !caller->has_timed_out;
+    }
+    esi_spin_unlock(&lock);
+}
+
+static void shortcut_sends(struct esi_process *self)
+{
+    esi_spin_lock(&lock);
+    struct esi_client *caller =
+        open_table ? client_find(open_table, key_of_caller(esi_process_pid(self))) : NULL;
+    if (caller)
+        caller->may_skip = false;
+    esi_spin_unlock(&lock);
+}
+
+/* A node may end without the destructors of its processes. */
+static void conversations_node_ends(void)
+{
+    conversations_set_open(NULL);
+}
+
+__attribute__((constructor(150))) static void conversations_register(void)
+{
+    static struct esi_node_hooks hooks = {.without_processes = conversations_node_ends};
+    esi_node_hooks_add(&hooks);
+    esi_spin_init(&lock);
+    esi_shortcut_hooks.begin = shortcut_begin;
+    esi_shortcut_hooks.end = shortcut_end;
+    esi_shortcut_hooks.sends = shortcut_sends;
+}
