@@ -5,9 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-ES_ATOMS(service, cells, ping, bump, done);
+ES_ATOMS(service, direct, handed_on, cells, ping, bump, done);
 
-enum { CALLS = 200000, ROUNDS = 1000 };
+enum { CALLS = 10000, TURNS = 301, ROUNDS = 1000 };
 
 static void must(es_err error)
 {
@@ -24,52 +24,74 @@ static double ms_since(int64_t begun_ns)
     return (double)(es_now_ns() - begun_ns) / 1e6;
 }
 
-/* The best of five. */
-static double call_ns(void)
+static double call_ns(es_atom name)
 {
-    double best = 1e18;
-    for (int round = 0; round < 5; round++) {
-        const int64_t begun_ns = es_now_ns();
-        for (int i = 0; i < CALLS; i++)
-            es_ask(service, ping, ES_INFINITY, ES_ANY);
-        const double time_ns = ms_since(begun_ns) * 1e6 / CALLS;
-        best = time_ns < best ? time_ns : best;
-    }
-    return best;
+    const int64_t begun_ns = es_now_ns();
+    for (int i = 0; i < CALLS; i++)
+        es_ask(name, ping, ES_INFINITY, ES_ANY);
+    return ms_since(begun_ns) * 1e6 / CALLS;
 }
 
-static void upgrades_by_proxy(es_term to)
+static int compare(const void *a, const void *b)
 {
-    must(DO(UPGRADE, .version = "2", .timeout_ms = 1,
-            .proxy = {.service = "service",
-                      .steps = (const int[]){100, 0},
-                      .step_ms = 3000,
-                      .step_calls = 1,
-                      .at_random = true,
-                      .idle_ms = 1}));
+    return (*(const double *)a > *(const double *)b) - (*(const double *)a < *(const double *)b);
+}
+
+static double median(double values[static TURNS])
+{
+    qsort(values, TURNS, sizeof *values, compare);
+    return values[TURNS / 2];
+}
+
+static void hands_on(es_term to)
+{
+    must(DO(
+        UPGRADE, .version = "2",
+        .proxy = {.service = "handed_on", .step_ms = 1, .step_calls = 1, .at_random = true, .idle_ms = 1}));
     es_send(to, done);
 }
 
+static void stays_in_a_step(es_term to)
+{
+    (void)!DO(UPGRADE, .version = "3", .proxy = {.service = "service", .step_ms = ES_INFINITY});
+    es_send(to, done);
+}
+
+static void visits(void)
+{
+    es_ask(handed_on, ping, ES_INFINITY, ES_ANY);
+}
+
+/* Three services with the same code: one has never had a proxy, one has one now, and one has had one. They are called
+ * in turns, and each ratio is that of one turn, so a change of the machine's speed meets all three. */
 static void measure_proxy(void)
 {
-    const double direct_ns = call_ns();
-    const es_pid before = es_whereis(service);
-    es_spawn_link(upgrades_by_proxy, es_self());
-    while (es_pid_equal(es_whereis(service), before))
-        es_sleep(1);
-    const double proxied_ns = call_ns();
+    static double direct_ns[TURNS], proxied_ns[TURNS], after_ns[TURNS], proxied[TURNS], after[TURNS];
+    es_spawn_link(hands_on, es_self());
     for (bool is_over = false; !is_over;)
         es_receive {
             es_case(done)
                 is_over = true;
-            es_after(200)
-                es_ask(service, ping, ES_INFINITY, ES_ANY);
+            es_after(1)
+                es_spawn(visits);
         }
-    const double after_ns = call_ns();
-    printf(
-        "a call: direct %.0f ns, through the proxy %.0f ns (%.2f x), by name afterwards %.0f ns (%.2f x)\n",
-        direct_ns, proxied_ns, proxied_ns / direct_ns, after_ns, after_ns / direct_ns);
-    must(DO(UPGRADE, .version = "1"));
+    const es_pid before = es_whereis(service);
+    es_spawn_link(stays_in_a_step, es_self());
+    while (es_pid_equal(es_whereis(service), before))
+        es_sleep(1);
+    for (int i = 0; i < TURNS; i++) {
+        proxied_ns[i] = call_ns(service);
+        direct_ns[i] = call_ns(direct);
+        after_ns[i] = call_ns(handed_on);
+        proxied[i] = proxied_ns[i] / direct_ns[i];
+        after[i] = after_ns[i] / direct_ns[i];
+    }
+    printf("a call: direct %.0f ns, with a proxy %.0f ns (%.2f x), by name afterwards %.0f ns (%.2f x)\n",
+           median(direct_ns), median(proxied_ns), median(proxied), median(after_ns), median(after));
+    must(DO(ROLLBACK));
+    es_receive
+        es_case(done)
+            must(DO(UPGRADE, .version = "1"));
 }
 
 static void measure_going_back(void)

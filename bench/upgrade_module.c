@@ -42,5 +42,7 @@ ES_CONVERT_BACK(cell_server, "1", int64_t, cell_down);
 ES_SUPERVISOR(cells, .strategy = ES_SIMPLE_ONE_FOR_ONE, ES_CHILDREN({.id = "cell", ES_START(cell_server)}));
 ES_SUPERVISOR(top, .intensity = 100,
               ES_CHILDREN({.id = "service", ES_START(cell_server, .name = "service")},
+                          {.id = "direct", ES_START(cell_server, .name = "direct")},
+                          {.id = "handed_on", ES_START(cell_server, .name = "handed_on")},
                           {.id = "cells", ES_START(cells, .name = "cells"), .type = ES_CHILD_SUPERVISOR}));
 ES_APPLICATION(bench, .version = VERSION, .supervisor = &top);
