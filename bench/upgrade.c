@@ -1,4 +1,5 @@
-/* upgrade.c - what does an upgrade cost? scripts/bench-upgrade makes the release folder, which is the argument. */
+/* upgrade.c - what does an upgrade cost? scripts/bench-upgrade makes the release folder, which is the first argument.
+ * With a second one the question is whether upgrades leave memory behind. */
 #include <engset.h>
 #include <malloc.h>
 #include <stdio.h>
@@ -145,8 +146,8 @@ static void measure_growth(void)
     const int mappings = count_mappings();
     const size_t bytes = mallinfo2().uordblks;
     change_often(ROUNDS);
-    printf("%d upgrades under load: %d mappings before, %d after; %zu KB of malloc() before, %zu KB after\n",
-           ROUNDS, mappings, count_mappings(), bytes / 1024, mallinfo2().uordblks / 1024);
+    printf("%d upgrades under load: %d mappings before, %d after; %zu bytes of malloc() before, %zu after\n",
+           ROUNDS, mappings, count_mappings(), bytes, mallinfo2().uordblks);
     es_send_exit(load, es_am_kill);
 }
 
@@ -167,12 +168,15 @@ static void measure_crowd(void)
 ES_MAIN(args)
 {
     static es_release_options release = {.version = "1", .trial_ms = ES_INFINITY};
-    release.folder = args.count == 2 ? args.values[1] : NULL;
+    release.folder = args.count >= 2 ? args.values[1] : NULL;
     es_log_set_level(ES_LOG_CRITICAL);
     must(es_release_open(&release));
     must(es_application_start("bench", ES_START_TEMPORARY, ES_INFINITY, NULL));
+    if (args.count > 2) {
+        measure_growth();
+        return;
+    }
     measure_proxy();
     measure_going_back();
-    measure_growth();
     measure_crowd();
 }

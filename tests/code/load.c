@@ -1,4 +1,5 @@
 /* tests/code/load.c - a version is checked before anything changes, and unloaded only when nothing holds it. */
+#include <fcntl.h>
 #include <malloc.h>
 #include "release.h"
 
@@ -245,6 +246,27 @@ static int count_mappings(void)
     return count;
 }
 
+static int count_descriptors(void)
+{
+    int count = 0;
+    for (int fd = 0; fd < 256; fd++)
+        count += fcntl(fd, F_GETFD) >= 0;
+    return count;
+}
+
+/* glibc counts the blocks in a thread's cache as used. So this fills the cache first. */
+static size_t malloc_bytes(void)
+{
+    void *volatile blocks[16];
+    for (size_t size = 24; size <= 1032; size += 16) {
+        for (int i = 0; i < 16; i++)
+            blocks[i] = malloc(size);
+        for (int i = 0; i < 16; i++)
+            free(blocks[i]);
+    }
+    return mallinfo2().uordblks;
+}
+
 static void changes_back_and_forth(long times)
 {
     for (long i = 0; i < times; i++) {
@@ -256,13 +278,14 @@ static void changes_back_and_forth(long times)
 SIMULATED_RELEASE_STORY(upgrades_back_and_forth_leave_no_memory_mapping_or_process, "")
 {
     changes_back_and_forth(10);
-    const int mappings = count_mappings();
+    const int mappings = count_mappings(), descriptors = count_descriptors();
     const int64_t processes = es_processes(NULL, 0);
-    const size_t bytes = mallinfo2().uordblks;
+    const size_t bytes = malloc_bytes();
     const long times = rounds(1000) + 10;
     changes_back_and_forth(times);
     EXPECT(count_mappings() == mappings && es_processes(NULL, 0) <= processes + 1);
-    EXPECT(mallinfo2().uordblks <= bytes + 16384); /* a table of modules has more than 2,000 */
+    /* A block may come with 16 bytes to spare. The smallest block for each upgrade would be 1,280 bytes. */
+    EXPECT(malloc_bytes() <= bytes + 512 && count_descriptors() == descriptors);
 }
 
 REAL_RELEASE_STORY(a_module_that_the_loader_keeps_is_told_in_words, "")
@@ -273,7 +296,7 @@ REAL_RELEASE_STORY(a_module_that_the_loader_keeps_is_told_in_words, "")
     EXPECT(UPGRADE("2") == ES_OK && ANSWERS(till, edition, 2));
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_missing_version_or_file_is_found_before_anything_changes),
@@ -292,5 +315,7 @@ int main(void)
         cmocka_unit_test(a_module_that_the_loader_keeps_is_told_in_words),
     };
     be_quiet();
+    if (argc > 1)
+        cmocka_set_test_filter(argv[1]);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

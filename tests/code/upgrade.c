@@ -240,7 +240,7 @@ RELEASE_STORY(a_struct_of_another_layout_is_converted_by_its_fields_or_refused, 
     EXPECT(got(ES_TUPLE(1, ES_TUPLE(1, 2, "text"))) && ANSWERS(porter, total, es_am_undefined));
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_loop_keeps_its_version_until_it_asks_for_the_current_one),
@@ -262,5 +262,7 @@ int main(void)
         cmocka_unit_test(a_struct_of_another_layout_is_converted_by_its_fields_or_refused),
     };
     be_quiet();
+    if (argc > 1)
+        cmocka_set_test_filter(argv[1]);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
