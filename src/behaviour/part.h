@@ -19,6 +19,8 @@ struct esi_version_hooks {
     void (*declares)(void);
     /* False: `address` lies in a version that is loaded, but not the current one. */
     bool (*is_current)(const void *address);
+    /* True: `address` lies in a version that was loaded from the release folder. */
+    bool (*is_in_module)(const void *address);
     /* Returns the behaviour or event handler of the same name in the current version, or `what`. */
     const void *(*current)(const void *what);
     /* As `current`, for the version that a proxy tries. NULL: there is none. */

@@ -276,13 +276,9 @@ void esi_conversations_set_pid(struct esi_conversations *table, enum esi_side si
     conversations_unlock();
 }
 
-void esi_conversations_side_ended(struct esi_conversations *table, enum esi_side side, es_term reason)
+void esi_conversations_side_ended(struct esi_conversations *table, enum esi_side side)
 {
-    conversations_lock();
-    table->pids[side] = ES_NO_PID;
-    table->of[side].violations +=
-        es_is(reason, es_am_protocol) || es_is(es_tuple_get(reason, 0), es_am_protocol);
-    conversations_unlock();
+    esi_conversations_set_pid(table, side, ES_NO_PID);
     conversations_end(table, side, INT64_MAX);
 }
 

@@ -15,7 +15,7 @@ enum esi_side { ESI_OLD, ESI_NEW, ESI_SIDES };
 enum { ESI_CONVERSATIONS_TICK_MS = 100 };
 
 struct esi_side_counts {
-    int64_t calls, errors, violations;
+    int64_t calls, errors;
     int64_t times[ESI_TIME_CLASSES]; /* a sample of the calls, scaled to all of them */
     int64_t conversations, unanswered;
 };
@@ -43,8 +43,8 @@ void esi_conversations_read(enum esi_side side, struct esi_side_counts *out);
 es_pid esi_conversations_pid(const struct esi_conversations *table, enum esi_side side);
 void esi_conversations_set_pid(struct esi_conversations *table, enum esi_side side, es_pid pid);
 
-/* The side's process has ended with `reason`, and its conversations with it. */
-void esi_conversations_side_ended(struct esi_conversations *table, enum esi_side side, es_term reason);
+/* The side's process has ended, and its conversations with it. */
+void esi_conversations_side_ended(struct esi_conversations *table, enum esi_side side);
 
 /* All conversations end, and all messages go to `side` from now on. */
 void esi_conversations_set_only(struct esi_conversations *table, enum esi_side side);

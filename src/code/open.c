@@ -32,6 +32,7 @@ static _Atomic(bool) is_open;
 static const struct esi_version_hooks version_hooks = {
     .declares = esi_version_declares,
     .is_current = esi_version_is_current,
+    .is_in_module = esi_version_is_in_module,
     .current = esi_version_current_of,
     .candidate = esi_version_candidate_of,
     .begins = esi_member_begins,

@@ -89,7 +89,7 @@ static void call_answer(struct proxy *p, struct call *call, es_term answer, bool
 static void side_ended(struct proxy *p, enum esi_side side, es_term reason)
 {
     p->monitors[side] = (es_ref){0};
-    esi_conversations_side_ended(p->table, side, reason);
+    esi_conversations_side_ended(p->table, side);
     ESI_LIST_EACH_SAFE(it, &p->order)
     {
         struct call *call = ESI_CONTAINER_OF(it, struct call, in_order);

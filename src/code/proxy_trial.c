@@ -26,9 +26,9 @@ static struct esi_side_counts counts_of(enum esi_side side)
 static struct esi_figures figures_of(enum esi_side side)
 {
     const struct esi_side_counts counts = counts_of(side);
-    return (struct esi_figures){
-        counts.calls, counts.errors, esi_trial_latency_of(counts.times), counts.violations,
-        esi_release_crashes_of(side == ESI_OLD ? esi_version_current : esi_version_candidate)};
+    const struct esi_version *version = side == ESI_OLD ? esi_version_current : esi_version_candidate;
+    return (struct esi_figures){counts.calls, counts.errors, esi_trial_latency_of(counts.times),
+                                version->violations, esi_release_crashes_of(version)};
 }
 
 /* ---- the beginning ---- */

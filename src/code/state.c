@@ -188,6 +188,7 @@ void esi_release_crashed(const struct esi_process *self, es_term reason)
     struct esi_version *version = self->has_behaviour ? NULL : esi_version_at((uintptr_t)self->react);
     if (!version && !(version = esi_version_at((uintptr_t)self->function)))
         return;
+    version->violations += es_is(reason, es_am_protocol) || es_is(es_tuple_get(reason, 0), es_am_protocol);
     version->crashes++;
     if (version == esi_version_current && esi_release.is_on_trial &&
         esi_trial_crashes_too_often(esi_release_crashes_of(version),

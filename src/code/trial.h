@@ -26,7 +26,7 @@ int64_t esi_trial_latency_of(const int64_t times[static ESI_TIME_CLASSES]);
 /* What a proxy has seen of one version. */
 struct esi_figures {
     int64_t calls, errors, latency_ns; /* calls that were answered, and the time that 9 of 10 took */
-    int64_t violations;                /* its process has ended for the violation of a contract */
+    int64_t violations;                /* its processes have ended for the violation of a contract */
     struct esi_crashes crashes;
 };
 

@@ -48,7 +48,9 @@ static void upgrade_say_route(const struct esi_route *route, int64_t processes)
 
 static void upgrade_begin_count(struct esi_version *version)
 {
-    version->crashes = version->starts = 0;
+    version->crashes = 0;
+    version->violations = 0;
+    version->starts = 0;
     version->since_ns = es_now_ns();
 }
 

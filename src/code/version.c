@@ -70,6 +70,12 @@ bool esi_version_is_current(const void *address)
     return !version || version == esi_version_current || version->is_builtin;
 }
 
+bool esi_version_is_in_module(const void *address)
+{
+    const struct esi_version *version = esi_version_at((uintptr_t)address);
+    return version && !version->is_builtin;
+}
+
 const void *esi_version_current_of(const void *what)
 {
     const struct esi_version *version = esi_version_at((uintptr_t)what);
@@ -234,7 +240,9 @@ static es_err version_take_slot(const char *name, struct esi_version **out)
         return es_fail(ES_ELIMIT, "%d versions are loaded: purge one first", ESI_VERSIONS);
     snprintf(version->name, sizeof version->name, "%s", name);
     version->is_builtin = version->is_spent = false;
-    version->crashes = version->starts = 0;
+    version->crashes = 0;
+    version->violations = 0;
+    version->starts = 0;
     *out = version;
     es_err error = es_atom_make(name, strlen(name), &version->atom);
     return error == ES_OK ? ES_OK : es_fail(error, "there is no atom for its name");

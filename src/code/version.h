@@ -22,6 +22,7 @@ struct esi_version {
     size_t part_count;
     struct esi_loaded loaded;
     _Atomic int64_t crashes, starts; /* of its processes, since `since_ns` */
+    _Atomic int64_t violations;      /* those of the crashes that broke a contract */
     _Atomic int64_t since_ns;        /* when it became current, or a candidate */
 };
 extern struct esi_version esi_versions[ESI_VERSIONS];
@@ -56,6 +57,7 @@ const struct esi_part *esi_version_part(const struct esi_version *version, int k
 /* For struct esi_version_hooks. */
 void esi_version_declares(void);
 bool esi_version_is_current(const void *address);
+bool esi_version_is_in_module(const void *address);
 const void *esi_version_current_of(const void *what);
 const es_behaviour *esi_version_candidate_of(const es_behaviour *behaviour);
 

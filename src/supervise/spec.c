@@ -89,6 +89,10 @@ es_term esi_child_fault(const es_supervisor_spec *spec, const es_child_spec *chi
             bad_combination, ES_LIST(ES_TUPLE(es_am_restart, es_am_permanent), ES_TUPLE(significant, true))));
     if (child->isolated && !child->behaviour)
         return spec_kept(ES_TUPLE(invalid_isolated, "an isolated child needs a behaviour"));
+    const struct esi_version_hooks *versions = esi_version_hooks;
+    if (child->isolated && versions && versions->is_in_module(child->behaviour))
+        return spec_kept(
+            ES_TUPLE(invalid_isolated, "an isolated child cannot be in a module: move it to the program"));
     if (child->isolated && esi_isolated_why_not())
         return spec_kept(ES_TUPLE(invalid_isolated, esi_isolated_why_not()));
     return es_none();

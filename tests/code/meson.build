@@ -1,8 +1,10 @@
 # The tests have the runtime in them, and give its functions to the modules.
 code_modules = []
 code_module_options = {'include_directories': public_include, 'name_prefix': '', 'override_options': ['optimization=0']}
+receipt_contract = custom_target('receipt_contract', input: 'receipt.contract', output: ['receipt.h', 'receipt.c'],
+  command: [engset_command, 'contract', '-o', '@OUTDIR@', '@INPUT@'])
 foreach version : ['1', '2', '3']
-  code_modules += shared_module('shop_' + version, 'shop.c', c_args: consumer_cflags + ('-DVERSION=' + version),
+  code_modules += shared_module('shop_' + version, 'shop.c', receipt_contract, c_args: consumer_cflags + ('-DVERSION=' + version),
     link_args: module_link_args, kwargs: code_module_options)
 endforeach
 # Its file has another name than its soname, so that only a release folder has it.
@@ -21,19 +23,31 @@ foreach name : ['constructor', 'symbol', 'library', 'flags', 'other', 'lacks', '
 endforeach
 
 code_args = consumer_cflags + ['-DMODULES="@0@"'.format(meson.current_build_dir()), '-DSAMPLES="@0@"'.format(meson.current_source_dir())]
-foreach name : ['upgrade', 'load', 'trial', 'record']
-  program = executable('test_code_' + name, name + '.c',
+code_more_sources = {'builtin': ['shop.c', receipt_contract], 'trial': receipt_contract}
+code_programs = {}
+foreach name : ['upgrade', 'load', 'trial', 'record', 'builtin']
+  program = executable('test_code_' + name, name + '.c', code_more_sources.get(name, []),
     include_directories: [source_include, test_support_include],
-    c_args: code_args,
+    c_args: code_args + '-DVERSION=1',
     link_args: test_link_args,
     export_dynamic: true,
     override_options: ['optimization=0'],
     dependencies: [module_dependencies['code'], cmocka])
+  code_programs += {name: program}
   races = name in ['upgrade', 'trial']
   test('code/' + name, program, depends: code_modules, suite: races ? ['code', 'threads'] : 'code', env: test_env, timeout: test_timeout)
   thread_test_programs += races ? [program] : []
 endforeach
 thread_test_programs += [code_modules[0], code_modules[1], code_modules[2]]
+
+# An Erlang node of each release as a client. Only this one of the modules in tests/dist is compiled.
+configure_file(input: '../dist/node_test.erl', output: 'node_test.erl', copy: true)
+foreach release, erlang : erlang_releases
+  test('code/proxy_test/' + release, import('python').find_installation(),
+    args: [files('../dist/against_erlang.py'), 'node', 'proxy_test', meson.current_source_dir() + ':' + meson.current_build_dir(),
+      erlang, code_programs['trial'], '--node'],
+    depends: code_modules, suite: 'code', env: test_env, timeout: 900)
+endforeach
 
 # The command, with the versions of the tutorial. With a sanitizer each start takes longer than the test's work.
 if get_option('b_sanitize') == 'none'

@@ -4,6 +4,7 @@
 #include "shop.h"
 
 #include <unistd.h>
+#include "receipt.h"
 
 #define TEXT_(x) #x
 #define TEXT(x)  TEXT_(x)
@@ -125,6 +126,30 @@ ES_CONVERT(tally_handler, "1", int64_t, tally_up);
 ES_CONVERT_BACK(tally_handler, "1", int64_t, tally_down);
 #endif
 
+/* ---- a conversation by a contract ---- */
+
+/* The compiler would find a second use of `paper` itself. */
+static void print(receipt_server_Empty *paper)
+{
+    receipt_server_Empty *volatile copy = paper;
+    receipt_server_Listed *listed = receipt_server_Empty_send_Line(paper, VERSION);
+    if (shop_switches()->breaks_in == VERSION)
+        listed = receipt_server_Empty_send_Line(copy, VERSION);
+    receipt_server_Listed_send_Sum(listed, VERSION);
+}
+
+static es_answer serve_receipt(es_term request, es_from from)
+{
+    receipt_server_Empty *paper = receipt_accept(from, request);
+    if (!paper)
+        return es_unknown(request);
+    if (shop_switches()->prints_aside)
+        es_spawn(print, paper);
+    else
+        print(paper);
+    return es_noreply();
+}
+
 /* ---- what all servers answer ---- */
 
 static es_answer start_one(es_term what, es_pid to)
@@ -178,7 +203,7 @@ static es_answer common_call(es_term request, es_from from)
     else if (es_match(request, ES_TUPLE(via, &what, &rest)))
         answer = es_call(what, rest, ES_INFINITY);
     else
-        return es_unknown(request);
+        return serve_receipt(request, from);
     es_answer result = es_reply(answer);
     es_drop(answer);
     return result;
@@ -383,7 +408,12 @@ ES_SUPERVISOR(crowd_supervisor, .strategy = ES_SIMPLE_ONE_FOR_ONE, .partitions =
 
 static es_answer root_init(es_supervisor_spec *spec, es_term args)
 {
-    (void)spec, (void)args;
+    static const es_child_spec alone = {.id = "alone", ES_START(porter_server), .isolated = true};
+    (void)args;
+    if (shop_switches()->isolates_in == VERSION) {
+        spec->children = &alone;
+        spec->child_count = 1;
+    }
     (void)!es_register(root, es_self());
     return es_ok();
 }

@@ -71,9 +71,9 @@ class Node(unittest.TestCase):
             self.assertLess(time.monotonic(), deadline, self.log())
             time.sleep(0.005)
 
-    def start(self, *options: str) -> None:
+    def start(self, *options: str, within: tuple[str, ...] = ()) -> None:
         with open(self.home / 'log', 'w') as log:
-            self.node = subprocess.Popen([ENGSET, 'run', 'app', '--version', '1', *options], cwd=self.home, env=self.env, stderr=log)
+            self.node = subprocess.Popen([*within, ENGSET, 'run', 'app', '--version', '1', *options], cwd=self.home, env=self.env, stderr=log)
         self.soon(lambda: 'takes commands' in self.log() and (self.home / 'app/record').exists())
 
 
@@ -136,6 +136,16 @@ class Commands(Node):
         self.assertIn('may not give commands', self.engset('upgrade', 'app', '2', status=1))
         self.assertIn('is no version', self.engset('load', 'app', '../app/2', '--name', 'admin', status=1))
         self.assertIn('version 2 is loaded', self.engset('load', 'app', '2', '--name', 'admin'))
+
+    def test_pid_1_of_a_container_upgrades_and_refuses_a_restart(self) -> None:
+        user = ('--user', '--map-root-user') if os.geteuid() else ()
+        container = ('unshare', *user, '--pid', '--fork', '--kill-child', '--mount-proc')
+        if not shutil.which('unshare') or subprocess.run([*container, 'true'], stderr=subprocess.DEVNULL, check=False).returncode:
+            self.skipTest('this user may not make a PID namespace')
+        self.start(within=container)
+        self.assertRegex(self.engset('upgrade', 'app', '2', '--restart', status=1), 'is PID 1: .*Start a new container')
+        self.assertIn('runs version 1', self.engset('status', 'app'))
+        self.assertIn('version 2 runs', self.engset('upgrade', 'app', '2'))
 
     def test_mistakes_are_told_with_the_way_out(self) -> None:
         self.assertIn('name one by --version', self.engset('run', 'app', status=1))

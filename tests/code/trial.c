@@ -1,4 +1,5 @@
 /* tests/code/trial.c - a version becomes known good, or the node goes back; with a proxy and without. */
+#include "receipt.h"
 #include "release.h"
 #include "proc/call/call.h"
 
@@ -204,6 +205,39 @@ SIMULATED_RELEASE_STORY(the_proxy_goes_back_for_slow_answers, "")
     is_refused_by_the_proxy(&shop_switches()->is_slow_in, "it answers in");
 }
 
+/* Reads a receipt as far as it comes. */
+static void reader(es_term boss)
+{
+    receipt_client_Empty *paper = receipt_connect(es_lend(till), STORY_PATIENCE_MS);
+    if (paper)
+        receipt_client_Empty_RECV(paper, first)
+            ES_ON(Line, listed) {
+                receipt_client_Listed_RECV(listed, second)
+                    ES_ON(Sum)
+                        EXPECT(second.Sum.amount == first.Line.amount);
+                    ES_ON(PEER_GONE)
+                        EXPECT(first.Line.amount == 2);
+                ES_ON_END
+            }
+            ES_ON(PEER_GONE)
+                EXPECT(false);
+    ES_ON_END es_send(boss, note);
+}
+
+RELEASE_STORY(the_proxy_goes_back_for_one_violation_of_a_contract, "")
+{
+    shop_switches()->breaks_in = 2;
+    for (int aside = 0, result = 1; aside < 2; aside++) {
+        shop_switches()->prints_aside = aside;
+        begin_proxy((es_release_proxy){.steps = half, .step_calls = 200});
+        do {
+            es_spawn_link(reader, es_self());
+            EXPECT(got(note));
+        } while (!got_within(ES_TUPLE(told, &result), 1));
+        EXPECT(result == ES_EPROTO && SAYS("has violated a contract") && ANSWERS(till, edition, 1));
+    }
+}
+
 static void roll_back_proxy(void)
 {
     EXPECT(es_release_do(&(es_release_command){.verb = ES_RELEASE_ROLLBACK}) == ES_OK &&
@@ -309,7 +343,8 @@ static bool calls_until_refused(int64_t timeout_ms, const char *why)
 {
     int result = 1;
     for (int i = 0; i < 5000 && !there_is(ES_TUPLE(told, &result)); i++) {
-        (void)!es_try_ask(till, i % 4 == 3 ? es_lend(ES_TUPLE(add, 1)) : es_lend(edition), timeout_ms, ES_ANY);
+        (void)!es_try_ask(till, i % 4 == 3 ? es_lend(ES_TUPLE(add, 1)) : es_lend(edition), timeout_ms,
+                          ES_ANY);
         es_sleep(i % 4 == 3 ? 6 : 0);
     }
     return result == ES_EPROTO && SAYS(why);
@@ -502,6 +537,24 @@ static void under_faults_all_processes_end_up_in_one_version(void **state)
     assert_true(whole >= seeds / 2);
 }
 
+/* ---- the node for proxy_test.erl ---- */
+
+static void serves_erlang(void *unused)
+{
+    (void)unused;
+    release.node = "c1@127.0.0.1";
+    if (opens() && puts("c1@127.0.0.1 is ready") >= 0 && fflush(stdout) == 0)
+        waits();
+}
+
+static int run_node(void)
+{
+    folder_make();
+    const int status = es_run(serves_erlang, NULL, &(es_options){.schedulers = 2});
+    remove_all(folder);
+    return status;
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
@@ -515,6 +568,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(the_proxy_goes_back_for_crashes),
         cmocka_unit_test(the_proxy_goes_back_for_errors),
         cmocka_unit_test(the_proxy_goes_back_for_slow_answers),
+        cmocka_unit_test(the_proxy_goes_back_for_one_violation_of_a_contract),
         cmocka_unit_test(the_proxy_of_an_earlier_trial_is_no_old_conversation),
         cmocka_unit_test(a_key_keeps_its_version_whoever_calls),
         cmocka_unit_test(the_service_has_its_name_again_when_it_or_its_proxy_has_ended),
@@ -528,6 +582,8 @@ int main(int argc, char **argv)
         cmocka_unit_test(under_faults_all_processes_end_up_in_one_version),
     };
     be_quiet();
+    if (argc > 1 && strcmp(argv[1], "--node") == 0)
+        return run_node();
     if (argc > 1)
         cmocka_set_test_filter(argv[1]);
     return cmocka_run_group_tests(tests, NULL, NULL);
