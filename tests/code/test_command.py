@@ -139,7 +139,8 @@ class Commands(Node):
 
     def test_pid_1_of_a_container_upgrades_and_refuses_a_restart(self) -> None:
         user = ('--user', '--map-root-user') if os.geteuid() else ()
-        container = ('unshare', *user, '--pid', '--fork', '--kill-child', '--mount-proc')
+        namespace = ('--pid', '--fork', '--kill-child')
+        container = ('unshare', *user, *namespace, '--mount-proc', 'unshare', *namespace)  # /proc/1 is not the node
         if not shutil.which('unshare') or subprocess.run([*container, 'true'], stderr=subprocess.DEVNULL, check=False).returncode:
             self.skipTest('this user may not make a PID namespace')
         self.start(within=container)
