@@ -32,13 +32,14 @@ bool esi_version_name_is_valid(const char *name)
 
 /* ---- the list of files ---- */
 
-/* A line is "HASH  NAME" or "HASH *NAME". */
+/* A line is "HASH  NAME", "HASH *NAME" or "HASH NAME". */
 static bool files_parse_line(const char *line, size_t length, struct esi_copy *out)
 {
-    size_t at = ESI_HASH_DIGITS + 2;
+    size_t at = ESI_HASH_DIGITS + 1;
     *out = (struct esi_copy){.fd = -1};
-    if (length <= at || line[at - 2] != ' ' || (line[at - 1] != ' ' && line[at - 1] != '*'))
+    if (length <= at || line[at - 1] != ' ')
         return false;
+    at += line[at] == ' ' || line[at] == '*';
     for (size_t i = 0; i < ESI_HASH_DIGITS; i++)
         out->hash[i] = (char)tolower((unsigned char)line[i]);
     if (length - at > 2 && memcmp(line + at, "./", 2) == 0)
@@ -69,7 +70,7 @@ es_err esi_files_parse(const char *text, size_t size, struct esi_files *out)
         at += length + 1;
         while (length > 0 && isspace((unsigned char)line[length - 1]))
             length--;
-        if (length == 0)
+        if (length == 0 || *line == '#')
             continue;
         if (out->count == ESI_FILES_MOST)
             return es_fail(ES_ELIMIT, "%s names more than %d files", sums_name, ESI_FILES_MOST);
@@ -79,7 +80,8 @@ es_err esi_files_parse(const char *text, size_t size, struct esi_files *out)
                 "%s, line %d: expected a hash and the name of a file in the same folder: write it there "
                 "by sha256sum",
                 sums_name, number);
-        out->count++;
+        /* A second `sha256sum * > SHA256SUMS` lists that file, too. */
+        out->count += strcmp(out->all[out->count].name, sums_name) != 0;
     }
     if (out->count == 0)
         return es_fail(ES_ESYNTAX, "%s names no file: write it by sha256sum", sums_name);

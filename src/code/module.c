@@ -119,6 +119,15 @@ static es_err library_load(struct esi_copy *copy, void **out)
                            : es_fail(ES_EINVAL, "%s has another soname: name the file after it", copy->name);
 }
 
+/* `sha256sum *` lists the files in the order of their names. */
+static void library_explain(const struct esi_copy *copy, es_err error)
+{
+    char why[256];
+    snprintf(why, sizeof why, "%s", es_last_detail());
+    (void)es_fail(error, "%s counts as a library, since it is not the last in SHA256SUMS: %s", copy->name,
+                  why);
+}
+
 /* ---- the module ---- */
 
 es_err esi_module_load(struct esi_loaded *loaded)
@@ -127,7 +136,8 @@ es_err esi_module_load(struct esi_loaded *loaded)
     es_err error = ES_OK;
     memset((void *)loaded->handles, 0, sizeof loaded->handles);
     for (int i = 0; i < last && error == ES_OK; i++)
-        error = library_load(&loaded->files.all[i], &loaded->handles[i]);
+        if ((error = library_load(&loaded->files.all[i], &loaded->handles[i])) != ES_OK)
+            library_explain(&loaded->files.all[i], error);
     if (error == ES_OK)
         error = module_open(&loaded->files.all[last], &loaded->handles[last]);
     void *module = loaded->handles[last];

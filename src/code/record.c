@@ -8,7 +8,7 @@
 
 enum { LINE_BYTES = ESI_VERSION_BYTES + ESI_WHY_BYTES + 16, LOOP_CRASHES = 3, LOOP_S = 600 };
 
-static const char first_line[] = "engset-release 1";
+static const char first_line[] = "engset-release 1", blanks[] = " \t";
 
 const char *esi_record_good(const struct esi_record *record, int back)
 {
@@ -86,14 +86,15 @@ static bool record_line(const char *text, size_t size, size_t *at, char line[sta
 /* Ends the first word of `text`, and returns the rest. */
 static char *record_split(char *text)
 {
-    char *rest = text + strcspn(text, " ");
+    char *rest = text + strcspn(text, blanks);
     if (*rest)
         *rest++ = '\0';
-    return rest;
+    return rest + strspn(rest, blanks);
 }
 
 static bool record_take(struct esi_record *record, char *line)
 {
+    line += strspn(line, blanks);
     char *version = record_split(line), *rest = record_split(version);
     bool is_good = strcmp(line, "good") == 0 && !*rest;
     if (!esi_version_name_is_valid(version) || (!is_good && strcmp(line, "refused") != 0))
@@ -105,17 +106,31 @@ static bool record_take(struct esi_record *record, char *line)
     return true;
 }
 
+/* Says what is wrong with the line at `text`. An editor may not show the byte that is in the way. */
+static es_err record_bad_line(const char *text, size_t size, int number)
+{
+    for (size_t i = 0; i < size && text[i] != '\n'; i++) {
+        const unsigned char byte = (unsigned char)text[i];
+        const bool ends_line = byte == '\r' && i + 1 < size && text[i + 1] == '\n';
+        if ((byte < ' ' || byte > '~') && byte != '\t' && !ends_line)
+            return es_fail(ES_ESYNTAX, "line %d has the byte 0x%02x: write ASCII text with line feeds",
+                           number, byte);
+    }
+    if (number == 1)
+        return es_fail(ES_ESYNTAX, "line 1 is not \"%s\"", first_line);
+    return es_fail(ES_ESYNTAX, "line %d is neither \"good VERSION\" nor \"refused VERSION CAUSE\"", number);
+}
+
 es_err esi_record_parse(const char *text, size_t size, struct esi_record *out)
 {
     char line[LINE_BYTES];
-    size_t at = size >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
+    size_t at = size >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0 ? 3 : 0, start = at;
     out->good_count = out->refused_count = 0;
     if (at == size || !record_line(text, size, &at, line) || strcmp(line, first_line) != 0)
-        return es_fail(ES_ESYNTAX, "line 1 is not \"%s\"", first_line);
-    for (int number = 2; at < size; number++)
+        return record_bad_line(text + start, size - start, 1);
+    for (int number = 2; (start = at) < size; number++)
         if (!record_line(text, size, &at, line) || (*line && !record_take(out, line)))
-            return es_fail(ES_ESYNTAX, "line %d is neither \"good VERSION\" nor \"refused VERSION CAUSE\"",
-                           number);
+            return record_bad_line(text + start, size - start, number);
     return ES_OK;
 }
 

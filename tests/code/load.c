@@ -143,6 +143,11 @@ REAL_RELEASE_STORY(a_library_that_a_module_brings_along_is_checked_and_loaded_fr
     EXPECT(chmod(path_in("9", "libodd.so"), 0644) == 0 && DO(LOAD, .version = "9") == ES_OK &&
            is_mapped("9"));
     EXPECT(DO(PURGE, .version = "9") == ES_OK && !is_mapped("9"));
+    put_odd("odd_library.so");
+    put("9", "libodd.so", "odd_foreign.so");
+    EXPECT(DO(LOAD, .version = "9") == ES_EINVAL && SAYS("shop.so counts as a library"));
+    put("2", "README", "odd_foreign.so");
+    EXPECT(DO(LOAD, .version = "2") == ES_EINVAL && SAYS("shop.so counts as a library"));
 }
 
 /* ---- unloading ---- */

@@ -47,6 +47,15 @@ static void a_record_may_come_from_an_editor_but_not_be_damaged(void **state)
                      ES_OK);
     assert_string_equal(esi_record_good(&record, 0), "1");
     assert_non_null(esi_record_refusal(&record, "2"));
+    assert_int_equal(parse("engset-release 1\n  good\t7\nrefused  8 \ttoo  slow\n"), ES_OK);
+    assert_string_equal(esi_record_good(&record, 0), "7");
+    assert_string_equal(esi_record_refusal(&record, "8"), "too  slow");
+    assert_int_equal(parse("engset-release 1\ngood\xc2\xa0"
+                           "1\n"),
+                     ES_ESYNTAX);
+    assert_non_null(strstr(es_last_detail(), "line 2 has the byte 0xc2"));
+    assert_int_equal(parse("engset-release 1\rgood 1\r"), ES_ESYNTAX);
+    assert_non_null(strstr(es_last_detail(), "line 1 has the byte 0x0d"));
     assert_int_equal(parse(""), ES_ESYNTAX);
     assert_int_equal(parse("engset-release 2\ngood 1\n"), ES_ESYNTAX);
     assert_int_equal(parse("engset-release 1\ngood 1\ngood ../1\n"), ES_ESYNTAX);
@@ -101,6 +110,9 @@ static void the_list_of_files_is_that_of_sha256sum_and_names_no_path(void **stat
     assert_int_equal(parse_sums("\xef\xbb\xbf" HASH " *liba.so.1\r\n\n" HASH "  ./app.so", &files), ES_OK);
     assert_int_equal(files.count, 2);
     assert_string_equal(files.all[1].name, "app.so");
+    assert_int_equal(parse_sums("# 1.1\n" HASH " app.so\n" HASH "  SHA256SUMS\n", &files), ES_OK);
+    assert_int_equal(files.count, 1);
+    assert_string_equal(files.all[0].name, "app.so");
     assert_int_equal(parse_sums(HASH "  ../app.so\n", &files), ES_ESYNTAX);
     assert_int_equal(parse_sums(HASH "  /app.so\n", &files), ES_ESYNTAX);
     assert_int_equal(parse_sums("e3b0  app.so\n", &files), ES_ESYNTAX);
