@@ -34,6 +34,7 @@ test|libc6-dev-arm64-cross|file /usr/aarch64-linux-gnu/include/stdio.h|optional|
 test|qemu-user|cmd qemu-aarch64|optional|runs what was compiled for aarch64
 test|shellcheck|cmd shellcheck|optional|checks the scripts
 test|spin|cmd spin|optional|checks the models of the lock-free parts
+test|tcc|cmd tcc|optional|compiles the search for a bug in a model, in a twentieth of the time
 test|valgrind|cmd valgrind|optional|counts the instructions of the paths that must stay short, and checks the memory of simulated worlds
 test|libosip2-dev|file /usr/include/osip2/osip.h|optional|parses SIP in the telephone exchange example
 test|libuv1-dev|file /usr/include/uv.h|optional|an event loop that drives a node in an example

@@ -1,5 +1,6 @@
 """source_tree.py - what the tests of the source tree share: the modules, the files, comments taken out, and a verdict."""
 from concurrent.futures import ThreadPoolExecutor
+import gc
 import os
 import pathlib
 import re
@@ -8,6 +9,8 @@ import subprocess
 import sys
 
 SKIPPED = 77
+
+gc.disable()  # these scripts are short, and make millions of objects that live to their end
 
 
 def arguments():
