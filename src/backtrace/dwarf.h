@@ -28,6 +28,15 @@ static inline uint64_t esi_dwarf_fixed(struct esi_dwarf *r, size_t bytes)
     return value;
 }
 
+/* As esi_dwarf_fixed() of one byte. The first crash report reads all line tables by it. */
+static inline __attribute__((always_inline)) uint8_t esi_dwarf_byte(struct esi_dwarf *r)
+{
+    if (!r->failed && r->at < r->end)
+        return *r->at++;
+    r->failed = true;
+    return 0;
+}
+
 static inline void esi_dwarf_skip(struct esi_dwarf *r, uint64_t bytes)
 {
     if (r->failed || bytes > (uint64_t)(r->end - r->at))
@@ -41,7 +50,7 @@ static inline uint64_t esi_dwarf_uleb(struct esi_dwarf *r)
 {
     uint64_t value = 0;
     for (unsigned shift = 0; shift < 64; shift += 7) {
-        uint8_t byte = (uint8_t)esi_dwarf_fixed(r, 1);
+        uint8_t byte = esi_dwarf_byte(r);
         value |= (uint64_t)(byte & 0x7f) << shift;
         if (!(byte & 0x80))
             return value;
@@ -54,7 +63,7 @@ static inline int64_t esi_dwarf_sleb(struct esi_dwarf *r)
 {
     uint64_t value = 0;
     for (unsigned shift = 0; shift < 64; shift += 7) {
-        uint8_t byte = (uint8_t)esi_dwarf_fixed(r, 1);
+        uint8_t byte = esi_dwarf_byte(r);
         value |= (uint64_t)(byte & 0x7f) << shift;
         if (!(byte & 0x80)) {
             if (byte & 0x40 && shift + 7 < 64)

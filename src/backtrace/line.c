@@ -139,7 +139,7 @@ static bool run_sequence(const struct unit *u, struct esi_dwarf *r, uint64_t wan
     bool has_last = false, ends = false;
     *found = (struct found){0};
     while (!ends && !r->failed && r->at < r->end) {
-        uint8_t op = (uint8_t)esi_dwarf_fixed(r, 1);
+        uint8_t op = esi_dwarf_byte(r);
         bool makes_row = true;
         if (op >= u->opcode_base) {
             advance(u, &row, (unsigned)(op - u->opcode_base) / u->line_range);
