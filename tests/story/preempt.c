@@ -5,7 +5,7 @@
 
 ES_ATOMS(ping, pong);
 
-enum { ASKS = 100, TRIES = 10 };
+enum { ASKS = 100, TRIES = 100 };
 
 static _Atomic(long) turns;
 
