@@ -14,6 +14,7 @@ module_sources = files(
   'epmd.c',
   'epmd_bytes.c',
   'export.c',
+  'flood.c',
   'global/locker.c',
   'global/locks.c',
   'global/names.c',

@@ -10,12 +10,15 @@
 #include <engset/receive.h>
 #include <engset/send.h>
 #include <string.h>
+#include <sys/socket.h>
+#include "dist/flood.h"
 #include "dist/handshake.h"
 #include "dist/protocol.h"
 #include "dist/quota.h"
 #include "dist/receive.h"
 #include "dist/self.h"
 #include "dist/write.h"
+#include "platform/os.h"
 #include "proc/schedule/schedule.h"
 
 ES_ATOMS(connection, tick);
@@ -110,42 +113,35 @@ static uint8_t *resized(uint8_t *in, size_t used, size_t room)
     return other;
 }
 
-/* ---- a flood of small writes ----
- *
- * An Erlang node writes each message by itself. If this reader sleeps in the poller between two of them, each
- * write has to wake it, which halves what the other node can send. So the reader lets bytes gather when many
- * short reads follow each other closely, and this node has sent nothing in between for which the other one
- * might wait. */
+/* ---- a flood of small writes: flood.h ---- */
 
-enum { FLOOD_READS = 32, FLOOD_GAP_NS = 50000, FLOOD_BYTES = 1024, GATHER_NS = 200000 };
-
-struct flood {
-    int reads; /* in a row that belong to it */
-    int64_t last_ns, carrier_reductions;
-};
-
-/* Grows when the carrier has run. relaxed: a hint. */
-static int64_t flood_carrier_reductions(const struct esi_peer *peer)
+/* Waits until `end_ns`. Meanwhile the socket wakes no thread that sleeps in the poller. */
+static void read_pause(int fd, int64_t end_ns)
 {
-    return atomic_load_explicit(&esi_process_slot(peer->carrier.id)->reductions, memory_order_relaxed);
+    /* A socket that refuses the option only wakes the poller more often. */
+    (void)esi_os_setsockopt(fd, SOL_SOCKET, SO_RCVLOWAT, &(int){IN_BYTES}, sizeof(int));
+    esi_wait(esi_enter(), (uint64_t)end_ns);
+    esi_leave();
+    /* This reports the bytes that have come to the poller. */
+    (void)esi_os_setsockopt(fd, SOL_SOCKET, SO_RCVLOWAT, &(int){1}, sizeof(int));
 }
 
+struct gathering {
+    struct esi_flood flood;
+    int64_t carrier_reductions; /* they grow with each message that is written */
+};
+
 /* A read has brought `got` bytes, and left none in the socket. Returns when it is time for the next one. */
-static void flood_note(struct flood *flood, const struct esi_peer *peer, int64_t got)
+static void read_gather(struct gathering *g, int fd, const struct esi_peer *peer, int64_t got)
 {
-    int64_t now_ns = es_now_ns(), reductions = flood_carrier_reductions(peer);
-    bool goes_on = flood->reads < FLOOD_READS ? got < FLOOD_BYTES && now_ns - flood->last_ns < FLOOD_GAP_NS
-                                              : got >= FLOOD_BYTES;
-    if (!goes_on || reductions != flood->carrier_reductions)
-        flood->reads = 0;
-    else if (flood->reads < FLOOD_READS)
-        flood->reads++;
-    flood->last_ns = now_ns;
-    flood->carrier_reductions = reductions;
-    if (flood->reads == FLOOD_READS) {
-        esi_wait(esi_enter(), (uint64_t)now_ns + GATHER_NS);
-        esi_leave();
-    }
+    /* relaxed: a hint. */
+    int64_t reductions =
+        atomic_load_explicit(&esi_process_slot(peer->carrier.id)->reductions, memory_order_relaxed);
+    int64_t now_ns = es_now_ns();
+    int64_t pause_ns = esi_flood_note(&g->flood, got, reductions - g->carrier_reductions, now_ns);
+    g->carrier_reductions = reductions;
+    if (pause_ns)
+        read_pause(fd, now_ns + pause_ns);
 }
 
 /* Reads until the connection ends, and returns why. The buffer grows only with what has come, and a large one
@@ -153,7 +149,7 @@ static void flood_note(struct flood *flood, const struct esi_peer *peer, int64_t
 static const char *read_all(int fd, struct esi_peer *peer)
 {
     size_t room = FIRST_BYTES, used = 0;
-    struct flood flood = {0};
+    struct gathering gathering = {0};
     uint8_t *in = es_alloc(room);
     bool is_in_message = false; /* the next frame is probably another fragment: only its start is read here */
     for (;;) {
@@ -173,7 +169,7 @@ static const char *read_all(int fd, struct esi_peer *peer)
         if (is_in_message)
             continue;
         if ((size_t)got < wanted && !peer->child)
-            flood_note(&flood, peer, got);
+            read_gather(&gathering, fd, peer, got);
         if (is_full && room < IN_BYTES)
             in = resized(in, used, room = IN_BYTES);
         else if (used == room || (is_full && used > room / 4 && room < MANY_BYTES))

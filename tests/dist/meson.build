@@ -1,4 +1,4 @@
-module_tests = ['discover', 'exported', 'flow', 'global', 'handshake', 'io', 'isolated', 'memory', 'odd', 'peer', 'secrets']
+module_tests = ['discover', 'exported', 'flood', 'flow', 'global', 'handshake', 'io', 'isolated', 'memory', 'odd', 'peer', 'secrets']
 module_thread_tests = ['flow', 'peer']
 
 static_link = executable('static_link', 'static_link.c', link_with: libengset.get_static_lib(), dependencies: threads,

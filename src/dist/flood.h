@@ -1,0 +1,26 @@
+/* dist/flood.h - decides when the reader of a connection lets bytes gather. read.c carries it out.
+ *
+ * An Erlang node writes each message by itself. If the reader sleeps in the poller between two of them, each
+ * write has to wake it and is a TCP segment of its own, which halves what the other node can send. So the
+ * reader pauses when many short reads follow each other closely. The pause grows while the flood lasts, and so
+ * stays short against the time that the flood has taken.
+ *
+ * The flood ends when this node sends a few messages: the other node may wait for them. With hundreds it has
+ * work for longer than the pause. */
+#ifndef DIST_FLOOD_H
+#define DIST_FLOOD_H
+
+#include <stdint.h>
+
+/* All zero: there is no flood. */
+struct esi_flood {
+    int reads;        /* short ones in a row */
+    int64_t pause_ns; /* the last one */
+    int64_t last_ns;
+};
+
+/* A read has brought `got_bytes`, and left none in the socket. This node has sent about `sent` messages since
+ * the read before. Returns how long the reader pauses before the next one; mostly 0. */
+int64_t esi_flood_note(struct esi_flood *flood, int64_t got_bytes, int64_t sent, int64_t now_ns);
+
+#endif

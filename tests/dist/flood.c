@@ -1,0 +1,82 @@
+/* flood.c - when the reader of a connection pauses, and for how long. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+#include "dist/flood.h"
+
+enum { US = 1000, MUCH = 100000 };
+
+static struct esi_flood flood;
+static int64_t now_ns;
+
+/* Returns the pause after `count` reads, between which the node sends `sent` messages. */
+static int64_t after_reads(int count, int64_t bytes, int64_t gap_ns, int64_t sent)
+{
+    int64_t pause_ns = 0;
+    for (int i = 0; i < count; i++)
+        pause_ns = esi_flood_note(&flood, bytes, sent, now_ns += gap_ns);
+    return pause_ns;
+}
+
+static int begins_flood(void **state)
+{
+    (void)state;
+    flood = (struct esi_flood){.last_ns = now_ns};
+    assert_int_equal(after_reads(32, 100, US, 0), 0);
+    assert_int_equal(after_reads(1, 100, US, 0), 200 * US);
+    return 0;
+}
+
+static void test_the_pause_doubles_up_to_a_limit(void **state)
+{
+    (void)state;
+    assert_int_equal(after_reads(1, MUCH, US, 0), 400 * US);
+    assert_int_equal(after_reads(1, MUCH, US, 0), 800 * US);
+    assert_int_equal(after_reads(9, MUCH, US, 0), 1600 * US);
+}
+
+static void test_a_pause_that_gathers_little_is_the_last(void **state)
+{
+    (void)state;
+    assert_int_equal(after_reads(1, 1000, US, 0), 400 * US);
+    assert_int_equal(after_reads(1, 1999, US, 0), 0);
+    assert_int_equal(after_reads(32, 100, US, 0), 0);
+}
+
+static void test_calls_and_answers_are_never_delayed(void **state)
+{
+    (void)state;
+    assert_int_equal(after_reads(1, MUCH, US, 255), 0);
+    assert_int_equal(after_reads(1000, 100, US, 1), 0);
+}
+
+static void test_a_flood_goes_on_while_this_node_sends_much(void **state)
+{
+    (void)state;
+    assert_int_equal(after_reads(1, MUCH, US, 256), 400 * US);
+}
+
+static void test_slow_or_long_reads_begin_no_flood(void **state)
+{
+    (void)state;
+    assert_int_equal(after_reads(1, 1, US, 0), 0);
+    for (int i = 0; i < 100; i++)
+        assert_int_equal(after_reads(1, 100, 50 * (int64_t)US, 0), 0);
+    for (int i = 0; i < 100; i++)
+        assert_int_equal(after_reads(1, 1024, US, 0), 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup(test_the_pause_doubles_up_to_a_limit, begins_flood),
+        cmocka_unit_test_setup(test_a_pause_that_gathers_little_is_the_last, begins_flood),
+        cmocka_unit_test_setup(test_calls_and_answers_are_never_delayed, begins_flood),
+        cmocka_unit_test_setup(test_a_flood_goes_on_while_this_node_sends_much, begins_flood),
+        cmocka_unit_test_setup(test_slow_or_long_reads_begin_no_flood, begins_flood),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
