@@ -71,10 +71,20 @@ static bool openssl(char *const arguments[])
 }
 #define OPENSSL(...) openssl((char *[]){"openssl", __VA_ARGS__, NULL})
 
+static bool can_read_authority(const char *path)
+{
+    if (access(path, R_OK) == 0)
+        return true;
+    fprintf(stderr, "error: cannot read %s: %s. Put it back, or use another folder for a new authority.\n",
+            path, strerror(errno));
+    return false;
+}
+
+/* An authority is never replaced: the nodes that trust it would refuse the new certificates. */
 static bool make_authority(char *certificate, char *key)
 {
-    if (access(certificate, R_OK) == 0 && access(key, R_OK) == 0)
-        return true;
+    if (access(certificate, F_OK) == 0 || access(key, F_OK) == 0)
+        return can_read_authority(certificate) && can_read_authority(key);
     return OPENSSL("req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-batch",
                    "-days", "3650", "-subj", "/CN=Engset cluster", "-addext",
                    "keyUsage=critical,keyCertSign,cRLSign", "-keyout", key, "-out", certificate);
