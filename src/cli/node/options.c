@@ -153,6 +153,7 @@ static int64_t scaled(enum option option, const char *text, double scale)
 static void read_steps(const char *text, struct esi_wish *w)
 {
     char *end = NULL;
+    memset(w->steps, 0, sizeof w->steps); /* the option may come twice */
     for (int i = 0; !end || *end; i++, text = end + 1) {
         const long share = strtol(text, &end, 10);
         if (i == ESI_LIST_MOST || share < 1 || share > 100 || (*end && *end != ',') ||
@@ -264,6 +265,7 @@ void esi_wish_read(int argc, char **argv, struct esi_wish *w)
     const char *operands[2] = {NULL, NULL};
     unsigned seen = 0;
     int count = 0;
+    verb = 0;
     while (verb < VERBS && (argc < 2 || strcmp(argv[1], verbs[verb].name) != 0))
         verb++;
     if (verb == VERBS || !(w->settings.values = (char **)calloc((size_t)argc + 1, sizeof(char *)))) {
