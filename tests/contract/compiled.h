@@ -55,4 +55,44 @@ static inline void expect_errors(const char *text, const char *expected)
 
 #define expect_right(text) expect_errors(text, "")
 
+/* Expects that the first error is where `marked`, one line, has a ^, and that its text begins with `start`. */
+static inline void expect_first_error(const char *marked, const char *start)
+{
+    char *text = strdup(marked), *mark = strchr(text, '^'), expected[512];
+    assert_non_null(mark);
+    memmove(mark, mark + 1, strlen(mark));
+    char *said = errors_of(text);
+    snprintf(expected, sizeof expected, "t.contract:1:%td: error: %s", mark - text + 1, start);
+    if (strncmp(said, expected, strlen(expected)) != 0)
+        fail_msg("%.300s\nexpected: %s\nsaid: %s", marked, expected, said);
+    free(said);
+    free(text);
+}
+
+/* Returns a text that lasts for seven more calls. */
+static inline __attribute__((format(printf, 1, 2))) char *text_of(const char *format, ...)
+{
+    static char texts[8][1 << 16];
+    static unsigned calls;
+    char *text = texts[calls++ % 8];
+    va_list arguments;
+    va_start(arguments, format);
+    int length = vsnprintf(text, sizeof texts[0], format, arguments);
+    va_end(arguments);
+    assert_in_range(length, 0, sizeof texts[0] - 1);
+    return text;
+}
+
+/* Returns `item` so many times, with its number for each # and the next number for each +. As text_of(). */
+static inline char *repeated(const char *item, int count)
+{
+    char *text = text_of("%s", ""), *end = text;
+    for (int i = 0; i < count; i++)
+        for (const char *c = item; *c; c++)
+            end += *c == '#' || *c == '+' ? sprintf(end, "%d", i + (*c == '+')) : sprintf(end, "%c", *c);
+    return text;
+}
+
+#define COUNT(array) (sizeof(array) / sizeof(array)[0])
+
 #endif
