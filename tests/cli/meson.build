@@ -3,6 +3,10 @@ test('cli/shrink', executable('test_cli_shrink', 'shrink.c', '../../src/cli/shri
     include_directories: [public_include, source_include, test_support_include],
     dependencies: [cmocka, engset_dep]),
   suite: 'cli', env: test_env, timeout: test_timeout)
+test('cli/options', executable('test_cli_options', 'options.c', '../../src/cli/node/options.c',
+    include_directories: [public_include, source_include, test_support_include],
+    dependencies: [cmocka, engset_dep]),
+  suite: 'cli', env: test_env, timeout: test_timeout)
 
 bank = executable('bank', 'bank.c', dependencies: engset_dep)
 dining = executable('test_cli_dining', '../../examples/dining.c', dependencies: engset_dep)
@@ -11,6 +15,9 @@ dining = executable('test_cli_dining', '../../examples/dining.c', dependencies: 
 if get_option('b_sanitize') == 'none'
   test('cli/command', find_program('test_command.py'),
     args: [engset_command, bank, dining],
+    suite: 'cli', env: test_env, timeout: 300)
+  test('cli/verbs', find_program('test_verbs.py'),
+    args: engset_command, depends: engset_node,
     suite: 'cli', env: test_env, timeout: 300)
   test('cli/tutorial', find_program('test_tutorial.py'),
     args: [engset_command, libengset.get_shared_lib(), files('../../docs/tutorial/9-seeds.md')],

@@ -72,6 +72,34 @@ static void test_it_stops_asking_where_it_is_told_to(void **state)
     assert_true(keep[299]);
 }
 
+static void test_each_set_of_needed_faults_is_found_among_few(void **state)
+{
+    (void)state;
+    for (size_t count = 1; count <= 5; count++)
+        for (unsigned set = 0; set < 1U << count; set++) {
+            culprit.count = 0;
+            for (size_t i = 0; i < count; i++)
+                if (set >> i & 1)
+                    culprit.needed[culprit.count++] = i;
+            expect_found(count);
+        }
+}
+
+/* Faults 1 and 3 are needed. Fault 0 is needed only as long as fault 2 is there. */
+static bool fails_by_two(void *context, const bool *keep, size_t count)
+{
+    (void)context, (void)count;
+    return keep[1] && keep[3] && (keep[0] || !keep[2]);
+}
+
+static void test_a_fault_is_tried_again_when_another_one_has_gone(void **state)
+{
+    (void)state;
+    bool keep[4];
+    assert_int_equal(esi_shrink(keep, 4, 100, fails_by_two, NULL), 2);
+    assert_true(keep[1] && keep[3]);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -79,6 +107,8 @@ int main(void)
         cmocka_unit_test(test_several_far_apart_are_found),
         cmocka_unit_test(test_what_fails_without_any_needs_none),
         cmocka_unit_test(test_it_stops_asking_where_it_is_told_to),
+        cmocka_unit_test(test_each_set_of_needed_faults_is_found_among_few),
+        cmocka_unit_test(test_a_fault_is_tried_again_when_another_one_has_gone),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,182 @@
+/* options.c - proves that each word of the command line of a node's verb reaches its field, in its unit.
+ * test_verbs.py has the command lines that are refused. */
+#include <limits.h>
+#include "case.h"
+#include "cli/node/options.h"
+
+static struct esi_wish wish;
+
+static int tear_down(void **state)
+{
+    (void)state;
+    for (int i = 2; i < wish.settings.count; i += 2)
+        free(wish.settings.values[i]);
+    free(wish.settings.values);
+    wish = (struct esi_wish){0};
+    return 0;
+}
+
+/* Reads the words of `line` into `wish`. */
+static void read_line(const char *line)
+{
+    static char text[2048], *words[160];
+    int count = 0;
+    tear_down(NULL);
+    snprintf(text, sizeof text, "engset-node %s", line);
+    for (char *rest = text; (words[count] = strtok_r(rest, " ", &rest));)
+        count++;
+    esi_wish_read(count, words, &wish);
+}
+
+static void test_each_verb_has_its_node_and_its_version(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *line;
+        es_release_verb verb;
+        const char *version;
+    } lines[] = {{"status a", ES_RELEASE_STATUS, NULL},    {"load a 2", ES_RELEASE_LOAD, "2"},
+                 {"upgrade a 2", ES_RELEASE_UPGRADE, "2"}, {"promote a", ES_RELEASE_PROMOTE, NULL},
+                 {"promote a 2", ES_RELEASE_PROMOTE, "2"}, {"rollback a", ES_RELEASE_ROLLBACK, NULL},
+                 {"purge a", ES_RELEASE_PURGE, NULL},      {"purge a 2", ES_RELEASE_PURGE, "2"}};
+    for (size_t i = 0; i < sizeof lines / sizeof lines[0]; i++) {
+        read_line(lines[i].line);
+        assert_false(wish.is_run);
+        assert_int_equal(wish.command.verb, lines[i].verb);
+        assert_string_equal(wish.command.node, "a@127.0.0.1");
+        if (lines[i].version)
+            assert_string_equal(wish.command.version, lines[i].version);
+        else
+            assert_null(wish.command.version);
+    }
+}
+
+static void test_a_command_has_a_name_of_its_own_on_the_host_of_its_node(void **state)
+{
+    (void)state;
+    char name[64];
+    snprintf(name, sizeof name, "engset_%d@localhost", (int)getpid());
+    read_line("status a@localhost");
+    assert_string_equal(wish.command.node, "a@localhost");
+    assert_string_equal(wish.name, name);
+    read_line("status --name me a@localhost");
+    assert_string_equal(wish.name, "me@127.0.0.1");
+}
+
+static void test_a_release_is_named_after_its_folder(void **state)
+{
+    (void)state;
+    char folder[] = "/tmp/engset-a.b c9-XXXXXX", name[64], path[64];
+    assert_non_null(mkdtemp(folder));
+    snprintf(path, sizeof path, "%s/.", folder);
+    snprintf(name, sizeof name, "engset-a_b_c9-%s@127.0.0.1", strrchr(folder, '-') + 1);
+    tear_down(NULL);
+    esi_wish_read(3, (char *[]){"engset-node", "run", path, NULL}, &wish);
+    assert_int_equal(rmdir(folder), 0);
+    assert_true(wish.is_run);
+    assert_ptr_equal(wish.release.folder, path);
+    assert_string_equal(wish.name, name);
+    read_line("run /");
+    assert_string_equal(wish.name, "release@127.0.0.1");
+}
+
+static void test_each_switch_sets_its_field_and_no_other(void **state)
+{
+    (void)state;
+    const struct {
+        const char *line;
+        const bool *field;
+    } switches[] = {{"status a --insecure-cleartext", &wish.join.insecure_cleartext},
+                    {"run . --insecure-files", &wish.release.insecure_files},
+                    {"rollback --dry-run a", &wish.command.dry_run},
+                    {"upgrade a --again 2", &wish.command.again},
+                    {"upgrade a 2 --restart", &wish.command.restart},
+                    {"upgrade a 2 --random --proxy s", &wish.command.proxy.at_random},
+                    {"purge a --kill", &wish.command.kill}};
+    const size_t count = sizeof switches / sizeof switches[0];
+    for (size_t i = 0; i < count; i++) {
+        read_line(switches[i].line);
+        for (size_t j = 0; j < count; j++)
+            assert_int_equal(*switches[j].field, i == j);
+    }
+}
+
+static void test_the_options_of_run_have_their_values(void **state)
+{
+    (void)state;
+    read_line("run . --cookie-file c --certs d --version 3 --trial-seconds 1.5 --trial-reductions 7");
+    assert_string_equal(wish.join.cookie_file, "c");
+    assert_string_equal(wish.certs, "d");
+    assert_string_equal(wish.release.version, "3");
+    assert_int_equal(wish.release.trial_ms, 1500);
+    assert_int_equal(wish.release.trial_reductions, 7);
+    assert_null(wish.release.operators);
+    read_line("run . --trial-seconds never");
+    assert_int_equal(wish.release.trial_ms, ES_INFINITY);
+}
+
+static void test_settings_are_passed_on_in_their_order(void **state)
+{
+    (void)state;
+    static const char *const expected[] = {"engset-node", "--set", "a.b=1", "--config",
+                                           "f",           "--set", "a.c=2"};
+    read_line("run --set a.b=1 . --config f --name n --set a.c=2");
+    assert_int_equal(wish.settings.count, 7);
+    for (int i = 0; i < 7; i++)
+        assert_string_equal(wish.settings.values[i], expected[i]);
+}
+
+static void test_there_can_be_64_operators(void **state)
+{
+    (void)state;
+    char line[2048] = "run . --operator first@localhost";
+    for (int i = 1; i < 64; i++)
+        sprintf(line + strlen(line), " --operator o%d", i);
+    read_line(line);
+    assert_string_equal(wish.release.operators[0], "first@localhost");
+    assert_string_equal(wish.release.operators[1], "o1@127.0.0.1");
+    assert_string_equal(wish.release.operators[63], "o63@127.0.0.1");
+    assert_null(wish.release.operators[64]);
+}
+
+static void test_the_options_of_an_upgrade_have_their_values(void **state)
+{
+    (void)state;
+    read_line("upgrade a 2 --extra [x] --timeout 2 --proxy s --steps 1,2,100 --step-seconds 0.001 "
+              "--step-calls 5 --key 6 --idle-seconds 7");
+    const es_release_proxy *proxy = &wish.command.proxy;
+    assert_string_equal(wish.command.extra, "[x]");
+    assert_int_equal(wish.command.timeout_ms, 2000);
+    assert_string_equal(proxy->service, "s");
+    assert_memory_equal(proxy->steps, ((int[]){1, 2, 100, 0}), 4 * sizeof(int));
+    assert_int_equal(proxy->step_ms, 1);
+    assert_int_equal(proxy->step_calls, 5);
+    assert_int_equal(proxy->key, 6);
+    assert_int_equal(proxy->idle_ms, 7000);
+    read_line("upgrade a 2 --proxy s --key 4294967297");
+    assert_int_equal(proxy->key, INT_MAX);
+}
+
+static void test_an_option_that_is_given_twice_has_its_last_value(void **state)
+{
+    (void)state;
+    read_line("upgrade a 2 --proxy s --steps 10,20,30 --steps 50 --timeout 1 --timeout 2");
+    assert_memory_equal(wish.command.proxy.steps, ((int[]){50, 0}), 2 * sizeof(int));
+    assert_int_equal(wish.command.timeout_ms, 2000);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_each_verb_has_its_node_and_its_version),
+        cmocka_unit_test(test_a_command_has_a_name_of_its_own_on_the_host_of_its_node),
+        cmocka_unit_test(test_a_release_is_named_after_its_folder),
+        cmocka_unit_test(test_each_switch_sets_its_field_and_no_other),
+        cmocka_unit_test(test_the_options_of_run_have_their_values),
+        cmocka_unit_test(test_settings_are_passed_on_in_their_order),
+        cmocka_unit_test(test_there_can_be_64_operators),
+        cmocka_unit_test(test_the_options_of_an_upgrade_have_their_values),
+        cmocka_unit_test(test_an_option_that_is_given_twice_has_its_last_value),
+    };
+    return cmocka_run_group_tests(tests, NULL, tear_down);
+}
