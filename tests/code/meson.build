@@ -63,3 +63,14 @@ if get_option('b_sanitize') == 'none'
   test('code/command', find_program('test_command.py'), args: [engset_command, command_modules], depends: engset_node,
     suite: 'code', env: test_env, timeout: 3 * test_timeout)
 endif
+
+foreach name : ['edges', 'orders', 'commands']
+  test('code/' + name, executable('test_code_' + name, name + '.c',
+      include_directories: [source_include, test_support_include],
+      c_args: code_args,
+      link_args: test_link_args,
+      export_dynamic: true,
+      override_options: ['optimization=0'],
+      dependencies: [module_dependencies['code'], cmocka]),
+    depends: code_modules, suite: 'code', env: test_env, timeout: test_timeout)
+endforeach
