@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""test_verbs.py ENGSET - proves the options, limits and reports of each verb, without a node.
+"""test_verbs.py ENGSET MODULE - proves the options, limits and reports of each verb. MODULE is version 1 of an application.
 
 For `engset test` a shell script takes the place of a program of Engset: it writes the report of a simulated world itself.
 """
@@ -8,13 +8,14 @@ import pathlib
 import re
 import shlex
 import shutil
+import socket
 import ssl
 import subprocess
 import sys
 import tempfile
 import unittest
 
-ENGSET = os.path.abspath(sys.argv.pop(1))
+ENGSET, MODULE = (os.path.abspath(sys.argv.pop(1)) for _ in range(2))
 CONTRACT = 'contract t { in X(); out Y(); state A { X? -> B; } state B { X? -> C; } state C { Y! -> end; } }'
 
 
@@ -272,11 +273,29 @@ class Certificates(InFolder):
             self.assertEqual((self.folder / there).read_text(), 'kept')
             (self.folder / there).unlink()
 
+    def test_a_node_and_a_command_join_with_the_files_of_their_names(self) -> None:
+        with socket.socket() as free:
+            free.bind(('127.0.0.1', 0))
+            self.environment |= {'HOME': str(self.folder), 'ERL_EPMD_PORT': str(free.getsockname()[1])}
+        self.engset(0, 'certs', 'app@127.0.0.1', 'me@127.0.0.1')
+        subprocess.run(['sh', '-c', 'mkdir -p app/1 && cd app/1 && cp "$0" app.so && sha256sum app.so > SHA256SUMS', MODULE],
+                       cwd=self.folder, umask=0o022, check=True)
+        with subprocess.Popen([ENGSET, 'run', 'app', '--certs', 'certs'], cwd=self.folder, env=self.environment,
+                              stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True) as node:
+            try:
+                line = next(line for line in node.stderr or () if 'takes commands' in line or 'OpenSSL' in line)
+                if 'OpenSSL' in line:
+                    self.skipTest('this build has no OpenSSL')
+                self.assertIn('"a?b?" is no version', self.engset(1, 'load', 'app', 'a\x1bb\x7f', '--name', 'me', '--certs', 'certs')[1])
+                self.assertIn('cannot be reached', self.engset(1, 'status', 'app', '--name', 'other', '--certs', 'certs')[1])
+            finally:
+                node.kill()
+
     def test_misuse_makes_no_file(self) -> None:
         for name in 'a', '@b', 'a@', 'a@b@c', 'x/a@b', 'a b@c', 'a@' + 'b' * 254:
             self.assertIn("is no node's name", self.engset(2, 'certs', 'right@host', name)[1])
-        for arguments in [], ['--days', '0', 'a@b'], ['--folder', 'f' * 1000, 'a@b']:
-            self.assertTrue(self.engset(2, 'certs', *arguments)[1].startswith('Use:'))
+        for line in '', '--days 0 a@b', f'--folder {"f" * 1000} a@b':
+            self.assertTrue(self.engset(2, 'certs', *line.split())[1].startswith('Use:'))
         self.assertEqual(self.files(), [])
 
     def test_a_failure_is_told_with_its_cause(self) -> None:
