@@ -14,6 +14,7 @@ tests() ->
      {an_old_server_does_not_know_a_message, "", fun an_old_server_does_not_know_a_message/1},
      {two_erlang_processes, "", fun two_erlang_processes/1},
      {closing_leaves_an_erlang_process_alive, "", fun closing_leaves_an_erlang_process_alive/1},
+     {two_erlang_processes_agree_on_a_release, "", fun two_erlang_processes_agree_on_a_release/1},
      {calls_and_casts, "", fun calls_and_casts/1},
      {calls_from_c, "", fun calls_from_c/1},
      {calls_from_elixir, "", fun calls_from_elixir/1}].
@@ -114,6 +115,28 @@ outlive(From, Request) ->
     {ok, S} = tcp:accept(From, Request),
     {{peer_gone, normal}, over} = tcp:recv(S),
     receive {are_you_there, Client} -> Client ! yes end.
+
+two_erlang_processes_agree_on_a_release(_) ->
+    {error, no_conversation} = tcp:accept({self(), make_ref()}, another_call),
+    Accept = fun() -> receive {'$gen_call', From, Request} -> large_shop:accept(From, Request) end end,
+    Server = spawn_link(fun() ->
+        {error, no_common_version} = Accept(),
+        {ok, S1} = Accept(),
+        {{order_many, <<"bread">>, 2}, S2} = large_shop:recv(S1),
+        {{peer_gone, normal}, over} = large_shop:recv(large_shop:send_sold(S2, 600)),
+        {ok, S3} = Accept(),
+        {complain, over} = large_shop:recv(S3)
+    end),
+    {error, no_common_version} = tcp:open(Server),
+    Watches = fun() -> lists:member({process, Server}, element(2, process_info(self(), monitors))) end,
+    {ok, First} = large_shop:open(Server),
+    {{sold, 600}, Paid} = large_shop:recv(large_shop:send_order_many(First, <<"bread">>, 2)),
+    true = Watches(),
+    ok = large_shop:close(Paid),
+    false = Watches(),
+    {ok, Second} = large_shop:open(Server),
+    over = large_shop:send_complain(Second),
+    false = Watches().
 
 calls_and_casts(N) ->
     To = {screen, N},
