@@ -1,4 +1,5 @@
 /* tests/code/commands.c - what each command answers, and what a node reads and writes in its release folder. */
+#include <time.h>
 #include "release.h"
 #include "code/state.h"
 #include "term/atom.h"
@@ -109,6 +110,17 @@ FOLDER_STORY(a_command_that_does_not_fit_the_node_is_refused_with_the_cause)
     EXPECT(UPGRADE("2", .restart = true) == ES_EINVAL && RUNS("1"));
     EXPECT(UPGRADE("2") == ES_OK && DO(PURGE, .version = "2") == ES_EINVAL && SAYS("is the current one") &&
            is_quiet());
+}
+
+FOLDER_STORY(a_version_needs_its_applications_and_settings_that_are_a_term)
+{
+    static const char *const needs[] = {"shop", "absent", NULL};
+    static es_application later;
+    later = (es_application){.name = "shop", .version = "9", .needs = needs, .env = "#{"};
+    release.builtin = &later;
+    EXPECT(opens() && UPGRADE("9") == ES_EINVAL && SAYS("version 9 needs the application absent"));
+    later.needs = NULL;
+    EXPECT(UPGRADE("9") == ES_EINVAL && SAYS("the .env of version 9") && RUNS("1"));
 }
 
 FOLDER_STORY(only_a_rollback_that_takes_place_refuses_the_version)
@@ -266,6 +278,18 @@ FOLDER_STORY(a_second_version_on_trial_is_compared_with_the_known_good_one)
     EXPECT(SOON(RUNS("1")) && SOON(DO(STATUS) == ES_OK && SAYS("and version 1 0 times in")));
 }
 
+FOLDER_STORY(the_node_goes_back_without_waiting_for_a_long_callback)
+{
+    EXPECT(opens());
+    es_send(porter, ES_TUPLE(es_am_gen_call, ES_TUPLE(es_self(), note), slow));
+    EXPECT(got(told) && UPGRADE("2") == ES_OK && DO(PURGE) == ES_EBUSY);
+    for (int i = 0; i < 5; i++)
+        end_a_till(es_lend(crash));
+    EXPECT(SOON(RUNS("1")));
+    es_send(porter, fine);
+    EXPECT(ANSWERS(porter, edition, 1));
+}
+
 /* Each start of a process counts as ten reductions. */
 static void works(int starts)
 {
@@ -346,6 +370,19 @@ FILES_STORY(each_command_is_in_the_record_and_a_new_beginning_empties_the_crashe
     EXPECT(SOON(file_has("record", FORMAT "good 1\nrefused 2 it has crashed 5 times")));
 }
 
+FILES_STORY(a_crash_of_the_node_is_a_line_with_its_version_and_the_time)
+{
+    char text[64] = "", *end = NULL;
+    const time_t before = time(NULL);
+    write_file("crashes", "torn");
+    EXPECT(es_release_open(&release) == ES_OK);
+    esi_release_node_crashes();
+    FILE *file = fopen(path_in(".", "crashes"), "r");
+    EXPECT(file && fread(text, 1, sizeof text - 1, file) > 0 && fclose(file) == 0);
+    EXPECT(strncmp(text, "torn\n1 ", 7) == 0 && llabs(strtoll(text + 7, &end, 10) - before) < 3600 &&
+           *end == '\n');
+}
+
 FILES_STORY(a_version_is_not_known_good_if_the_record_cannot_be_written)
 {
     EXPECT(opens() && UPGRADE("2") == ES_OK && DO(STATUS) == ES_OK);
@@ -363,6 +400,7 @@ int main(void)
         cmocka_unit_test(the_status_lists_the_versions_in_their_order_with_their_roles),
         cmocka_unit_test(an_upgrade_tells_what_it_does_with_each_kind_of_process),
         cmocka_unit_test(a_command_that_does_not_fit_the_node_is_refused_with_the_cause),
+        cmocka_unit_test(a_version_needs_its_applications_and_settings_that_are_a_term),
         cmocka_unit_test(only_a_rollback_that_takes_place_refuses_the_version),
         cmocka_unit_test(an_upgrade_that_fails_begins_no_trial_and_ends_none),
         cmocka_unit_test(an_upgrade_waits_five_seconds_or_as_long_as_it_is_told),
@@ -374,11 +412,13 @@ int main(void)
         cmocka_unit_test(with_a_list_each_node_on_it_is_an_operator_and_no_other),
         cmocka_unit_test(an_orderly_end_is_no_crash_and_a_good_version_stays_whatever_crashes),
         cmocka_unit_test(a_second_version_on_trial_is_compared_with_the_known_good_one),
+        cmocka_unit_test(the_node_goes_back_without_waiting_for_a_long_callback),
         cmocka_unit_test(a_trial_takes_ten_minutes_unless_the_node_is_told_otherwise),
         cmocka_unit_test(the_work_of_processes_that_have_ended_counts_for_a_trial),
         cmocka_unit_test(the_node_starts_in_the_last_good_version_that_can_be_loaded),
         cmocka_unit_test(only_whole_lines_of_the_last_8192_bytes_of_crashes_count),
         cmocka_unit_test(each_command_is_in_the_record_and_a_new_beginning_empties_the_crashes),
+        cmocka_unit_test(a_crash_of_the_node_is_a_line_with_its_version_and_the_time),
         cmocka_unit_test(a_version_is_not_known_good_if_the_record_cannot_be_written),
     };
     be_quiet();

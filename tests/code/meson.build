@@ -64,8 +64,8 @@ if get_option('b_sanitize') == 'none'
     suite: 'code', env: test_env, timeout: 3 * test_timeout)
 endif
 
-foreach name : ['edges', 'orders', 'commands']
-  test('code/' + name, executable('test_code_' + name, name + '.c',
+foreach name : ['edges', 'orders', 'commands', 'holds']
+  test('code/' + name, executable('test_code_' + name, name + '.c', name == 'holds' ? receipt_contract : [],
       include_directories: [source_include, test_support_include],
       c_args: code_args,
       link_args: test_link_args,
