@@ -46,7 +46,7 @@ static ssize_t disk_read_at(struct opened *o, void *buffer, size_t size, int64_t
     size_t count = there < size ? there : size;
     if (count > 1 && esi_injections(ESI_INJECTION_SHORT_IO))
         count = 1 + (size_t)esi_sim_draw(count - 1);
-    if (!esi_sim_to_user(buffer, o->node->bytes + from, count))
+    if (count > 0 && !esi_sim_to_user(buffer, o->node->bytes + from, count))
         return -1;
     if (offset < 0)
         o->position += (int64_t)count;
@@ -429,6 +429,8 @@ static int rename_whole(const char *from, const char *to)
     if (code || strcmp(from, to) == 0)
         return code;
     bool is_directory = S_ISDIR(status.st_mode), is_real = lstat(from, &real) == 0;
+    if (is_directory && esi_sim_is_below(to, from))
+        return EINVAL;
     if (is_directory && is_real)
         return EXDEV; /* the layer cannot move a real directory */
     if (!is_directory && !node && !S_ISREG(status.st_mode))

@@ -49,6 +49,9 @@ int esi_sim_load(const char *path, const struct stat *status, struct esi_sim_nod
 /* Removes the file at `path`. 0, or ENOSPC. */
 int esi_sim_drop(const char *path);
 
+/* Does `path` lie in `directory`, at any depth? */
+bool esi_sim_is_below(const char *path, const char *directory);
+
 /* Moves `node` and everything below it to `to`. 0, or ENOSPC, ENAMETOOLONG. */
 int esi_sim_move(struct esi_sim_node *node, const char *to);
 

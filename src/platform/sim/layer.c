@@ -275,7 +275,7 @@ int esi_sim_load(const char *path, const struct stat *status, struct esi_sim_nod
 
 /* ---------------------------------------------------------------- moving */
 
-static bool is_below(const char *path, const char *directory)
+bool esi_sim_is_below(const char *path, const char *directory)
 {
     size_t length = strlen(directory);
     return strncmp(path, directory, length) == 0 && path[length] == '/';
@@ -305,7 +305,7 @@ int esi_sim_move(struct esi_sim_node *node, const char *to)
     int code = move_one(node, to);
     for (size_t i = 0; i < layer.count && code == 0;) {
         struct esi_sim_node *it = layer.nodes[i++];
-        if (!is_below(it->path, from))
+        if (!esi_sim_is_below(it->path, from))
             continue;
         if (snprintf(path, sizeof path, "%s%s", to, it->path + strlen(from)) >= (int)sizeof path)
             return ENAMETOOLONG;

@@ -37,11 +37,8 @@ static bool overlap(const struct esi_sim_socket *a, const struct esi_sim_socket 
     if (esi_sim_address_same_ip(&a->local, &b->local))
         return true;
     bool a4 = esi_sim_address_is_4(&a->local), b4 = esi_sim_address_is_4(&b->local);
-    if (esi_sim_address_is_any(&a->local))
-        return a4 == b4 || (!a4 && !a->is_only_6);
-    if (esi_sim_address_is_any(&b->local))
-        return a4 == b4 || (!b4 && !b->is_only_6);
-    return false;
+    return (esi_sim_address_is_any(&a->local) && (a4 == b4 || (!a4 && !a->is_only_6))) ||
+           (esi_sim_address_is_any(&b->local) && (a4 == b4 || (!b4 && !b->is_only_6)));
 }
 
 static bool may_share(const struct esi_sim_socket *a, const struct esi_sim_socket *b)
