@@ -34,12 +34,50 @@ static void test_the_version_is_that_of_the_header(void **state)
     assert_int_equal(es_version(), ES_VERSION_NUMBER);
 }
 
+static void test_each_error_has_the_name_of_its_constant_and_words_that_fit_it(void **state)
+{
+    (void)state;
+#define ROW(error, word)    \
+    {                       \
+#error, word, error \
+    }
+    static const struct {
+        const char *name, *word;
+        es_err error;
+    } rows[] = {ROW(ES_OK, "no error"),
+                ROW(ES_ENOMEM, "memory"),
+                ROW(ES_ENOPROC, "no such process"),
+                ROW(ES_ENAME, "that name"),
+                ROW(ES_ETAKEN, "taken"),
+                ROW(ES_ELIMIT, "a limit"),
+                ROW(ES_ETIMEOUT, "time"),
+                ROW(ES_ECLOSED, "closed"),
+                ROW(ES_EINVAL, "argument"),
+                ROW(ES_ESYNTAX, "term"),
+                ROW(ES_EDEADLK, "each other"),
+                ROW(ES_ERANGE, "number"),
+                ROW(ES_EOS, "operating system"),
+                ROW(ES_EEXIST, "exists"),
+                ROW(ES_ENOTFOUND, "not exist"),
+                ROW(ES_EFULL, "it is full"),
+                ROW(ES_ETRUNCATED, "without announcing"),
+                ROW(ES_EPROTO, "protocol"),
+                ROW(ES_EAUTH, "identity"),
+                ROW(ES_EIGNORE, "declined"),
+                ROW(ES_EBUSY, "later")};
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        assert_string_equal(es_err_name(rows[i].error), rows[i].name);
+        assert_non_null(strstr(es_strerror(rows[i].error), rows[i].word));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_every_error_has_a_name_and_words_of_its_own),
         cmocka_unit_test(test_what_is_no_error_is_answered_too),
         cmocka_unit_test(test_the_version_is_that_of_the_header),
+        cmocka_unit_test(test_each_error_has_the_name_of_its_constant_and_words_that_fit_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -5,6 +5,7 @@ module_tests = [
   'heap',
   'list',
   'log',
+  'log_format',
   'map',
   'pool',
   'probe',

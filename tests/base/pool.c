@@ -306,6 +306,37 @@ static void test_blocks_made_on_one_thread_may_end_on_another(void **state)
     assert_true(esi_pool_stats(&pool).mapped_bytes <= 3 * 256 * 1024);
 }
 
+static void test_the_figures_count_whole_blocks_and_large_ones_as_requested(void **state)
+{
+    (void)state;
+    void *small = esi_pool_alloc_foreign(&pool, 65), *large = esi_pool_alloc(&cache, ESI_POOL_LARGEST + 1);
+    struct esi_pool_stats stats = esi_pool_stats(&pool);
+    assert_int_equal(stats.used_count, 2);
+    assert_int_equal(stats.used_bytes, (pool.is_malloc ? 65 : 80) + ESI_POOL_LARGEST + 1);
+    if (getenv("ES_POOL"))
+        assert_int_equal(stats.mapped_bytes, 0);
+    esi_pool_free_foreign(&pool, small, 65);
+    esi_pool_free_foreign(&pool, large, ESI_POOL_LARGEST + 1);
+}
+
+static void test_a_trim_reaches_the_first_and_the_last_class_each_time(void **state)
+{
+    (void)state;
+    static const size_t sizes[] = {1, ESI_POOL_LARGEST};
+    for (int round = 0; round < 4; round++) {
+        size_t size = sizes[round % 2], count = size == 1 ? BURST : 300;
+        for (size_t i = 0; i < count; i++)
+            burst[i] = esi_pool_alloc(&cache, size);
+        for (size_t i = 0; i < count; i++)
+            esi_pool_free(&cache, burst[i], size);
+        esi_pool_cache_flush(&cache);
+        esi_pool_trim_begin(&pool);
+        esi_pool_trim_begin(&pool);
+        assert_true(trim_in_steps() > 0 || pool.is_malloc);
+        esi_pool_trim(&pool);
+    }
+}
+
 int main(void)
 {
 #define POOL_TEST(test) cmocka_unit_test_setup_teardown(test, open_pool, close_pool)
@@ -319,6 +350,8 @@ int main(void)
         POOL_TEST(test_a_large_zeroed_block_takes_memory_when_it_is_used),
         POOL_TEST(test_any_allocation_can_be_made_to_fail),
         POOL_TEST(test_blocks_made_on_one_thread_may_end_on_another),
+        POOL_TEST(test_the_figures_count_whole_blocks_and_large_ones_as_requested),
+        POOL_TEST(test_a_trim_reaches_the_first_and_the_last_class_each_time),
     };
     int failed = cmocka_run_group_tests_name("pools", tests, NULL, NULL);
     setenv("ES_POOL", "malloc", 1);

@@ -97,6 +97,44 @@ static void test_an_escape_or_a_character_is_never_cut_in_two(void **state)
     assert_string_equal(bytes, "12345");
 }
 
+static void test_each_range_of_escaped_characters_ends_where_it_should(void **state)
+{
+    (void)state;
+    ESCAPED("\x1f ~\x7f", "\\u001f ~\\u007f", "\\u001f ~\\u007f");
+    ESCAPED("\xc2\x80\xc2\x9f\xc2\xa0", "\\u0080\\u009f\xc2\xa0", "\\u0080\\u009f\xc2\xa0");
+    ESCAPED("\xe2\x80\xa7\xe2\x80\xa9", "\xe2\x80\xa7\\u2029", "\xe2\x80\xa7\\u2029");
+    ESCAPED("\xe2\x80\xaa\xe2\x80\xac\xe2\x80\xaf", "\\u202a\\u202c\xe2\x80\xaf",
+            "\\u202a\\u202c\xe2\x80\xaf");
+    ESCAPED("\xe2\x81\xa5\xe2\x81\xaa", "\xe2\x81\xa5\xe2\x81\xaa", "\xe2\x81\xa5\xe2\x81\xaa");
+}
+
+static void test_numbers_have_all_digits_and_a_bounded_width(void **state)
+{
+    (void)state;
+    char bytes[100];
+    struct esi_text text;
+    esi_text_init(&text, bytes, sizeof bytes);
+    esi_text_hex(&text, UINT64_C(0xfedcba9876543210));
+    esi_text_i64(&text, -1);
+    esi_text_hex(&text, 0);
+    assert_string_equal(bytes, "fedcba9876543210-10");
+    esi_text_init(&text, bytes, sizeof bytes);
+    esi_text_padded(&text, 1, 1000);
+    assert_int_equal(text.length, 64);
+}
+
+static void test_no_string_follows_a_cut(void **state)
+{
+    (void)state;
+    char bytes[4];
+    struct esi_text text;
+    esi_text_init(&text, bytes, sizeof bytes);
+    esi_text_u64(&text, 1234);
+    esi_text_str(&text, "a");
+    esi_text_str(&text, "longer than the room");
+    assert_string_equal(bytes, "");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -105,6 +143,9 @@ int main(void)
         cmocka_unit_test(test_nothing_that_others_say_can_drive_a_terminal_or_end_a_string),
         cmocka_unit_test(test_the_first_and_the_last_direction_isolate_are_escaped),
         cmocka_unit_test(test_an_escape_or_a_character_is_never_cut_in_two),
+        cmocka_unit_test(test_each_range_of_escaped_characters_ends_where_it_should),
+        cmocka_unit_test(test_numbers_have_all_digits_and_a_bounded_width),
+        cmocka_unit_test(test_no_string_follows_a_cut),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
