@@ -9,6 +9,7 @@
 #include <poll.h>
 #include <pthread.h>
 #include <unistd.h>
+#include <sys/socket.h>
 
 #include "base/fail.h"
 #include "platform/clock.h"
@@ -171,6 +172,93 @@ static void test_a_sooner_alarm_rings_though_a_later_one_was_set(void **state)
     assert_int_equal(poll(&look, 1, 20000), 1);
 }
 
+static void test_a_writer_without_a_reader_has_an_error(void **state)
+{
+    (void)state;
+    assert_int_equal(esi_poller_add(poller, ends[1], ESI_POLL_OUT, &tag_out), ES_OK);
+    close(ends[0]);
+    assert_int_equal(look(), 1);
+    assert_true(events[0].ready & ESI_POLL_ERROR);
+    ends[0] = dup(ends[1]);
+}
+
+static void test_an_edge_comes_for_each_new_thing_and_an_end_stays(void **state)
+{
+    (void)state;
+    int pair[2];
+    assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair), 0);
+    assert_int_equal(esi_poller_add(poller, pair[0], ESI_POLL_EDGE, &tag_in), ES_OK);
+    assert_int_equal(look(), 1);
+    assert_int_equal(events[0].ready, ESI_POLL_OUT);
+    assert_int_equal(look(), 0);
+    assert_int_equal(write(pair[1], "a", 1), 1);
+    assert_int_equal(look(), 1);
+    assert_int_equal(events[0].ready, ESI_POLL_IN | ESI_POLL_OUT);
+    assert_int_equal(shutdown(pair[1], SHUT_WR), 0);
+    assert_int_equal(look(), 1);
+    assert_int_equal(events[0].ready, ESI_POLL_IN | ESI_POLL_OUT | ESI_POLL_STAYS);
+    assert_int_equal(esi_poller_modify(poller, pair[0], ESI_POLL_IN, &tag_in), ES_OK);
+    assert_int_equal(look(), 1);
+    assert_int_equal(events[0].ready, ESI_POLL_IN | ESI_POLL_STAYS);
+    close(pair[0]);
+    close(pair[1]);
+}
+
+static void test_an_alarm_that_is_past_rings_each_time_and_is_no_event(void **state)
+{
+    (void)state;
+    struct pollfd ready = {.fd = esi_poller_descriptor(poller), .events = POLLIN};
+    for (uint64_t deadline_ns = 0; deadline_ns < 3; deadline_ns++) {
+        assert_int_equal(esi_poller_set_alarm(poller, deadline_ns), ES_OK);
+        assert_int_equal(poll(&ready, 1, 20000), 1);
+        assert_int_equal(look(), 0);
+    }
+}
+
+static void test_a_later_alarm_does_not_replace_a_sooner_one(void **state)
+{
+    (void)state;
+    struct pollfd ready = {.fd = esi_poller_descriptor(poller), .events = POLLIN};
+    uint64_t soon_ns = esi_clock_now_ns() + 20 * ESI_NS_PER_MS;
+    assert_int_equal(esi_poller_set_alarm(poller, soon_ns), ES_OK);
+    assert_int_equal(esi_poller_set_alarm(poller, soon_ns + 3600 * ESI_NS_PER_S), ES_OK);
+    if (esi_clock_now_ns() < soon_ns) /* an alarm that is past may be replaced */
+        assert_int_equal(poll(&ready, 1, 20000), 1);
+}
+
+static int open_among_the_first_hundred(void)
+{
+    int count = 0;
+    for (int fd = 0; fd < 100; fd++)
+        count += fcntl(fd, F_GETFD) >= 0;
+    return count;
+}
+
+static void test_a_closed_poller_leaves_no_descriptor(void **state)
+{
+    (void)state;
+    struct esi_poller *other;
+    int before = open_among_the_first_hundred();
+    assert_int_equal(esi_poller_open(&other), ES_OK);
+    assert_int_equal(esi_poller_set_alarm(other, 1), ES_OK);
+    assert_int_equal(esi_poller_set_alarm(other, 2), ES_OK);
+    assert_int_equal(fcntl(esi_poller_descriptor(other), F_GETFD), FD_CLOEXEC);
+    esi_poller_close(&other);
+    assert_null(other);
+    assert_int_equal(open_among_the_first_hundred(), before);
+}
+
+static void test_a_simulated_world_also_watches_real_descriptors(void **state)
+{
+    (void)state;
+    esi_platform_sim_start(1);
+    es_err error = esi_poller_add(poller, ends[1], ESI_POLL_OUT, &tag_out);
+    int count = look();
+    esi_platform_sim_stop();
+    assert_int_equal(error, ES_OK);
+    assert_int_equal(count, 1);
+}
+
 int main(void)
 {
 #define WITH_PIPE(test) cmocka_unit_test_setup_teardown(test, open_all, close_all)
@@ -185,6 +273,12 @@ int main(void)
         WITH_PIPE(test_no_interrupt_is_lost),
         WITH_PIPE(test_in_the_simulated_world_no_thread_waits),
         WITH_PIPE(test_a_poller_that_finds_no_memory_is_not_there),
+        WITH_PIPE(test_a_writer_without_a_reader_has_an_error),
+        WITH_PIPE(test_an_edge_comes_for_each_new_thing_and_an_end_stays),
+        WITH_PIPE(test_an_alarm_that_is_past_rings_each_time_and_is_no_event),
+        WITH_PIPE(test_a_later_alarm_does_not_replace_a_sooner_one),
+        WITH_PIPE(test_a_closed_poller_leaves_no_descriptor),
+        WITH_PIPE(test_a_simulated_world_also_watches_real_descriptors),
     };
     return cmocka_run_group_tests_name("platform/poller", tests, NULL, NULL);
 }

@@ -103,6 +103,49 @@ static void test_odd_files_mean_no_quota(void **state)
     assert_int_equal(esi_quota_cores(&(struct esi_quota_source){"/nowhere", mount}), 0);
 }
 
+static void test_the_least_part_of_a_core_counts_as_a_core(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *text;
+        int cores;
+    } rows[] = {{"1000 1000000\n", 1},  {"1 1000000\n", 1},     {"100000 100000\n", 1},
+                {"100001 100000\n", 2}, {"120000 100000\n", 2}, {"120000 20000\n", 6}};
+    write_file("self", "0::/\n");
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        write_file("cpu.max", rows[i].text);
+        assert_int_equal(cores(), rows[i].cores);
+    }
+}
+
+static void test_the_smallest_quota_counts_wherever_it_stands(void **state)
+{
+    (void)state;
+    write_file("a/b/cpu.max", "200000 100000\n");
+    write_file("a/cpu.max", "max 100000\n");
+    write_file("cpu.max", "500000 100000\n");
+    write_file("cpu/c/cpu.cfs_quota_us", "150000\n");
+    write_file("cpu/c/cpu.cfs_period_us", "50000\n");
+    write_file("self", "0::/a/b\n1:cpu:/c\n");
+    assert_int_equal(cores(), 2);
+    write_file("self", "1:cpu:/c\n0::/a/b");
+    assert_int_equal(cores(), 2);
+    write_file("self", "0::/a\n1:cpuacct,cpu:/c\n2:memory:/\n");
+    assert_int_equal(cores(), 3);
+    write_file("self", "0::/a\n1:cpuset:/c\n2:cpuacct:/c\n");
+    assert_int_equal(cores(), 5);
+}
+
+static void test_no_folder_above_the_mount_is_read(void **state)
+{
+    (void)state;
+    char inner[64];
+    snprintf(inner, sizeof inner, "%s/inner", mount);
+    write_file("self", "0::/a\n");
+    write_file("cpu.max", "100000 100000\n");
+    assert_int_equal(esi_quota_cores(&(struct esi_quota_source){groups, inner}), 0);
+}
+
 int main(void)
 {
 #define QUOTA_TEST(test) cmocka_unit_test_setup_teardown(test, make_mount, remove_mount)
@@ -112,6 +155,9 @@ int main(void)
         QUOTA_TEST(test_version_1_gives_its_quota_also_beside_version_2),
         QUOTA_TEST(test_a_path_that_is_not_visible_leaves_the_mount),
         QUOTA_TEST(test_odd_files_mean_no_quota),
+        QUOTA_TEST(test_the_least_part_of_a_core_counts_as_a_core),
+        QUOTA_TEST(test_the_smallest_quota_counts_wherever_it_stands),
+        QUOTA_TEST(test_no_folder_above_the_mount_is_read),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

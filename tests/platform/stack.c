@@ -336,6 +336,43 @@ static void test_threads_open_and_close_at_the_same_time(void **state)
     assert_int_equal(stats.open_count, 0);
 }
 
+static void test_a_size_that_is_a_class_is_not_rounded_up(void **state)
+{
+    (void)state;
+    for (size_t size = 256u << 10; size <= 1u << 20; size *= 2)
+        for (size_t more = 0; more < 2; more++) {
+            struct esi_stack *stack;
+            assert_int_equal(esi_stack_open(NULL, size + more, &stack), ES_OK);
+            assert_in_range(stack->high - stack->low, (size << more) - 2048, size << more);
+            esi_stack_close(NULL, &stack);
+        }
+}
+
+static void test_the_figures_count_each_cache_that_is_left(void **state)
+{
+    (void)state;
+    struct esi_stack_cache others[3];
+    struct esi_stack *stacks[3];
+    struct esi_stack_stats stats;
+    for (int i = 0; i < 3; i++) {
+        esi_stack_cache_init(&others[i]);
+        assert_int_equal(esi_stack_open(&others[i], ESI_STACK_DEFAULT, &stacks[i]), ES_OK);
+        stacks[i]->owner = &stats;
+    }
+    for (int i = 0; i < 3; i++)
+        esi_stack_close(&others[i], &stacks[i]);
+    for (int i = 0; i < 3; i++) { /* the one in the middle ends first */
+        esi_stack_cache_fini(&others[(4 - i) % 3]);
+        esi_stack_stats(&stats);
+        assert_true(stats.cached_count == 3 && stats.open_count == 0);
+    }
+    assert_int_equal(esi_stack_open(&cache, ESI_STACK_DEFAULT, &stacks[0]), ES_OK);
+    assert_null(stacks[0]->owner);
+    esi_stack_stats(&stats);
+    assert_true(stats.cached_count == 2 && stats.open_count == 1);
+    esi_stack_close(&cache, &stacks[0]);
+}
+
 int main(void)
 {
 #define WITH_CACHE(test) cmocka_unit_test_setup_teardown(test, open_cache, close_cache)
@@ -351,6 +388,8 @@ int main(void)
         WITH_CACHE(test_guards_that_cost_mappings_end_with_a_limit_and_not_with_a_crash),
         WITH_CACHE(test_stacks_close_where_no_mapping_is_left_to_cut_one_in_two),
         WITH_CACHE(test_threads_open_and_close_at_the_same_time),
+        WITH_CACHE(test_a_size_that_is_a_class_is_not_rounded_up),
+        WITH_CACHE(test_the_figures_count_each_cache_that_is_left),
     };
     return cmocka_run_group_tests_name("platform/stack", tests, NULL, NULL);
 }

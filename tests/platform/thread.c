@@ -146,6 +146,49 @@ static void test_without_rights_a_thread_comes_back_from_long_computing(void **s
     }
 }
 
+static void test_exactly_the_signals_of_faults_are_spared(void **state)
+{
+    (void)state;
+    sigset_t mask;
+    sigfillset(&mask);
+    esi_thread_spare_faults(&mask);
+    for (int n = 1; n < 32; n++) {
+        bool is_fault = n == SIGSEGV || n == SIGBUS || n == SIGFPE || n == SIGILL || n == SIGTRAP ||
+                        n == SIGSYS || n == SIGABRT;
+        assert_int_equal(sigismember(&mask, n), !is_fault);
+    }
+}
+
+static void test_the_first_and_the_last_signal_can_be_unblocked(void **state)
+{
+    (void)state;
+    struct esi_thread thread;
+    sigset_t wanted;
+    sigemptyset(&wanted);
+    sigaddset(&wanted, SIGHUP);
+    sigaddset(&wanted, SIGRTMAX);
+    assert_int_equal(esi_thread_open(write_report, &report, "ends", &wanted, &thread), ES_OK);
+    esi_thread_join(&thread);
+    assert_int_equal(sigismember(&report.blocked, SIGHUP), 0);
+    assert_int_equal(sigismember(&report.blocked, SIGRTMAX), 0);
+}
+
+static void asks_about_itself(void *is_blocked)
+{
+    *(bool *)is_blocked = esi_thread_is_blocked(esi_thread_id());
+}
+
+static void test_a_thread_that_runs_is_not_blocked_whatever_its_name(void **state)
+{
+    (void)state;
+    struct esi_thread thread;
+    bool is_blocked = true;
+    assert_int_equal(esi_thread_open(asks_about_itself, &is_blocked, "a) S (b", NULL, &thread), ES_OK);
+    esi_thread_join(&thread);
+    assert_false(is_blocked);
+    assert_false(esi_thread_is_blocked(-1));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -154,6 +197,9 @@ int main(void)
         cmocka_unit_test(test_removing_an_alternate_stack_brings_back_the_one_before),
         cmocka_unit_test(test_a_thread_is_lowered_from_outside_and_restored),
         cmocka_unit_test(test_without_rights_a_thread_comes_back_from_long_computing),
+        cmocka_unit_test(test_exactly_the_signals_of_faults_are_spared),
+        cmocka_unit_test(test_the_first_and_the_last_signal_can_be_unblocked),
+        cmocka_unit_test(test_a_thread_that_runs_is_not_blocked_whatever_its_name),
     };
     return cmocka_run_group_tests_name("platform/thread", tests, NULL, NULL);
 }

@@ -6,6 +6,7 @@
 #include <stdint.h>
 #include <string.h>
 #include <cmocka.h>
+#include <sched.h>
 
 #include "platform/clock.h"
 #include "platform/platform.h"
@@ -86,6 +87,35 @@ static void test_this_machine_is_fit(void **state)
     esi_platform_start();
 }
 
+static void test_the_cores_are_those_of_the_affinity(void **state)
+{
+    (void)state;
+    cpu_set_t before, one;
+    assert_int_equal(sched_getaffinity(0, sizeof before, &before), 0);
+    assert_in_range(esi_platform_cores(), 1, CPU_COUNT(&before));
+    CPU_ZERO(&one);
+    CPU_SET((size_t)sched_getcpu(), &one);
+    assert_int_equal(sched_setaffinity(0, sizeof one, &one), 0);
+    int cores = esi_platform_cores();
+    assert_int_equal(sched_setaffinity(0, sizeof before, &before), 0);
+    assert_int_equal(cores, 1);
+}
+
+static void test_simulated_random_bytes_fill_all_of_the_memory_and_no_more(void **state)
+{
+    (void)state;
+    unsigned char seen[24] = {0};
+    for (uint64_t seed = 1; seed <= 8; seed++) {
+        unsigned char bytes[24] = {0};
+        sim_bytes(seed, bytes, 21);
+        assert_memory_not_equal(bytes, bytes + 8, 8);
+        for (size_t i = 0; i < sizeof bytes; i++)
+            seen[i] |= bytes[i];
+    }
+    for (size_t i = 0; i < sizeof seen; i++)
+        assert_int_equal(seen[i] != 0, i < 21);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -94,6 +124,8 @@ int main(void)
         cmocka_unit_test(test_simulated_random_bytes_come_from_the_seed),
         cmocka_unit_test(test_real_random_bytes_fill_all_of_the_memory_and_no_more),
         cmocka_unit_test(test_this_machine_is_fit),
+        cmocka_unit_test(test_the_cores_are_those_of_the_affinity),
+        cmocka_unit_test(test_simulated_random_bytes_fill_all_of_the_memory_and_no_more),
     };
     return cmocka_run_group_tests_name("platform/world", tests, NULL, NULL);
 }
