@@ -1,1 +1,2 @@
 module_tests = ['module', 'symbol', 'unwind']
+module_tests += ['frame', 'line']

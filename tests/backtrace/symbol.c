@@ -1,9 +1,11 @@
 /* tests/backtrace/symbol.c - from an address to the names of function and module, and to file and line. */
 #include <dlfcn.h>
 #include <errno.h>
+#include <fcntl.h>
 #include "as_written.h"
 #include "case.h"
 #include "tables.h"
+#include "backtrace/elf.h"
 #include "backtrace/line.h"
 #include "backtrace/module.h"
 #include "backtrace/symbol.h"
@@ -140,6 +142,92 @@ static void test_a_damaged_line_table_is_read_within_its_bytes(void **state)
     }
 }
 
+static void test_each_part_of_a_place_is_shown_if_it_is_known(void **state)
+{
+    (void)state;
+    static const struct {
+        struct esi_symbol symbol;
+        const char *text;
+    } rows[] = {
+        {{"f", 0x1c, false, "m", "a/b.c", 41}, "f+0x1c in m (a/b.c:41)"},
+        {{"f\n", 0, false, "m\n", "b\n", 1}, "f\\n+0x0 in m\\n (b\\n:1)"},
+        {{"", 0x1234, false, "m", "", 0}, "m+0x1234"},
+        {{"", 0x1234, false, "", "", 0}, "0xabc"},
+    };
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        char bytes[64];
+        struct esi_text text;
+        esi_text_init(&text, bytes, sizeof bytes);
+        esi_symbol_text_and_line(&rows[i].symbol, 0xabc, &text);
+        assert_string_equal(bytes, rows[i].text);
+    }
+}
+
+static void test_an_exported_function_is_global_and_a_line_is_found_only_on_request(void **state)
+{
+    (void)state;
+    struct esi_symbol symbol;
+    esi_symbol_find((uintptr_t)dlsym(RTLD_DEFAULT, "_cmocka_run_group_tests"), false, &symbol);
+    assert_string_equal(symbol.function, "_cmocka_run_group_tests");
+    assert_true(symbol.is_global && symbol.offset == 0);
+    esi_symbol_find((uintptr_t)&call_of_this, false, &symbol);
+    assert_true(symbol.line == 0 && symbol.file[0] == '\0');
+}
+
+/* Four bytes that are a function, and four that belong to none. */
+extern const char four_bytes[] __attribute__((visibility("hidden")));
+__asm__(".pushsection .text\n.globl four_bytes\n.hidden four_bytes\n.type four_bytes, %function\n"
+        "four_bytes:\n.skip 8\n.size four_bytes, 4\n.popsection");
+
+static void test_a_function_ends_with_its_size(void **state)
+{
+    (void)state;
+    struct esi_symbol symbol;
+    uintptr_t pc = (uintptr_t)four_bytes + 4;
+    esi_symbol_find(pc - 1, false, &symbol);
+    assert_string_equal(symbol.function, "four_bytes");
+    assert_true(symbol.offset == 3 && !symbol.is_global);
+    esi_symbol_find(pc, false, &symbol);
+    assert_string_equal(symbol.function, "");
+    assert_int_equal(symbol.offset, pc - esi_module_of(pc)->base);
+}
+
+static void test_the_cache_gives_each_address_its_own_line(void **state)
+{
+    (void)state;
+    enum { COUNT = 600 }; /* more than the cache holds */
+    static int lines[COUNT];
+    struct esi_symbol symbol;
+    uintptr_t first = (uintptr_t)&test_a_damaged_line_table_is_read_within_its_bytes;
+    for (uintptr_t i = 0; i < COUNT; i++) {
+        esi_symbol_find(first + i, true, &symbol);
+        lines[i] = symbol.line;
+    }
+    esi_symbols_stop();
+    for (uintptr_t i = COUNT; i-- > 0;) {
+        esi_symbol_find(first + i, true, &symbol);
+        assert_int_equal(symbol.line, lines[i]);
+    }
+}
+
+static void test_a_file_that_is_not_the_loaded_one_is_refused_and_closed(void **state)
+{
+    (void)state;
+    struct esi_module module = *esi_module_of((uintptr_t)&call_of_this);
+    struct esi_elf elf;
+    assert_true(esi_elf_open(&module, &elf));
+    int fd = elf.fd;
+    assert_null(esi_elf_section(&elf, ".tex"));
+    assert_null(esi_elf_read(&elf, esi_elf_section(&elf, ".bss")));
+    ElfW(Shdr) section = *esi_elf_section(&elf, ".shstrtab");
+    section.sh_flags |= SHF_COMPRESSED;
+    assert_null(esi_elf_read(&elf, &section));
+    esi_elf_close(&elf);
+    module.phdrs_hash++;
+    assert_false(esi_elf_open(&module, &elf));
+    assert_int_equal(fcntl(fd, F_GETFD), -1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -150,6 +238,11 @@ int main(void)
         cmocka_unit_test(test_cached_lines_are_forgotten_when_a_module_is_unloaded),
         cmocka_unit_test(test_without_memory_a_place_has_its_module_alone),
         cmocka_unit_test(test_a_damaged_line_table_is_read_within_its_bytes),
+        cmocka_unit_test(test_each_part_of_a_place_is_shown_if_it_is_known),
+        cmocka_unit_test(test_an_exported_function_is_global_and_a_line_is_found_only_on_request),
+        cmocka_unit_test(test_a_function_ends_with_its_size),
+        cmocka_unit_test(test_the_cache_gives_each_address_its_own_line),
+        cmocka_unit_test(test_a_file_that_is_not_the_loaded_one_is_refused_and_closed),
     };
     return cmocka_run_group_tests(tests, make_tables, free_tables);
 }
