@@ -98,6 +98,33 @@ static void fields_that_make_it_too_long_are_left_out(void **state)
     end_ring();
 }
 
+static struct esi_text text_of(char *bytes)
+{
+    return (struct esi_text){bytes, strlen(bytes) + 1, strlen(bytes), false};
+}
+
+static void test_each_part_of_an_event_comes_out_in_its_place(void **state)
+{
+    (void)state;
+    const struct esi_log_event *e = &record.event,
+                               event = {.ns = UINT64_MAX,
+                                        .level = ESI_LOG_INFO,
+                                        .code = "code",
+                                        .line = 7,
+                                        .message = "a\0b",
+                                        .message_length = 3,
+                                        .who = {text_of("node"), text_of("name"), text_of("pid"),
+                                                text_of("label"), text_of("application")}};
+    assert_true(esi_log_ring_push(&ring, &event) && esi_log_ring_take(&ring, &record));
+    assert_true(e->ns == UINT64_MAX && e->level == ESI_LOG_INFO && e->line == 7 && !e->file);
+    assert_memory_equal(e->message, "a\0b", 4);
+    char all[64];
+    snprintf(all, sizeof all, "%s %s %s %s %s %s", e->code, e->who.node.bytes, e->who.name.bytes,
+             e->who.pid.bytes, e->who.label.bytes, e->who.application.bytes);
+    assert_string_equal(all, "code node name pid label application");
+    end_ring();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -105,6 +132,7 @@ int main(void)
         cmocka_unit_test(full_it_refuses_until_half_is_taken_and_keeps_room_for_errors),
         cmocka_unit_test(empty_it_begins_anew_and_uses_no_more_than_waited),
         cmocka_unit_test(fields_that_make_it_too_long_are_left_out),
+        cmocka_unit_test(test_each_part_of_an_event_comes_out_in_its_place),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
