@@ -1,6 +1,7 @@
 /* plan.c - proves at which opportunities a plan injects a fault: by the seed, or by a list. */
 #include <stdlib.h>
 #include <string.h>
+#include <engset/simulate.h>
 #include "case.h"
 #include "simulate/plan.h"
 
@@ -161,6 +162,70 @@ static void test_other_words_are_refused(void **state)
     esi_plan_fini(&plan);
 }
 
+static void test_each_public_kind_has_the_name_that_the_environment_uses(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *names;
+        uint32_t kinds;
+    } rows[] = {{"hand_over", ES_FAULT_HAND_OVER},
+                {"wake", ES_FAULT_WAKE},
+                {"kill", ES_FAULT_KILL},
+                {"crash", ES_FAULT_CRASH},
+                {"freeze", ES_FAULT_FREEZE},
+                {"no_memory", ES_FAULT_NO_MEMORY},
+                {"no_descriptor", ES_FAULT_NO_DESCRIPTOR},
+                {"refuse", ES_FAULT_REFUSE},
+                {"cut", ES_FAULT_CUT},
+                {"half_close", ES_FAULT_HALF_CLOSE},
+                {"delay", ES_FAULT_DELAY},
+                {"short_io", ES_FAULT_SHORT_IO},
+                {"disk", ES_FAULT_DISK},
+                {"partition", ES_FAULT_PARTITION},
+                {"power", ES_FAULT_POWER},
+                {"hand_over,wake,freeze", ES_FAULTS_ORDER},
+                {"kill,none,crash,no_memory", ES_FAULTS_PROCESSES},
+                {"no_descriptor,refuse,cut,half_close,delay,short_io,disk", ES_FAULTS_OUTSIDE},
+                {"partition,power", ES_FAULTS_CLUSTER},
+                {"kill,all", ES_FAULTS_ALL},
+                {"", ES_FAULTS_NONE}};
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        uint32_t kinds = 7;
+        assert_int_equal(esi_plan_kinds(rows[i].names, &kinds), ES_OK);
+        assert_int_equal(kinds, rows[i].kinds);
+    }
+}
+
+static void test_each_kind_has_its_own_rate_in_two_thirds_of_the_seeds(void **state)
+{
+    (void)state;
+    for (int kind = 0; kind < ESI_INJECTION_COUNT; kind++) {
+        int with = 0, alone = 0;
+        for (uint64_t seed = 1; seed <= 300; seed++) {
+            struct esi_plan plan;
+            esi_plan_init(&plan, seed, ALL);
+            with += plan.rates[kind] > 0;
+            alone += plan.rates[kind] > 0 && plan.rates[(kind + 1) % ESI_INJECTION_COUNT] == 0;
+        }
+        assert_in_range(with, 170, 230);
+        assert_in_range(alone, 30, 100);
+    }
+}
+
+static void test_the_number_of_an_opportunity_has_32_bits_and_that_of_a_machine_two_digits(void **state)
+{
+    (void)state;
+    struct esi_plan plan;
+    esi_plan_init(&plan, 1, 0);
+    assert_int_equal(esi_plan_list(&plan, "cut@4294967296", 0), ES_EINVAL);
+    assert_int_equal(esi_plan_list(&plan, "cut@4294967297", 0), ES_EINVAL);
+    assert_int_equal(esi_plan_list(&plan, "1:cut@x", 0), ES_EINVAL);
+    assert_int_equal(esi_plan_list(&plan, "1:cut@1,15:cut@4294967295,cut@90", 15), ES_OK);
+    assert_int_equal(plan.listed_count, 1);
+    assert_int_equal(plan.listed[0].number, UINT32_MAX);
+    esi_plan_fini(&plan);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -172,6 +237,9 @@ int main(void)
         cmocka_unit_test(test_a_list_of_what_struck_strikes_it_again),
         cmocka_unit_test(test_kinds_are_named),
         cmocka_unit_test(test_other_words_are_refused),
+        cmocka_unit_test(test_each_public_kind_has_the_name_that_the_environment_uses),
+        cmocka_unit_test(test_each_kind_has_its_own_rate_in_two_thirds_of_the_seeds),
+        cmocka_unit_test(test_the_number_of_an_opportunity_has_32_bits_and_that_of_a_machine_two_digits),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
