@@ -106,15 +106,17 @@ static struct esi_text text_of(char *bytes)
 static void test_each_part_of_an_event_comes_out_in_its_place(void **state)
 {
     (void)state;
-    const struct esi_log_event *e = &record.event,
-                               event = {.ns = UINT64_MAX,
-                                        .level = ESI_LOG_INFO,
-                                        .code = "code",
-                                        .line = 7,
-                                        .message = "a\0b",
-                                        .message_length = 3,
-                                        .who = {text_of("node"), text_of("name"), text_of("pid"),
-                                                text_of("label"), text_of("application")}};
+    const struct esi_log_event *e = &record.event, event = {.ns = UINT64_MAX,
+                                                            .level = ESI_LOG_INFO,
+                                                            .code = "code",
+                                                            .line = 7,
+                                                            .message = "a\0b",
+                                                            .message_length = 3,
+                                                            .who = {.node = text_of("node"),
+                                                                    .name = text_of("name"),
+                                                                    .pid = text_of("pid"),
+                                                                    .label = text_of("label"),
+                                                                    .application = text_of("application")}};
     assert_true(esi_log_ring_push(&ring, &event) && esi_log_ring_take(&ring, &record));
     assert_true(e->ns == UINT64_MAX && e->level == ESI_LOG_INFO && e->line == 7 && !e->file);
     assert_memory_equal(e->message, "a\0b", 4);

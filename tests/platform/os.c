@@ -6,6 +6,10 @@
 #include <cmocka.h>
 
 #include <errno.h>
+#include <dlfcn.h>
+#include <string.h>
+#include <unistd.h>
+#include "platform/module_address.h"
 #include "platform/os.h"
 
 /* The caller would read beyond the end of a list that is cut off. */
@@ -29,10 +33,45 @@ static void test_names_that_cannot_be_written_are_an_error(void **state)
     esi_platform_sim_stop();
 }
 
+static void test_an_address_is_found_again_by_its_module_and_its_offset(void **state)
+{
+    (void)state;
+    static char module[ESI_MODULE_NAME_MOST];
+    uint64_t offset;
+    const void *addresses[] = {module, dlsym(RTLD_DEFAULT, "_cmocka_run_group_tests")};
+    for (int i = 0; i < 2; i++) {
+        assert_true(esi_module_address_of(addresses[i], module, &offset));
+        assert_true(i == 0 ? module[0] == '\0' : strstr(module, "libcmocka") != NULL);
+        assert_ptr_equal(esi_module_address_find(module, offset), addresses[i]);
+    }
+    assert_false(esi_module_address_of(&offset, module, &offset));
+    assert_null(esi_module_address_find("libnone.so", 1));
+}
+
+static void test_each_closed_standard_descriptor_leads_to_dev_null_and_errno_stays(void **state)
+{
+    (void)state;
+    for (int fd = 0; fd <= 2; fd++) {
+        int saved = fcntl(fd, F_DUPFD_CLOEXEC, 3);
+        close(fd);
+        errno = EPIPE;
+        esi_os_keep_standard();
+        int error = errno, flags = fcntl(fd, F_GETFL);
+        if (saved >= 0) {
+            dup2(saved, fd);
+            close(saved);
+        }
+        assert_int_equal(error, EPIPE);
+        assert_true(flags >= 0 && (flags & O_ACCMODE) == O_RDWR);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_names_that_cannot_be_written_are_an_error),
+        cmocka_unit_test(test_an_address_is_found_again_by_its_module_and_its_offset),
+        cmocka_unit_test(test_each_closed_standard_descriptor_leads_to_dev_null_and_errno_stays),
     };
     return cmocka_run_group_tests_name("platform/os", tests, NULL, NULL);
 }

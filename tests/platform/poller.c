@@ -9,7 +9,11 @@
 #include <poll.h>
 #include <pthread.h>
 #include <unistd.h>
+#include <errno.h>
+#include <signal.h>
+#include <sys/epoll.h>
 #include <sys/socket.h>
+#include <sys/syscall.h>
 
 #include "base/fail.h"
 #include "platform/clock.h"
@@ -248,6 +252,33 @@ static void test_a_closed_poller_leaves_no_descriptor(void **state)
     assert_int_equal(open_among_the_first_hundred(), before);
 }
 
+/* Stands in for the C library's, so that a test can play a kernel or a sandbox that refuses the call. */
+static int refusal;
+
+int epoll_pwait2(int fd, struct epoll_event *found, int max, const struct timespec *left,
+                 const sigset_t *mask)
+{
+    if (!refusal)
+        return (int)syscall(SYS_epoll_pwait2, fd, found, max, left, mask, (size_t)_NSIG / 8);
+    errno = refusal;
+    return -1;
+}
+
+static void test_without_epoll_pwait2_a_wait_does_not_end_early_either(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 2; i++) {
+        struct esi_poller *other;
+        assert_int_equal(esi_poller_open(&other), ES_OK);
+        uint64_t deadline_ns = esi_clock_now_ns() + 1900000;
+        refusal = i ? EPERM : ENOSYS;
+        int count = esi_poller_wait(other, deadline_ns, events, 8);
+        refusal = 0;
+        assert_true(count == 0 && esi_clock_now_ns() >= deadline_ns);
+        esi_poller_close(&other);
+    }
+}
+
 static void test_a_simulated_world_also_watches_real_descriptors(void **state)
 {
     (void)state;
@@ -278,6 +309,7 @@ int main(void)
         WITH_PIPE(test_an_alarm_that_is_past_rings_each_time_and_is_no_event),
         WITH_PIPE(test_a_later_alarm_does_not_replace_a_sooner_one),
         WITH_PIPE(test_a_closed_poller_leaves_no_descriptor),
+        WITH_PIPE(test_without_epoll_pwait2_a_wait_does_not_end_early_either),
         WITH_PIPE(test_a_simulated_world_also_watches_real_descriptors),
     };
     return cmocka_run_group_tests_name("platform/poller", tests, NULL, NULL);

@@ -173,6 +173,26 @@ static void test_the_first_and_the_last_signal_can_be_unblocked(void **state)
     assert_int_equal(sigismember(&report.blocked, SIGRTMAX), 0);
 }
 
+/* Notes whether a thread with a policy of the program's choice keeps it. */
+static void has_its_own_policy(void *is_kept)
+{
+    struct esi_thread_priority before;
+    *(bool *)is_kept =
+        sched_setscheduler(0, SCHED_BATCH, &(struct sched_param){0}) != 0 ||
+        (!esi_thread_lower_priority(esi_thread_id(), &before) &&
+         esi_thread_restore_priority(esi_thread_id(), &before) && sched_getscheduler(0) == SCHED_BATCH);
+}
+
+static void test_a_thread_with_another_policy_is_left_alone(void **state)
+{
+    (void)state;
+    struct esi_thread thread;
+    bool is_kept = false;
+    assert_int_equal(esi_thread_open(has_its_own_policy, &is_kept, "batch", NULL, &thread), ES_OK);
+    esi_thread_join(&thread);
+    assert_true(is_kept);
+}
+
 static void asks_about_itself(void *is_blocked)
 {
     *(bool *)is_blocked = esi_thread_is_blocked(esi_thread_id());
@@ -199,6 +219,7 @@ int main(void)
         cmocka_unit_test(test_without_rights_a_thread_comes_back_from_long_computing),
         cmocka_unit_test(test_exactly_the_signals_of_faults_are_spared),
         cmocka_unit_test(test_the_first_and_the_last_signal_can_be_unblocked),
+        cmocka_unit_test(test_a_thread_with_another_policy_is_left_alone),
         cmocka_unit_test(test_a_thread_that_runs_is_not_blocked_whatever_its_name),
     };
     return cmocka_run_group_tests_name("platform/thread", tests, NULL, NULL);

@@ -4,6 +4,7 @@
 #include <engset/simulate.h>
 #include <errno.h>
 #include <sys/mman.h>
+#include <sys/wait.h>
 #include "case.h"
 #include "quiet.h"
 #include "platform/os.h"
@@ -59,6 +60,18 @@ static void test_a_cluster_has_1_to_16_machines_each_with_its_own_random_numbers
         for (int k = 0; k < i; k++)
             assert_true(seen->numbers[i] != seen->numbers[k]);
     }
+}
+
+static void test_the_end_of_another_child_of_the_program_does_not_end_the_run(void **state)
+{
+    (void)state;
+    pid_t child = fork();
+    if (child == 0)
+        _exit(5);
+    assert_int_equal(waitid(P_PID, (id_t)child, &(siginfo_t){0}, WEXITED | WNOWAIT), 0);
+    assert_int_equal(run(2, draws, (es_simulation){0}), 0);
+    assert_int_equal(seen->starts[1], 1);
+    assert_int_equal(waitpid(-1, NULL, WNOHANG), -1); /* no machine is left either */
 }
 
 static void takes_turns(void *shared)
@@ -242,16 +255,20 @@ static void writes_until_it_is_full(void *shared)
     int fd = connection();
     (void)shared;
     if (es_simulated_machine() == 1) {
-        es_sleep(1000);
-        CHECK(es_read(fd, bytes, 100, ES_INFINITY) == 100);
+        for (int i = 0; i < 2; i++) {
+            es_sleep(1000);
+            CHECK(es_read(fd, bytes, 100, ES_INFINITY) == 100);
+        }
         es_sleep(5000);
         return;
     }
     CHECK(esi_os_write(fd, bytes, sizeof bytes) > 0);
     es_sleep(500);
     CHECK(esi_os_write(fd, bytes, sizeof bytes) < 0);
-    es_sleep(1000);
-    CHECK(esi_os_write(fd, bytes, sizeof bytes) == 100);
+    for (int i = 0; i < 2; i++) {
+        es_sleep(1000);
+        CHECK(esi_os_write(fd, bytes, sizeof bytes) == 100);
+    }
 }
 
 static void test_a_writer_gets_as_much_room_as_the_other_machine_has_read(void **state)
@@ -315,6 +332,7 @@ int main(void)
         return 1;
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_cluster_has_1_to_16_machines_each_with_its_own_random_numbers),
+        cmocka_unit_test(test_the_end_of_another_child_of_the_program_does_not_end_the_run),
         cmocka_unit_test(test_the_seed_of_the_environment_also_orders_the_machines),
         cmocka_unit_test(test_a_run_ends_when_any_machine_finds_it_settled),
         cmocka_unit_test(test_a_machine_without_power_starts_again_later_and_the_first_never_loses_it),

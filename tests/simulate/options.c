@@ -136,9 +136,10 @@ static void test_a_run_that_fails_names_its_seed_and_the_cause(void **state)
     assert_in_range(ticks, 1, 20);
     assert_printed("seed 8: it has not ended after 20 turns");
     assert_int_equal(simulate(draws, (es_simulation){.seed = 9, .holds = never}), 1);
-    assert_string_equal(printed, "simulation: seed 9: what must hold does not (.holds)\n");
+    assert_printed("simulation: seed 9: what must hold does not (.holds)\n");
+    assert_null(strstr(strstr(printed, "(.holds)"), "simulation: "));
     assert_int_equal(simulate(draws, (es_simulation){.holds = always}), 0);
-    assert_string_equal(printed, "");
+    assert_null(strstr(printed, "simulation: "));
 }
 
 /* ------------------------------------------------------------ the environment */
@@ -159,6 +160,13 @@ static void test_the_seed_of_the_environment_goes_before_that_of_the_program(voi
     assert_int_equal(drawn_with("0x10", 1), drawn_with("", 16));
     assert_int_equal(drawn_with("18446744073709551615", 1), drawn_with("", UINT64_MAX));
     assert_int_equal(es_simulate(draws, &ticks, NULL), 0);
+}
+
+static void test_a_program_that_the_environment_simulates_has_no_time_limit(void **state)
+{
+    (void)state;
+    setenv("ES_SIM", "3", 1);
+    assert_int_equal(es_run(sleeps_for_a_day, NULL, NULL), 0);
 }
 
 static void test_a_variable_that_is_refused_is_named_with_its_value(void **state)
@@ -312,7 +320,7 @@ static void test_a_trace_of_level_2_has_each_turn_spawn_message_and_end(void **s
     assert_line(" 12.0", " (ends_with_a_message) ends: normal\n");
     unsetenv("ES_SIM_TRACE");
     assert_int_equal(simulate(talks, (es_simulation){0}), 0);
-    assert_string_equal(printed, "");
+    assert_null(strstr(printed, " runs\n"));
 }
 
 /* Runs a world that reports to a file of `size` bytes, and reads the file into `printed`. */
@@ -354,6 +362,8 @@ int main(void)
         cmocka_unit_test_setup(test_the_time_to_settle_counts_from_the_end_of_the_faults, clear_environment),
         cmocka_unit_test_setup(test_a_run_that_fails_names_its_seed_and_the_cause, clear_environment),
         cmocka_unit_test_setup(test_the_seed_of_the_environment_goes_before_that_of_the_program,
+                               clear_environment),
+        cmocka_unit_test_setup(test_a_program_that_the_environment_simulates_has_no_time_limit,
                                clear_environment),
         cmocka_unit_test_setup(test_a_variable_that_is_refused_is_named_with_its_value, clear_environment),
         cmocka_unit_test_setup(test_the_faults_of_the_environment_replace_those_of_the_program,

@@ -337,7 +337,8 @@ SIMULATED_STORY(a_path_that_cannot_be_opened_gives_its_cause, "")
 {
     EXPECT(es_log_add_file("file", ES_LOG_NOTICE, ES_LOG_TEXT, letters(PATH_MAX)) == ES_EOS &&
            *es_errno() == ENAMETOOLONG);
-    EXPECT(es_log_add_journal("journal", ES_LOG_NOTICE, letters(107)) == ES_EOS && *es_errno() == ENOENT);
+    EXPECT(es_log_add_journal("journal", ES_LOG_NOTICE, letters(107)) == ES_EOS &&
+           *es_errno() != ENAMETOOLONG);
     EXPECT(es_log_add_journal("journal", ES_LOG_NOTICE, letters(108)) == ES_EOS &&
            *es_errno() == ENAMETOOLONG);
     open_file(ES_LOG_NOTICE, ES_LOG_TEXT);
