@@ -1,5 +1,5 @@
-/* tests/backtrace/frame.c - each instruction of DWARF's call frame information, in functions that never run and on
- * a stack that the test fills. */
+/* tests/backtrace/frame.c - each instruction of DWARF's call frame information, in functions that never run
+ * and on a stack that the test fills. */
 #include "case.h"
 #include "tables.h"
 #include "backtrace/unwind.h"
@@ -35,9 +35,9 @@ static void test_only_whole_words_within_the_stack_are_read(void **state)
     __asm__(".pushsection .text\n.globl " #name "\n.hidden " #name "\n" #name ":\n.cfi_startproc\n" code \
             "\nnop\n.cfi_endproc\n.popsection")
 
-/* Each row has a name, instructions, and what a step finds when sp is at word 0 and fp at word 8: the words of the CFA,
- * of the return address, and of the saved fp (SAME: it is not saved). A CFA of 0: there is no step. Register 6 is
- * fp, 7 is sp, 16 the return address. */
+/* Each row has a name, instructions, and what a step finds when sp is at word 0 and fp at word 8: the words
+ * of the CFA, of the return address, and of the saved fp (SAME: it is not saved). A CFA of 0: there is no
+ * step. Register 6 is fp, 7 is sp, 16 the return address. */
 #define ROWS(X)                                                                                            \
     X(offset, "0x0e,32, 0x86,2, 0x83,3", 4, 3, 2)                                                          \
     X(offset_extended, "0x0e,32, 0x05,6,3, 0x05,16,2", 4, 2, 1)                                            \

@@ -1,4 +1,5 @@
-/* tests/base/log_format.c - each part of an event as text and as JSON, and the way of an event to its reader. */
+/* tests/base/log_format.c - each part of an event as text and as JSON, and the way of an event to its
+ * reader. */
 #include <errno.h>
 #include <fcntl.h>
 #include <time.h>

@@ -1,5 +1,5 @@
-/* sim_files.c - proves that the files of a simulated machine behave as those of Linux: modes, positions, status,
- * renaming, and what a power cut leaves. */
+/* sim_files.c - proves that the files of a simulated machine behave as those of Linux: modes, positions,
+ * status, renaming, and what a power cut leaves. */
 #include <limits.h>
 #include "simulated.h"
 

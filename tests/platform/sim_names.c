@@ -1,5 +1,5 @@
-/* sim_names.c - proves that addresses, ports, Unix names and datagrams of a simulated machine behave as those of
- * Linux. */
+/* sim_names.c - proves that addresses, ports, Unix names and datagrams of a simulated machine behave as those
+ * of Linux. */
 #include <sys/un.h>
 #include "simulated.h"
 
@@ -266,7 +266,8 @@ static void test_a_listener_that_closes_resets_those_that_wait_and_frees_its_por
 
 #define PATH "/tmp/engset-only-in-the-simulation"
 
-/* Calls bind() or connect() for a new socket. A name that begins with @ is abstract. Returns the socket, or -1. */
+/* Calls bind() or connect() for a new socket. A name that begins with @ is abstract. Returns the socket, or
+ * -1. */
 static int named(int (*call)(int, const struct sockaddr *, socklen_t), const char *name)
 {
     struct sockaddr_un a = {.sun_family = AF_UNIX};

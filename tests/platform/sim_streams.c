@@ -1,5 +1,5 @@
-/* sim_streams.c - proves that pipes and connections of a simulated machine, and waiting for them, behave as those
- * of Linux. */
+/* sim_streams.c - proves that pipes and connections of a simulated machine, and waiting for them, behave as
+ * those of Linux. */
 #include "simulated.h"
 #include "base/fail.h"
 #include "platform/poller.h"

@@ -1,5 +1,5 @@
-/* logger_thread.c - handlers and threads: a descriptor that is full, a thread that is no process, the end of the
- * node. */
+/* logger_thread.c - handlers and threads: a descriptor that is full, a thread that is no process, the end of
+ * the node. */
 #include <poll.h>
 #include <pthread.h>
 #include "logger.h"
