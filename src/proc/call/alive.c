@@ -87,7 +87,7 @@ bool es_is_alive(es_pid pid)
     struct esi_process *p = pid.node ? NULL : esi_process_slot(pid.id);
     es_term answer = es_from_atom(es_am_false);
     bool is_here = is_there(p, pid);
-    if (pid.id == self->id || (is_here && is_plainly_alive(p, pid.id))) {
+    if (es_pid_equal(pid, esi_process_pid(self)) || (is_here && is_plainly_alive(p, pid.id))) {
         answer = es_from_atom(es_am_true);
     } else if (is_here) {
         struct esi_message *request = esi_request_new(&alive_kind);
