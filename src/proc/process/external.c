@@ -151,15 +151,20 @@ static es_err decode_outside(struct esi_decoder *decoder, const uint8_t *bytes, 
     return error;
 }
 
-/* Decodes the term at `bytes`, which has no version byte. `*length`: its bytes. */
+/* Decodes the term at `bytes`, which has no version byte. `*length`: its bytes. With `length` NULL
+ * the term must have exactly `size` bytes. */
 static es_err decode_plain(struct esi_process *self, const uint8_t *bytes, size_t size, unsigned flags,
                            size_t *length, es_term *out)
 {
     struct esi_decoder decoder = {.new_atoms = flags & ES_NEW_ATOMS ? UINT32_MAX : 0};
-    size_t words;
-    es_err error = esi_decode_measure(&decoder, bytes, size, length, &words);
+    size_t used, words;
+    es_err error = esi_decode_measure(&decoder, bytes, size, &used, &words);
     if (error != ES_OK)
         return error;
+    if (length)
+        *length = used;
+    else if (used != size)
+        return ES_EINVAL;
     return self ? decode_own(self, &decoder, bytes, words, out) : decode_outside(&decoder, bytes, words, out);
 }
 
@@ -169,7 +174,7 @@ static es_err decode_compressed(struct esi_process *self, const uint8_t *bytes, 
 {
     if (size < sizeof(uint32_t))
         return ES_EINVAL;
-    size_t stream = size - sizeof(uint32_t), used,
+    size_t stream = size - sizeof(uint32_t),
            inner = (size_t)bytes[0] << 24 | (size_t)bytes[1] << 16 | (size_t)bytes[2] << 8 | bytes[3];
     if (inner > esi_uncompressed_max(stream))
         return ES_EINVAL;
@@ -178,9 +183,7 @@ static es_err decode_compressed(struct esi_process *self, const uint8_t *bytes, 
         return ES_ENOMEM;
     es_err error = esi_uncompress(bytes + sizeof(uint32_t), &stream, plain, inner);
     if (error == ES_OK)
-        error = decode_plain(self, plain, inner, flags, &used, out);
-    if (error == ES_OK && used != inner)
-        error = ES_EINVAL;
+        error = decode_plain(self, plain, inner, flags, NULL, out);
     esi_free(plain);
     *length = sizeof(uint32_t) + stream;
     return error;
