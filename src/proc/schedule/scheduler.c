@@ -124,6 +124,7 @@ static void go_on_to(struct esi_scheduler *s, uint64_t time_ns)
 {
     if (time_ns > esi_clock_now_ns())
         esi_sim_clock_advance_to(time_ns);
+    atomic_store_explicit(&esi_node.coarse_ns, esi_clock_now_ns(), memory_order_relaxed);
     esi_trace_mix(time_ns);
     esi_probe(CLOCK, time_ns, 0, 0);
     esi_scheduler_fire_timers(s, time_ns);
