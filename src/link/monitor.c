@@ -469,9 +469,9 @@ bool es_demonitor(es_ref monitor, int flags)
         esi_badarg(self, "demonitor");
     bool is_own = monitor.node == 0 && monitor.pid == self->id;
     bool was_there = is_own && esi_monitor_remove(self, monitor.id);
-    if (was_there)
+    if (is_own) /* a monitor of the caller itself has only its alias */
         esi_alias_demonitored(self, monitor.id);
-    else if (is_own && (flags & ES_DEMONITOR_FLUSH))
+    if (is_own && !was_there && (flags & ES_DEMONITOR_FLUSH))
         flush_down(self, monitor);
     esi_charge(self, 1);
     esi_leave();
