@@ -1,12 +1,18 @@
 /* far.c - proves links, monitors and exit signals between a local process and one of another node. The test
  * plays the other node: it calls the functions of link/far.h, and notes what esi_far_hooks is told. */
 #include <engset.h>
+#include "as_written.h"
 #include "ending.h"
 #include "quiet.h"
 #include "link/far.h"
 #include "proc/node/hooks.h"
 #include "proc/schedule/schedule.h"
 #include "term/atom.h"
+
+typedef struct {
+    int32_t number;
+} parcel;
+ES_STRUCT(parcel, number);
 
 ES_ATOMS(there, r, first, second, a_name);
 
@@ -306,6 +312,82 @@ CONNECTED(a_monitor_that_is_made_for_a_process_is_as_its_own)
     EXPECT(got_down(kept, p, r) && is_quiet());
 }
 
+/* ---- messages ---- */
+
+static int64_t waits_ms;
+
+static es_err note_send(es_term to, es_term message, int64_t timeout_ms)
+{
+    EXPECT(es_match(to, twin_of(carrier)) || es_match(to, ES_TUPLE(a_name, there)));
+    es_print(told.text, sizeof told.text, message);
+    waits_ms = timeout_ms;
+    return ES_EBUSY;
+}
+
+static es_err note_exit(es_pid to, es_term reason)
+{
+    return note_send(es_lend(to), es_lend(ES_TUPLE(es_am_EXIT, reason)), 0);
+}
+
+static void sends_in_all_ways(void)
+{
+    es_pid far = twin_of(carrier);
+    esi_far_hooks.send = note_send;
+    esi_far_hooks.send_exit = note_exit;
+    EXPECT(es_send(far, first) == ES_EBUSY && waits_ms == ES_INFINITY);
+    EXPECT_IN(told.text, "first");
+    EXPECT(es_send_exit(far, r) == ES_EBUSY);
+    EXPECT_IN(told.text, "{'EXIT',r}");
+    EXPECT(es_send(ES_AT(a_name, there), second) == ES_EBUSY && waits_ms == ES_INFINITY);
+    EXPECT_IN(told.text, "second");
+}
+
+CONNECTED(what_is_sent_to_another_node_has_the_wait_and_the_error_of_the_connection)
+{
+    sends_in_all_ways();
+    EXPECT(es_send_wait(ES_AT(a_name, there), first, 70) == ES_EBUSY && waits_ms == 70);
+    int64_t before = info_of(es_self()).memory_bytes;
+    parcel *gift = es_new(parcel);
+    gift->number = 7;
+    EXPECT(es_give(twin_of(carrier), gift) == ES_EBUSY && waits_ms == ES_INFINITY);
+    EXPECT_IN(told.text, "{parcel,7}");
+    EXPECT(info_of(es_self()).memory_bytes == before);
+}
+
+CASE(a_thread_that_is_no_process_sends_to_another_node_too, 1, "")
+{
+    story_begin(NULL);
+    assert_int_equal(es_node_start(&(es_options){.schedulers = 1}), ES_OK);
+    carrier = es_spawn(waits);
+    sends_in_all_ways();
+    story_notes.is_told = true;
+    story_check(es_node_stop(ES_INFINITY), "real node", 0);
+}
+
+static _Atomic(bool) is_computing;
+
+static UNCHECKED void computes(es_ref *alias)
+{
+    *alias = es_alias(ES_ALIAS_REPLY);
+    is_computing = true;
+    for (volatile bool goes_on = true; goes_on;) {
+    }
+}
+
+REAL_STORY(an_exit_signal_through_an_alias_ends_a_process_that_computes, 1, "")
+{
+    static es_ref alias;
+    for (int has_priority = 0; has_priority < 2; has_priority++) {
+        es_ref ref;
+        is_computing = false;
+        es_spawn_monitor(&ref, computes, &alias);
+        while (!is_computing)
+            es_sleep(1);
+        ARRIVES(esi_far_exit_to_alias(twin_of(es_self()), alias, es_lend(r), has_priority));
+        EXPECT_DOWN(ref, "r");
+    }
+}
+
 /* ---- without a cluster ---- */
 
 static void links_to_its_twin(void)
@@ -408,6 +490,9 @@ int main(void)
         cmocka_unit_test(another_node_is_told_of_a_monitor_and_of_its_removal),
         cmocka_unit_test(a_monitor_gives_the_reason_of_the_other_node_or_noconnection),
         cmocka_unit_test(a_monitor_that_is_made_for_a_process_is_as_its_own),
+        cmocka_unit_test(what_is_sent_to_another_node_has_the_wait_and_the_error_of_the_connection),
+        cmocka_unit_test(a_thread_that_is_no_process_sends_to_another_node_too),
+        cmocka_unit_test(an_exit_signal_through_an_alias_ends_a_process_that_computes),
         cmocka_unit_test(without_a_cluster_a_link_or_monitor_gives_noconnection),
         cmocka_unit_test(nothing_for_a_pid_of_another_node_reaches_the_local_process_with_its_number),
         cmocka_unit_test(a_pid_of_another_node_is_not_taken_for_the_local_process_with_its_number),

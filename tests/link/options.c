@@ -3,6 +3,7 @@
 #include <engset.h>
 #include "ending.h"
 #include "quiet.h"
+#include "base/fail.h"
 
 ES_ATOMS(r, first, second, gone, n1, n2, n3);
 
@@ -161,6 +162,34 @@ SHORT_STORY(of_two_exit_signals_the_first_gives_the_reason)
     es_send_exit(p, ES_LIST(first));
     es_send_exit(p, second);
     EXPECT_DOWN(ref, "[first]");
+}
+
+static void exits_short_of_memory(const uint64_t *fails_at)
+{
+    EXPECT(got(go));
+    esi_fail_after(*fails_at);
+    es_exit(ES_TUPLE(r, 1));
+}
+
+SHORT_STORY(without_memory_for_a_reason_links_and_monitors_get_system_limit)
+{
+    static uint64_t fails_at;
+    es_trap_exit(true);
+    for (fails_at = 1; fails_at < 5; fails_at++) {
+        es_pid p = es_spawn_link(exits_short_of_memory, &fails_at);
+        es_monitor(p);
+        es_monitor(p);
+        es_send(p, go);
+        let_all_run();
+        bool has_failed = esi_fail_stop();
+        int without_reason = 0;
+        for (int i = 0; i < 3; i++) {
+            es_term message = take_next(), reason = es_tuple_get(message, es_tuple_size(message) - 1);
+            without_reason += es_is(reason, es_am_system_limit);
+            EXPECT(es_is(reason, es_am_system_limit) || es_match(reason, ES_TUPLE(r, 1)));
+        }
+        EXPECT(has_failed || without_reason == 0);
+    }
 }
 
 /* ---- names and groups ---- */
@@ -334,6 +363,7 @@ int main(void)
         cmocka_unit_test(both_sides_count_links_and_monitors_up_and_down),
         cmocka_unit_test(a_process_that_kills_itself_ends_at_once),
         cmocka_unit_test(of_two_exit_signals_the_first_gives_the_reason),
+        cmocka_unit_test(without_memory_for_a_reason_links_and_monitors_get_system_limit),
         cmocka_unit_test(a_list_of_names_is_cut_at_its_room_and_counts_all),
         cmocka_unit_test(each_of_many_atoms_can_be_a_name),
         cmocka_unit_test(a_process_that_lost_its_name_shows_none_and_takes_none_along),

@@ -154,6 +154,31 @@ static void test_a_signal_that_was_sent_ends_the_os_process_as_any_other(void **
     assert_has(outcome.dump, "rule: rule 1");
 }
 
+static int raised;
+
+static void raise_one(void)
+{
+    raise(raised);
+}
+
+static void test_the_dump_names_each_signal(void **state)
+{
+    static const struct {
+        int number;
+        const char *cause;
+    } signals[] = {{SIGBUS, "cause: SIGBUS\n"},
+                   {SIGFPE, "cause: SIGFPE\n"},
+                   {SIGILL, "cause: SIGILL\n"},
+                   {SIGTRAP, "cause: SIGTRAP\n"}};
+    (void)state;
+    for (size_t i = 0; i < sizeof signals / sizeof *signals; i++) {
+        raised = signals[i].number;
+        run_to_its_end(raise_one);
+        assert_ended_by(raised);
+        assert_has(outcome.dump, signals[i].cause);
+    }
+}
+
 static void break_an_invariant(void)
 {
     esi_assert(1 + 1 == 3);
@@ -302,6 +327,7 @@ int main(void)
         cmocka_unit_test(without_space_for_the_dump_the_node_ends_all_the_same),
         cmocka_unit_test(test_an_abort_ends_the_node_with_a_dump),
         cmocka_unit_test(test_a_signal_that_was_sent_ends_the_os_process_as_any_other),
+        cmocka_unit_test(test_the_dump_names_each_signal),
         cmocka_unit_test(test_a_broken_invariant_is_the_cause_in_the_dump),
         cmocka_unit_test(test_a_failed_assertion_outside_of_processes_ends_the_os_process),
         cmocka_unit_test(a_part_of_the_dump_that_cannot_be_read_is_left_out),

@@ -128,6 +128,22 @@ CASE(a_halt_writes_what_is_buffered_and_runs_no_function_of_atexit, 1, "")
     assert_string_equal(said, "buffered");
 }
 
+/* ---- fork() ---- */
+
+REAL_STORY(a_copy_that_a_process_forked_ends_with_70_when_it_calls_the_runtime, 1, "")
+{
+    int status = 0;
+    pid_t copy = fork();
+    if (copy == 0) {
+        close(STDERR_FILENO);
+        es_trap_exit(true);
+        _exit(0);
+    }
+    while (copy > 0 && waitpid(copy, &status, WNOHANG) == 0)
+        es_sleep(1);
+    EXPECT(WIFEXITED(status) && WEXITSTATUS(status) == 70);
+}
+
 /* ---- faults ---- */
 
 static UNCHECKED void reads(void *address)
@@ -176,6 +192,7 @@ int main(void)
         cmocka_unit_test(after_a_node_each_signal_has_the_action_that_the_program_gave_it_last),
         cmocka_unit_test(a_node_beside_the_program_leaves_the_signals_that_stop_it_alone),
         cmocka_unit_test(a_halt_writes_what_is_buffered_and_runs_no_function_of_atexit),
+        cmocka_unit_test(a_copy_that_a_process_forked_ends_with_70_when_it_calls_the_runtime),
         cmocka_unit_test(a_read_behind_the_end_of_a_mapped_file_ends_the_process_with_sigbus),
         cmocka_unit_test(a_breakpoint_without_a_debugger_ends_the_process_with_sigtrap),
     };

@@ -133,6 +133,39 @@ SHORT_STORY(a_big_stack_has_at_most_64_mib)
     EXPECT_IN(es_last_detail(), "uninterrupted: ");
 }
 
+static void drops_a_message(void)
+{
+    es_term message;
+    es_send(es_self(), ES_TUPLE(r, 1));
+    es_receive {
+        es_case(&message)
+            es_drop(message);
+    }
+}
+
+SHORT_STORY(a_process_frees_neither_a_message_nor_the_builder_of_another)
+{
+    es_ref ref;
+    es_spawn_monitor(&ref, drops_a_message);
+    EXPECT(got_down(ref, ES_ANY, ES_TUPLE(es_am_not_owner, ES_ANY)));
+    EXPECT_END("{badarg,builder_free}", es_builder_free, es_builder_new());
+}
+
+static void is_never_run(void *unused)
+{
+    (void)unused;
+    EXPECT(!"it ran");
+}
+
+REAL_STORY(a_process_neither_runs_a_node_nor_blocks_for_a_process, 1, "")
+{
+    EXPECT(es_run(is_never_run, NULL, NULL) == 70);
+    EXPECT(es_run_simulated(1, is_never_run, NULL, NULL, NULL) == 70);
+    EXPECT(es_wait_process(es_self(), 0, NULL) == ES_EINVAL && es_last_error() == ES_EINVAL);
+    EXPECT_IN(es_last_detail(), "use es_monitor()");
+    EXPECT(es_loop_step(0) == ES_EINVAL && es_loop_fd() == ES_EINVAL);
+}
+
 /* ---- without a node ---- */
 
 static const es_pid some_pid = {.id = 5};
@@ -241,6 +274,13 @@ ON_A_NODE(a_wrong_argument_in_another_thread_is_an_error)
     assert_int_equal(es_send_exit(p, ES_ANY), ES_EINVAL);
     assert_int_equal(es_reply_to(es_lend(ES_T(7)), pong), ES_EINVAL);
     assert_true(es_is_none(answer) && !es_is_alive(far));
+}
+
+ON_A_NODE(no_second_node_runs_beside_one_that_was_started)
+{
+    assert_int_equal(es_run(is_never_run, NULL, NULL), 70);
+    assert_int_equal(es_run_simulated(1, is_never_run, NULL, NULL, NULL), 70);
+    assert_true(es_is_alive(es_spawn(waits)));
 }
 
 ON_A_NODE(another_thread_spawns_without_link_and_monitor)
@@ -357,11 +397,15 @@ int main(void)
         cmocka_unit_test(a_wrong_argument_ends_the_caller_with_the_name_of_the_function),
         cmocka_unit_test(each_option_of_a_spawn_is_valid_up_to_its_limit),
         cmocka_unit_test(a_big_stack_has_at_most_64_mib),
+        cmocka_unit_test(a_process_frees_neither_a_message_nor_the_builder_of_another),
+        cmocka_unit_test(a_process_neither_runs_a_node_nor_blocks_for_a_process),
         cmocka_unit_test(without_a_node_a_call_of_any_thread_is_refused_by_its_name),
         cmocka_unit_test(without_a_node_there_is_no_process_name_or_member),
         cmocka_unit_test_setup_teardown(a_call_for_processes_does_nothing_in_another_thread, start_node,
                                         stop_node),
         cmocka_unit_test_setup_teardown(a_wrong_argument_in_another_thread_is_an_error, start_node,
+                                        stop_node),
+        cmocka_unit_test_setup_teardown(no_second_node_runs_beside_one_that_was_started, start_node,
                                         stop_node),
         cmocka_unit_test_setup_teardown(another_thread_spawns_without_link_and_monitor, start_node,
                                         stop_node),

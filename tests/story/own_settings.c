@@ -133,6 +133,44 @@ SHORT_STORY(a_process_gets_the_stack_that_it_asked_for_each_time)
     EXPECT_END("normal", uses_a_big_stack_twice);
 }
 
+static UNCHECKED void hibernates_above_an_array(void)
+{
+    volatile uint8_t bytes[20000];
+    for (size_t i = 0; i < sizeof bytes; i++)
+        bytes[i] = (uint8_t)i;
+    for (int round = 0; round < 2; round++) {
+        es_send_after(10, es_self(), ping);
+        es_hibernate();
+        EXPECT(there_is(ping));
+    }
+    size_t same = 0;
+    for (size_t i = 0; i < sizeof bytes; i++)
+        same += bytes[i] == (uint8_t)i;
+    EXPECT(same == sizeof bytes);
+}
+
+SHORT_STORY(a_deep_stack_is_as_before_after_a_hibernation)
+{
+    EXPECT_END("normal", hibernates_above_an_array);
+}
+
+static void becomes_in_its_end(void *unused)
+{
+    (void)unused;
+    es_become(waits);
+}
+
+static void exits_with_a_destructor_that_becomes(void)
+{
+    EXPECT(es_own(NULL, becomes_in_its_end) == ES_OK);
+    es_exit(r);
+}
+
+SHORT_STORY(a_process_that_ends_does_not_become_another_function)
+{
+    EXPECT_END("r", exits_with_a_destructor_that_becomes);
+}
+
 /* ---- time-outs ---- */
 
 /* Expects that a receive without a message waits `time_ms`. */
@@ -308,6 +346,8 @@ int main(void)
         cmocka_unit_test(a_signal_mask_is_taken_off_the_thread_at_a_wait_and_at_the_end),
         cmocka_unit_test(a_wrong_change_of_the_signal_mask_fails_as_in_the_c_library),
         cmocka_unit_test(a_process_gets_the_stack_that_it_asked_for_each_time),
+        cmocka_unit_test(a_deep_stack_is_as_before_after_a_hibernation),
+        cmocka_unit_test(a_process_that_ends_does_not_become_another_function),
         cmocka_unit_test(a_wait_that_ended_early_does_not_change_the_next_time_out),
         cmocka_unit_test(the_longest_time_out_does_not_wrap),
         cmocka_unit_test(a_message_ends_a_hibernation_and_not_a_sleep),

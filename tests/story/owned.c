@@ -249,80 +249,6 @@ SHORT_STORY(a_process_that_reacts_can_become_one_with_a_stack)
     EXPECT_RAN("f");
 }
 
-/* ---- locks ---- */
-
-static es_mutex locks[2];
-
-static void notes_under_the_lock(char *letter)
-{
-    EXPECT(es_mutex_lock(&locks[0]) == ES_OK);
-    note(letter);
-    EXPECT(es_mutex_unlock(&locks[0]) == ES_OK);
-}
-
-SHORT_STORY(a_lock_goes_to_the_longest_waiter_whichever_waiter_ends)
-{
-    static char letters[] = "abcd";
-    static const char *const orders[] = {"bcd", "acd", "abd"};
-    for (int ends = 0; ends < 3; ends++) {
-        es_pid pids[4];
-        EXPECT(es_mutex_lock(&locks[0]) == ES_OK);
-        for (int i = 0; i < 4; i++) {
-            if (i == 3)
-                es_send_exit(pids[ends], r);
-            let_all_run();
-            pids[i] = es_spawn(notes_under_the_lock, &letters[i]);
-            let_all_run();
-        }
-        EXPECT(es_mutex_unlock(&locks[0]) == ES_OK);
-        let_all_run();
-        EXPECT_RAN(orders[ends]);
-    }
-}
-
-static void leaves_one_of_two_locked(void)
-{
-    EXPECT(es_mutex_lock(&locks[0]) == ES_OK && es_mutex_unlock(&locks[1]) == ES_EINVAL);
-    EXPECT(es_mutex_lock(&locks[1]) == ES_OK && es_mutex_unlock(&locks[0]) == ES_OK);
-}
-
-SHORT_STORY(of_two_locks_only_the_one_that_was_held_at_the_end_tells_of_it_once)
-{
-    EXPECT_END("normal", leaves_one_of_two_locked);
-    for (int i = 0; i < 4; i++) {
-        EXPECT(es_mutex_lock(&locks[i % 2]) == (i == 1 ? ES_ECLOSED : ES_OK));
-        EXPECT(es_mutex_unlock(&locks[i % 2]) == ES_OK);
-    }
-}
-
-SHORT_STORY(a_waiter_that_ends_as_it_gets_the_lock_has_not_touched_the_data)
-{
-    EXPECT(es_mutex_lock(&locks[0]) == ES_OK);
-    es_pid p = es_spawn(notes_under_the_lock, (char *)"a");
-    let_all_run();
-    es_send_exit(p, r);
-    EXPECT(es_mutex_unlock(&locks[0]) == ES_OK);
-    EXPECT(es_mutex_lock(&locks[0]) == ES_OK && es_mutex_unlock(&locks[0]) == ES_OK);
-    EXPECT_RAN("");
-}
-
-static void locks_and_ends(void *unused)
-{
-    (void)unused;
-    es_mutex_lock(&locks[0]);
-}
-
-CASE(a_thread_gets_the_errors_of_a_lock_as_a_process_does, 1, "")
-{
-    assert_int_equal(es_run_simulated(1, locks_and_ends, NULL, NULL, NULL), 0);
-    assert_int_equal(es_mutex_unlock(&locks[0]), ES_EINVAL);
-    assert_int_equal(es_mutex_lock(&locks[0]), ES_ECLOSED);
-    assert_int_equal(es_mutex_lock(&locks[0]), ES_EDEADLK);
-    assert_int_equal(es_mutex_unlock(&locks[0]), ES_OK);
-    assert_int_equal(es_mutex_lock(&locks[0]), ES_OK);
-    assert_int_equal(es_mutex_unlock(&locks[0]), ES_OK);
-}
-
 /* ---- memory ---- */
 
 static void echoes(void)
@@ -501,10 +427,6 @@ int main(void)
         cmocka_unit_test(an_exit_during_the_end_leaves_the_reason_as_it_is),
         cmocka_unit_test(becoming_frees_the_message_in_hand_and_the_last_argument),
         cmocka_unit_test(a_process_that_reacts_can_become_one_with_a_stack),
-        cmocka_unit_test(a_lock_goes_to_the_longest_waiter_whichever_waiter_ends),
-        cmocka_unit_test(of_two_locks_only_the_one_that_was_held_at_the_end_tells_of_it_once),
-        cmocka_unit_test(a_waiter_that_ends_as_it_gets_the_lock_has_not_touched_the_data),
-        cmocka_unit_test(a_thread_gets_the_errors_of_a_lock_as_a_process_does),
         cmocka_unit_test(each_way_to_get_a_term_is_counted_until_the_term_is_dropped),
         cmocka_unit_test(answers_that_the_caller_does_not_get_leave_no_memory),
         cmocka_unit_test(a_struct_is_counted_as_long_as_it_is_owned_in_either_form),

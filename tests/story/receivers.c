@@ -1,6 +1,7 @@
 /* receivers.c - each kind of receiver for each way to send, what a failure says, and receives with many
  * clauses. */
 #include <engset.h>
+#include "as_written.h"
 #include "ending.h"
 #include "quiet.h"
 
@@ -8,6 +9,11 @@ typedef struct {
     int32_t number;
 } parcel;
 ES_STRUCT(parcel, number);
+
+typedef struct {
+    int32_t number;
+} letter;
+ES_STRUCT(letter, number);
 
 ES_ATOMS(r, a_name, nobody, ping, pong, filler);
 
@@ -120,6 +126,26 @@ SHORT_STORY(a_limit_counts_messages_by_name_and_structs_and_dropping_frees_them)
         EXPECT(info_of(p).messages == 2 && info_of(p).memory_bytes == full.memory_bytes);
         EXPECT(es_unregister(a_name) == ES_OK);
     }
+}
+
+static _Atomic(bool) is_computing;
+
+static UNCHECKED void computes(void)
+{
+    is_computing = true;
+    for (volatile bool goes_on = true; goes_on;) {
+    }
+}
+
+REAL_STORY(a_message_too_many_ends_a_receiver_that_computes, 1, "")
+{
+    es_ref ref;
+    es_pid p = es_spawn_opt(ES_WITH(.monitor = &ref, .message_limit = 1), computes);
+    while (!is_computing)
+        es_sleep(1);
+    es_send(p, ping);
+    es_send(p, ping);
+    EXPECT_DOWN(ref, "message_limit");
 }
 
 /* ---- calls ---- */
@@ -361,6 +387,39 @@ SHORT_STORY(messages_with_priority_keep_their_order_when_some_are_taken)
     EXPECT_NEXT(9);
 }
 
+SHORT_STORY(a_struct_in_a_long_mailbox_is_found_in_either_form_and_by_its_type_alone)
+{
+    es_atom name = {0};
+    EXPECT(es_atom_make("parcel", 6, &name) == ES_OK);
+    fill_mailbox();
+    for (int i = 1; i <= 3; i++) {
+        parcel *sent = es_new(parcel);
+        sent->number = i;
+        es_give(es_self(), sent);
+    }
+    es_give(es_self(), es_new(letter));
+    es_receive {
+        es_case_struct(letter, in)
+            EXPECT(in->number == 0);
+    }
+    EXPECT(there_is(ES_TUPLE(name, 3)) && there_is(ES_TUPLE(name, 1)));
+    es_receive {
+        es_case_struct(parcel, in)
+            EXPECT(in->number == 2);
+    }
+    EXPECT(!there_is(ES_TUPLE(name, ES_ANY)) && info_of(es_self()).messages == 100);
+}
+
+SHORT_STORY(a_reference_that_is_the_whole_message_is_found_in_a_long_mailbox)
+{
+    es_ref older = es_make_ref();
+    es_send(es_self(), older);
+    fill_mailbox();
+    es_ref newer = es_make_ref();
+    es_send(es_self(), newer);
+    EXPECT(there_is(newer) && there_is(older));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -371,6 +430,7 @@ int main(void)
         cmocka_unit_test(a_process_never_waits_for_room_in_its_own_mailbox),
         cmocka_unit_test(senders_get_room_in_the_order_in_which_they_began_to_wait),
         cmocka_unit_test(a_limit_counts_messages_by_name_and_structs_and_dropping_frees_them),
+        cmocka_unit_test(a_message_too_many_ends_a_receiver_that_computes),
         cmocka_unit_test(a_call_reaches_a_name_on_its_own_node_and_not_that_of_another),
         cmocka_unit_test(a_call_that_fails_names_server_and_cause),
         cmocka_unit_test(calls_can_be_answered_in_any_order_and_the_first_answer_counts),
@@ -382,6 +442,8 @@ int main(void)
         cmocka_unit_test(the_first_message_after_a_reference_is_found_when_older_ones_are_gone),
         cmocka_unit_test(a_tuple_that_does_not_fit_a_struct_stays_for_other_clauses),
         cmocka_unit_test(messages_with_priority_keep_their_order_when_some_are_taken),
+        cmocka_unit_test(a_struct_in_a_long_mailbox_is_found_in_either_form_and_by_its_type_alone),
+        cmocka_unit_test(a_reference_that_is_the_whole_message_is_found_in_a_long_mailbox),
     };
     setenv("ES_REPORTS", "0", 1); /* the places in reports take long to find */
     be_quiet();

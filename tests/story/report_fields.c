@@ -163,6 +163,18 @@ REPORTED(a_report_shows_a_struct_by_its_type)
     EXPECT_FIELD("next message", "parcel");
 }
 
+static void crashes_with_metadata(void)
+{
+    EXPECT(es_log_metadata("user", "ann") == ES_OK && es_log_metadata("order", "7") == ES_OK);
+    crashes_when_told();
+}
+
+REPORTED(a_report_shows_the_metadata_of_the_process)
+{
+    crash(es_spawn(crashes_with_metadata));
+    EXPECT_FIELD("metadata", "user=ann order=7");
+}
+
 /* ---- the processes that are told ---- */
 
 REPORTED(a_report_counts_links_and_monitors_and_names_three_processes)
@@ -402,6 +414,7 @@ int main(void)
         cmocka_unit_test(a_report_shows_the_message_in_hand_apart_from_those_that_wait),
         cmocka_unit_test(a_report_shows_no_message_of_a_sensitive_process),
         cmocka_unit_test(a_report_shows_a_struct_by_its_type),
+        cmocka_unit_test(a_report_shows_the_metadata_of_the_process),
         cmocka_unit_test(a_report_counts_links_and_monitors_and_names_three_processes),
         cmocka_unit_test(each_misuse_has_its_hint),
         cmocka_unit_test(an_answer_that_does_not_match_is_reported_with_the_server),

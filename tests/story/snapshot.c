@@ -357,6 +357,29 @@ CASE(random_numbers_of_a_simulated_world_follow_its_seed, 1, "")
     assert_true(numbers[0][0] != numbers[0][1] && numbers[0][0] != numbers[2][0]);
 }
 
+static char logged[400];
+
+static void keep_line(int level, const char *line, size_t length)
+{
+    if (level == ESI_LOG_ERROR)
+        snprintf(logged, sizeof logged, "%.*s", (int)length, line);
+}
+
+static void calls_a_free_name(void *unused)
+{
+    (void)unused;
+    es_call(a_name, ping, 10);
+}
+
+CASE(the_log_has_the_failed_call_that_ended_the_first_process, 1, "")
+{
+    esi_log_set_sink(keep_line);
+    int status = es_run_simulated(1, calls_a_free_name, NULL, NULL, NULL);
+    esi_log_set_sink(quiet_line);
+    assert_int_equal(status, 1);
+    assert_non_null(strstr(logged, "noproc (call: a_name: no such process, or it has ended)"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -379,6 +402,7 @@ int main(void)
         cmocka_unit_test(a_node_with_a_wrong_option_does_not_start_and_the_next_one_does),
         cmocka_unit_test(the_status_of_a_node_says_how_its_first_process_ended),
         cmocka_unit_test(random_numbers_of_a_simulated_world_follow_its_seed),
+        cmocka_unit_test(the_log_has_the_failed_call_that_ended_the_first_process),
     };
     setenv("ES_REPORTS", "0", 1); /* the places in reports take long to find */
     be_quiet();
