@@ -166,6 +166,10 @@ ES_API es_err es_cancel_timer_async(es_ref timer, bool info);
 /* Returns the milliseconds that are left, or ES_ENOTFOUND. Any thread. Source: erlang:read_timer/1. */
 ES_API int64_t es_read_timer(es_ref timer);
 
+/* Returns how many timers of this node have neither fired nor been cancelled. Time-outs of waiting processes
+ * do not count. It visits each timer, and other timers are late meanwhile. Any thread. */
+ES_API int64_t es_timer_count(void);
+
 /* Does nothing. Each object refers to it, so that a static link includes links, monitors, names and timers:
  * the linker takes from libengset.a only what an object refers to, and spawning with a link, a name or a
  * monitor finds them through a table (proc/process/process.h). */

@@ -285,6 +285,25 @@ int64_t es_read_timer(es_ref timer)
     return left;
 }
 
+int64_t es_timer_count(void)
+{
+    struct esi_process *self = esi_enter();
+    int64_t count = 0;
+    if (!self && !esi_outside_enter())
+        return 0;
+    for (unsigned wheel = 0; wheel < (unsigned)esi_node.scheduler_count; wheel++) {
+        esi_wheel_lock(wheel);
+        for (uint32_t slot = 0; esi_book_next(&wheels[wheel].book, &slot);)
+            count++;
+        esi_wheel_unlock(wheel);
+    }
+    if (self)
+        esi_leave();
+    else
+        esi_outside_leave();
+    return count;
+}
+
 /* ------------------------------------------------------------ ends */
 
 /* Removes one timer for `receiver` from that wheel. One at a time, so that no thread waits long for the lock.

@@ -228,6 +228,17 @@ STORY(a_timer_can_be_read, "TMR-12")
     EXPECT(es_read_timer(timer) == ES_ENOTFOUND);
 }
 
+STORY(timers_are_counted_until_they_fire_or_are_cancelled, "")
+{
+    const int64_t before = es_timer_count();
+    es_ref first = es_send_after(LONG_MS, es_self(), tick), second = es_send_after(LONG_MS, es_self(), tick);
+    es_send_after(1, es_self(), tick);
+    es_receive
+        es_case(tick) EXPECT(es_timer_count() == before + 2);
+    EXPECT(es_cancel_timer(first) > 0 && es_timer_count() == before + 1);
+    EXPECT(es_cancel_timer(second) > 0 && es_timer_count() == before);
+}
+
 /* Starts `count` timers of 0 to `longest_ms`, and checks that none fires early. */
 static void measures(long count, int64_t longest_ms)
 {
@@ -529,6 +540,7 @@ int main(void)
         cmocka_unit_test(a_timer_is_gone_when_its_receiver_ends),
         cmocka_unit_test(a_timer_outlives_the_process_that_started_it),
         cmocka_unit_test(a_timer_can_be_read),
+        cmocka_unit_test(timers_are_counted_until_they_fire_or_are_cancelled),
         cmocka_unit_test(a_timer_never_fires_early),
         cmocka_unit_test(of_cancel_and_fire_exactly_one_happens),
         cmocka_unit_test(each_of_many_timers_fires_or_is_cancelled_or_goes_with_its_receiver),
