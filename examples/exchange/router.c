@@ -11,6 +11,8 @@
 
 ES_ATOMS(find, registrar, directory, begun, board, shut);
 
+enum { LONG_QUEUE = 100, LONG_WAIT_NS = 250000000 };
+
 typedef struct {
     bool is_closed; /* no new calls: the exchange is about to end */
 } router;
@@ -150,11 +152,23 @@ static bool is_acceptable(const struct sip_message *m)
     return false;
 }
 
+/* When the exchange is too slow, telephones repeat their messages, and that makes it slower still. So the
+ * calls that exist come first: a new one that has waited for half of SIP's pause is dropped, and its caller
+ * asks again, less and less often. */
+static bool is_too_much(const parcel *p)
+{
+    const struct sip_message *m = parcel_message(p);
+    es_info me;
+    return m->status == 0 && m->method == SIP_INVITE && !m->at[SIP_TO_TAG] &&
+           es_now_ns() - p->arrived_ns > LONG_WAIT_NS && es_process_info(es_self(), &me) &&
+           me.messages > LONG_QUEUE;
+}
+
 static void on_message(const router *self, parcel *p)
 {
     const struct sip_message *m = parcel_message(p);
     struct sip_replaces wanted;
-    if (m->status == 0 && !is_acceptable(m)) {
+    if (is_too_much(p) || (m->status == 0 && !is_acceptable(m))) {
         es_free(p);
         return;
     }

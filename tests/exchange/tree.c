@@ -10,7 +10,7 @@
 #include "story.h"
 
 ES_ATOMS(port, uas_port, quiet, find, fetch, crash, farewells, keeper, journal, board, registrar, directory,
-         router, listener, noted);
+         router, listener, noted, shut);
 ES_ATOM(log_, "log");
 ES_ATOM(named_exchange, "exchange");
 
@@ -313,6 +313,35 @@ REAL_STORY(a_process_that_is_killed_comes_back_and_calls_go_on, 1, "")
     close_exchange();
 }
 
+/* ------------------------------------------------------------ overload */
+
+/* A REGISTER and many INVITEs have waited for the router for a second. */
+REAL_STORY(an_exchange_that_is_behind_drops_new_calls_and_nothing_else, 1, "")
+{
+    enum { INVITES = 400 };
+    char id[24];
+    int begun = 0;
+    open_exchange();
+    EXPECT(es_suspend(es_whereis(router)) == ES_OK);
+    for (int i = -1; i < INVITES; i++) {
+        snprintf(id, sizeof id, "%d@here", i);
+        parcel *p = new_parcel(i < 0 ? SIP_REGISTER : SIP_INVITE, id);
+        p->arrived_ns = es_now_ns() - 1000000000;
+        exchange_give(router, p);
+    }
+    EXPECT(es_resume(es_whereis(router)) == ES_OK);
+    es_drop(exchange_ask(router, shut));
+    for (int i = 0; i < INVITES; i++) {
+        snprintf(id, sizeof id, "%d@here", i);
+        begun += !es_pid_is_none(process_with(id));
+    }
+    EXPECT(begun > 0 && begun < INVITES / 2);
+    await_members(exchange_legs, 2 * (int64_t)begun);
+    while (bytes_kept() == 0)
+        es_sleep(1);
+    close_exchange();
+}
+
 int main(void)
 {
     int fd = mkstemp(journal_path);
@@ -324,6 +353,7 @@ int main(void)
         cmocka_unit_test(the_directory_asks_for_all_that_it_has_forgotten),
         cmocka_unit_test(no_line_is_lost_with_the_journal),
         cmocka_unit_test(a_process_that_is_killed_comes_back_and_calls_go_on),
+        cmocka_unit_test(an_exchange_that_is_behind_drops_new_calls_and_nothing_else),
     };
     int failed = fd < 0 ? 1 : cmocka_run_group_tests(tests, NULL, NULL);
     close(fd);
