@@ -7,10 +7,11 @@
  * When the keeper itself has crashed it reads the file, and asks all for what they have: what was in its
  * mailbox is lost. */
 #include "exchange.h"
+#include "saved.h"
 #include "site.h"
 #include "store.h"
 
-ES_ATOMS(keep, fetch, registrar, board, hand_over, old_calls, declare, keeper, folder);
+ES_ATOMS(keep, fetch, registrar, board, hand_over, keeper, folder);
 
 enum { TOGETHER_MAX = 256, COMPLAIN_S = 60, WRITTEN_MAX = 16 * STORE_LINE_MAX };
 
@@ -104,6 +105,55 @@ static const char *read_file(keeper_state *self)
                                   : NULL;
 }
 
+/* ---- dialogs ---- */
+
+static bool is_too_old(const struct store_entry *entry, const void *now_s)
+{
+    return saved_is_dialog(entry->line) &&
+           saved_dialog_since_s(store_entry_text(entry)) + exchange->times.call_max_ms / 1000 <=
+               *(const int64_t *)now_s;
+}
+
+static bool is_partner(const struct store_entry *entry, const void *of)
+{
+    return entry && entry != of && saved_is_dialog(entry->line) &&
+           saved_are_of_one_call(store_entry_text(entry), store_entry_text(of));
+}
+
+static const struct store_entry *dialog_with(keeper_state *self, const char *call_id)
+{
+    char name[SAVED_NAME_MAX];
+    saved_dialog_name(call_id, name);
+    return store_find(&self->store, es_bytes(name, strlen(name)));
+}
+
+/* The other dialog of the call, or NULL. Its Call-ID follows from `call_id`, unless the call was
+ * transferred. */
+static const struct store_entry *partner_of(keeper_state *self, const struct store_entry *dialog,
+                                            const char *call_id)
+{
+    char other[SIP_CALL_ID_MAX];
+    const struct store_entry *found =
+        strlen(call_id) > strlen("b.") ? dialog_with(self, call_id + strlen("b.")) : NULL;
+    for (int i = 0; !is_partner(found, dialog) && leg_call_id(call_id, i, other); i++)
+        found = dialog_with(self, other);
+    return is_partner(found, dialog) ? found : store_search(&self->store, is_partner, dialog);
+}
+
+static es_bin line_of(const struct store_entry *entry)
+{
+    return entry ? es_bytes(entry->line, strlen(entry->line)) : es_bytes("", 0);
+}
+
+/* {Line, Line of the partner}; the line of a dialog that is not there is empty. */
+static es_answer answer_dialogs(keeper_state *self, es_bin wanted)
+{
+    char call_id[SIP_CALL_ID_MAX];
+    snprintf(call_id, sizeof call_id, "%.*s", (int)wanted.size, (const char *)wanted.data);
+    const struct store_entry *dialog = dialog_with(self, call_id);
+    return es_reply(ES_TUPLE(line_of(dialog), line_of(dialog ? partner_of(self, dialog, call_id) : NULL)));
+}
+
 /* ---- what it is told ---- */
 
 static void ask_for_all(void)
@@ -111,7 +161,7 @@ static void ask_for_all(void)
     int64_t count;
     es_pid *legs = exchange_members(exchange_legs, &count);
     for (int64_t i = 0; i < count; i++)
-        es_send(legs[i], declare);
+        es_send(legs[i], hand_over);
     es_free(legs);
     es_cast(registrar, hand_over);
     es_cast(board, hand_over);
@@ -125,6 +175,7 @@ static es_answer keeper_init(keeper_state *self, es_term args)
     self->figures = es_keep(es_bytes("", 0));
     if (site_path("store", self->path)) {
         const char *what = read_file(self);
+        store_sweep(&self->store, is_too_old, &(int64_t){site_wall_ms() / 1000});
         if (what || !write_anew(self)) {
             es_log(ES_LOG_ERROR, "%s", what ? what : es_last_detail());
             return es_stop(ES_TUPLE(es_am_error, folder));
@@ -161,14 +212,16 @@ static es_answer keeper_cast(keeper_state *self, es_term message)
 
 static es_answer keeper_call(keeper_state *self, es_term request, es_from from)
 {
-    const bool is_for_registrar = es_match(request, ES_TUPLE(fetch, registrar));
+    es_bin call_id;
     size_t length;
     (void)from;
     if (es_match(request, ES_TUPLE(fetch, board)))
         return es_with_timeout(es_reply(self->figures), 0);
-    if (!is_for_registrar && !es_match(request, ES_TUPLE(fetch, old_calls)))
+    if (es_match(request, ES_TUPLE(fetch, &call_id)))
+        return es_with_timeout(answer_dialogs(self, call_id), 0);
+    if (!es_match(request, ES_TUPLE(fetch, registrar)))
         return es_unknown(request);
-    char *all = store_list(&self->store, is_for_registrar ? "user " : "dialog ", &length);
+    char *all = store_list(&self->store, "user ", &length);
     es_answer answer = es_reply(es_bytes(all, length));
     es_free(all);
     return es_with_timeout(answer, 0);

@@ -12,7 +12,7 @@
 #include "talks.h"
 
 ES_ATOMS(serve, crash, declare, directory, router, releasing, released, in, out, farewell, refusal, stands,
-         tick);
+         tick, hand_over);
 
 enum { INVITE_MS = 5000, ASKED_MAX = 8 };
 
@@ -109,7 +109,6 @@ static void hand_in_card(const line *me)
     const es_pid call = es_pid_is_none(me->call) ? es_self() : me->call;
     if (es_send(directory, ES_TUPLE(stands, es_self(), call, es_bytes(card, size))) == ES_ENOMEM)
         es_exit(es_am_system_limit);
-    old_calls_note(&me->leg->card);
     if (me->leg->card.state == LEG_TRYING)
         exchange_give(directory, parcel_copy(me->invite, true));
 }
@@ -159,6 +158,7 @@ static void tell_news(const line *me, const struct leg_plan *plan, parcel *about
 static void on_change(line *me)
 {
     hand_in_card(me);
+    old_calls_note(&me->leg->card);
     if (me->invite && !leg_needs_invite(me->leg)) {
         es_free(me->invite);
         me->invite = NULL;
@@ -369,6 +369,8 @@ static es_step on_info(line *me, const es_event *event)
         on_parcel(me, p);
     } else if (es_is(event->content, declare)) { /* the directory has forgotten all */
         hand_in_card(me);
+    } else if (es_is(event->content, hand_over)) { /* the keeper may have lost the last change */
+        old_calls_note(&me->leg->card);
     } else if (es_is(event->content, tick)) {
         if (exchange_now_ms() >= before_ms) /* else it is of a timer that was cancelled too late */
             me->alarm.id = 0;

@@ -2,8 +2,8 @@
  * sound goes from one to the other.
  *
  * What is known of them is what their legs had left with the keeper (saved.h). When one telephone says BYE,
- * it is answered, and a farewell (leg.c) tells the others of that call. So an old call needs no process until
- * then. One that lasts longer than a call may is forgotten. */
+ * it is answered, and a farewell (leg.c) tells the other one. So an old call needs no process until then. The
+ * same holds for a call that crashed while there was no directory. */
 #include "exchange.h"
 #include "records.h"
 #include "saved.h"
@@ -11,17 +11,9 @@
 
 ES_ATOMS(keeper, fetch, old_calls);
 
-struct place {
-    uint64_t hash; /* of a Call-ID */
-    size_t at;     /* in `all` */
-};
-
-/* What the keeper had when this process began, dialogs of living legs included: a BYE in one of these goes to
- * its leg. */
+/* The keeper has all that is known: a copy of 50,000 calls would take more memory than the calls. */
 typedef struct {
-    size_t count;
-    struct saved_dialog **all; /* the dialogs of a call stand side by side. NULL: over, as all of its call */
-    struct place *places;      /* of `all`, sorted by the hash */
+    struct saved_dialog ended, other; /* of the BYE that is being handled */
 } past;
 
 /* ---- for the legs ---- */
@@ -63,73 +55,6 @@ void old_calls_hang_up(parcel *bye)
     exchange_give(old_calls, bye);
 }
 
-/* ---- the past ---- */
-
-static void take(past *self, const char *name, const char *text)
-{
-    struct saved_dialog *d = es_alloc(sizeof *d);
-    if (saved_dialog_read(name, text, d) &&
-        d->since_s + exchange->times.call_max_ms / 1000 > site_wall_ms() / 1000) {
-        d->card.local = exchange->address;
-        self->all[self->count++] = d;
-    } else {
-        es_free(d);
-        keeper_keep(name, "");
-    }
-}
-
-static int by_call(const void *a, const void *b)
-{
-    const struct saved_dialog *const *x = a, *const *y = b;
-    return strcmp((*x)->call, (*y)->call);
-}
-
-static int by_hash(const void *a, const void *b)
-{
-    const struct place *x = a, *y = b;
-    return (x->hash > y->hash) - (x->hash < y->hash);
-}
-
-static uint64_t hash_of(const char *call_id)
-{
-    uint64_t hash = 0xcbf29ce484222325u; /* FNV-1a */
-    for (; *call_id; call_id++)
-        hash = (hash ^ (unsigned char)*call_id) * 0x100000001b3u;
-    return hash;
-}
-
-static void sort(past *self)
-{
-    qsort(self->all, self->count, sizeof *self->all, by_call);
-    self->places = es_alloc((self->count + 1) * sizeof *self->places);
-    for (size_t i = 0; i < self->count; i++)
-        self->places[i] = (struct place){hash_of(self->all[i]->card.call_id), i};
-    qsort(self->places, self->count, sizeof *self->places, by_hash);
-}
-
-static es_answer old_calls_init(past *self, es_term args)
-{
-    (void)args;
-    es_term kept = exchange_ask(keeper, ES_TUPLE(fetch, old_calls));
-    es_bin all = es_bytes("", 0);
-    es_get_bin(kept, &all);
-    char *lines = es_alloc(all.size + 1), *rest = lines, *name;
-    size_t count = 0;
-    memcpy(lines, all.data, all.size);
-    for (size_t i = 0; i < all.size; i++)
-        count += lines[i] == '\n';
-    self->all = es_alloc((count + 1) * sizeof(void *));
-    while ((name = strsep(&rest, "\n")) && *name) {
-        char *text = strstr(name, " = ");
-        *text = '\0';
-        take(self, name, text + 3);
-    }
-    sort(self);
-    es_free(lines);
-    es_drop(kept);
-    return es_ok();
-}
-
 /* ---- a BYE ---- */
 
 static bool has_tag(const char *party, const char *tag)
@@ -138,56 +63,43 @@ static bool has_tag(const char *party, const char *tag)
     return at && strcmp(at + 5, tag) == 0;
 }
 
-/* The first place with that hash, or a later one. */
-static size_t first_place(const past *self, uint64_t hash)
+/* `line` is "NAME = TEXT". False: it is empty or malformed, or has lasted longer than a call may. */
+static bool read_dialog(es_bin line, struct saved_dialog *out)
 {
-    size_t low = 0, high = self->count;
-    while (low < high) {
-        const size_t middle = (low + high) / 2;
-        if (self->places[middle].hash < hash)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
-}
-
-/* Its place in `all`; `count`: there is none. */
-static size_t dialog_of(const past *self, const struct sip_message *m)
-{
-    const uint64_t hash = hash_of(sip_text(m, SIP_CALL_ID));
-    for (size_t i = first_place(self, hash); i < self->count && self->places[i].hash == hash; i++) {
-        const struct saved_dialog *d = self->all[self->places[i].at];
-        if (d && strcmp(d->card.call_id, sip_text(m, SIP_CALL_ID)) == 0 &&
-            has_tag(d->card.self, sip_text(m, SIP_TO_TAG)) &&
-            has_tag(d->card.peer, sip_text(m, SIP_FROM_TAG)))
-            return self->places[i].at;
-    }
-    return self->count;
+    char *name = es_alloc(line.size + 1);
+    memcpy(name, line.data, line.size);
+    char *text = strstr(name, " = ");
+    if (text)
+        *text = '\0';
+    const bool is_read = text && saved_dialog_read(name, text + 3, out);
+    es_free(name);
+    out->card.local = exchange->address;
+    return is_read && out->since_s + exchange->times.call_max_ms / 1000 > site_wall_ms() / 1000;
 }
 
 static void say_goodbye(const struct saved_dialog *d)
 {
     if (exchange_say_goodbye(&d->card) != ES_OK)
         es_log(ES_LOG_ERROR, "call %s: its other telephone could not be told that it is over", d->call);
+    forget(&d->card);
 }
 
-/* All dialogs of the call go; each telephone is told but the one that has hung up. */
-static void end_call(past *self, size_t at)
+/* The answer comes last: if this process ends before, the telephone repeats its BYE. */
+static void on_bye(past *self, const struct sip_message *m)
 {
-    struct saved_dialog *ended = self->all[at], *d;
-    records_old_call(ended);
-    while (at > 0 && self->all[at - 1] && strcmp(self->all[at - 1]->call, ended->call) == 0)
-        at--;
-    for (; at < self->count && (d = self->all[at]) && strcmp(d->call, ended->call) == 0; at++) {
-        self->all[at] = NULL;
-        forget(&d->card);
-        if (d != ended) {
-            say_goodbye(d);
-            es_free(d);
-        }
+    es_bin line, other;
+    es_term kept = exchange_ask(keeper, ES_TUPLE(fetch, sip_text(m, SIP_CALL_ID)));
+    const bool is_known = es_match(kept, ES_TUPLE(&line, &other)) && read_dialog(line, &self->ended) &&
+                          has_tag(self->ended.card.self, sip_text(m, SIP_TO_TAG)) &&
+                          has_tag(self->ended.card.peer, sip_text(m, SIP_FROM_TAG));
+    if (is_known && read_dialog(other, &self->other))
+        say_goodbye(&self->other);
+    exchange_answer(m, is_known ? 200 : 481, NULL, -1);
+    if (is_known) {
+        forget(&self->ended.card);
+        records_old_call(&self->ended);
     }
-    es_free(ended);
+    es_drop(kept);
 }
 
 static es_answer old_calls_info(past *self, es_term message)
@@ -195,12 +107,9 @@ static es_answer old_calls_info(past *self, es_term message)
     parcel *p = parcel_in(message);
     if (!p)
         return es_unknown(message);
-    const size_t at = dialog_of(self, parcel_message(p));
-    exchange_answer(parcel_message(p), at < self->count ? 200 : 481, NULL, -1);
-    if (at < self->count)
-        end_call(self, at);
+    on_bye(self, parcel_message(p));
     es_free(p);
     return es_noreply();
 }
 
-ES_SERVER(old_calls_server, past, .init = old_calls_init, .info = old_calls_info);
+ES_SERVER(old_calls_server, past, .info = old_calls_info);

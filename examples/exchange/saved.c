@@ -102,6 +102,25 @@ bool saved_dialog(const struct saved_dialog *dialog, char name[static SAVED_NAME
     return !line.is_full;
 }
 
+bool saved_is_dialog(const char *name)
+{
+    return strncmp(name, "dialog ", strlen("dialog ")) == 0;
+}
+
+int64_t saved_dialog_since_s(const char *text)
+{
+    char call[SAVED_CALL_MAX], way[4];
+    long long since_s;
+    const bool is_read = word_read(&text, call, sizeof call) && word_read(&text, way, sizeof way) &&
+                         word_read_number(&text, &since_s);
+    return is_read ? since_s : 0;
+}
+
+bool saved_are_of_one_call(const char *text, const char *other)
+{
+    return strncmp(text, other, strcspn(text, " ") + 1) == 0;
+}
+
 bool saved_dialog_read(const char *name, const char *text, struct saved_dialog *out)
 {
     enum { REQUESTS_SINCE = 10000 };

@@ -37,6 +37,15 @@ bool saved_dialog(const struct saved_dialog *dialog, char name[static SAVED_NAME
 /* Reads one. The number of its next request leaves room for those that were sent after it was saved. */
 bool saved_dialog_read(const char *name, const char *text, struct saved_dialog *out);
 
+/* Whether `name` is that of a dialog. It reads only the first word. */
+bool saved_is_dialog(const char *name);
+
+/* When the dialog with that text was answered; 0: the text is malformed. */
+int64_t saved_dialog_since_s(const char *text);
+
+/* Whether the dialogs with these texts are of one call. */
+bool saved_are_of_one_call(const char *text, const char *other);
+
 /* The name under which the dialog with that Call-ID is saved. */
 void saved_dialog_name(const char *call_id, char name[static SAVED_NAME_MAX]);
 

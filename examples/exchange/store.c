@@ -56,6 +56,37 @@ bool store_change(struct store *store, es_bin name, es_bin text)
     return true;
 }
 
+const struct store_entry *store_find(struct store *store, es_bin name)
+{
+    return *seek(store, name);
+}
+
+const struct store_entry *
+store_search(const struct store *store,
+             bool (*is_wanted)(const struct store_entry *entry, const void *context), const void *context)
+{
+    for (size_t i = 0; i < STORE_BUCKETS; i++)
+        for (const struct store_entry *entry = store->buckets[i]; entry; entry = entry->next)
+            if (is_wanted(entry, context))
+                return entry;
+    return NULL;
+}
+
+void store_sweep(struct store *store, bool (*is_stale)(const struct store_entry *entry, const void *context),
+                 const void *context)
+{
+    for (size_t i = 0; i < STORE_BUCKETS; i++)
+        for (struct store_entry **link = &store->buckets[i], *entry; (entry = *link);) {
+            if (is_stale(entry, context)) {
+                *link = entry->next;
+                es_free(entry);
+                store->count--;
+            } else {
+                link = &entry->next;
+            }
+        }
+}
+
 /* ---- writing ---- */
 
 static size_t write_line(char *out, char what, const char *line, size_t length)

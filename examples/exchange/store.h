@@ -31,6 +31,11 @@ struct store_entry {
     char line[]; /* "NAME = TEXT" */
 };
 
+static inline const char *store_entry_text(const struct store_entry *entry)
+{
+    return entry->line + entry->name_length + sizeof " = " - 1;
+}
+
 struct store {
     struct store_entry *buckets[STORE_BUCKETS];
     size_t count;
@@ -51,6 +56,18 @@ enum store_finding store_read(struct store *store, es_bin file, int64_t *line);
 /* `name` has `text` from now on; an empty one: it is forgotten. False: nothing has changed, or the line would
  * be too long. */
 bool store_change(struct store *store, es_bin name, es_bin text);
+
+/* The entry of `name`, or NULL. Lent until the next change. */
+const struct store_entry *store_find(struct store *store, es_bin name);
+
+/* The first entry for which `is_wanted` says so, or NULL. Lent until the next change. It visits all. */
+const struct store_entry *
+store_search(const struct store *store,
+             bool (*is_wanted)(const struct store_entry *entry, const void *context), const void *context);
+
+/* Forgets the entries for which `is_stale` says so. The file must be written anew afterwards. */
+void store_sweep(struct store *store, bool (*is_stale)(const struct store_entry *entry, const void *context),
+                 const void *context);
 
 /* Writes the change that made `name` what it is now into `out`, and counts it. Gives its length. */
 size_t store_write_change(struct store *store, es_bin name, char out[static STORE_LINE_MAX]);

@@ -7,14 +7,17 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/resource.h>
+#include <time.h>
 #include <unistd.h>
 #include "exchange.h"
 #include "passwords.h"
 #include "registrar.h"
+#include "saved.h"
 #include "site.h"
+#include "store.h"
 #include "story.h"
 
-ES_ATOMS(port, quiet, folder);
+ES_ATOMS(port, quiet, folder, directory, old_calls, find);
 ES_ATOM(log_, "log");
 
 static char office[] = "/tmp/exchange-restart-XXXXXX";
@@ -280,6 +283,104 @@ REAL_STORY(a_call_of_before_a_restart_ends_for_both_when_one_hangs_up, 1, "")
     EXPECT(memmem(bytes.data, bytes.size, "- dialog ", 9) != NULL);
 }
 
+static es_info info_of(es_pid pid)
+{
+    es_info info = {0};
+    EXPECT(es_process_info(pid, &info));
+    return info;
+}
+
+static void kill_and_await(es_pid pid)
+{
+    es_info info;
+    es_send_exit(pid, es_am_kill);
+    while (es_process_info(pid, &info))
+        es_sleep(1);
+}
+
+/* With 50,000 calls up, a copy of their dialogs takes more memory than the calls, and to write them takes a
+ * second. */
+REAL_STORY(a_restart_of_the_front_neither_copies_nor_writes_the_dialogs_that_are_up, 1, "")
+{
+    char to[400];
+    es_term after;
+    es_bin bytes = {0}, bytes_after = {0};
+    remove(path_of("store"));
+    open_exchange();
+    struct phone a = new_phone(), b = new_phone();
+    const int64_t memory_bytes = info_of(es_whereis(old_calls)).memory_bytes;
+    EXPECT(es_get_bin(store_during_a_call(&a, &b, to), &bytes));
+    kill_and_await(es_whereis(old_calls));
+    kill_and_await(es_whereis(directory));
+    es_drop(exchange_ask(directory, ES_TUPLE(find, ""))); /* it has the cards of both legs now */
+    EXPECT(info_of(es_whereis(old_calls)).memory_bytes < memory_bytes + (int64_t)sizeof(struct leg_card));
+    registers(&a, "anna", 3600, ""); /* its line is written behind all others */
+    EXPECT(hears(&a, "SIP/2.0 200 "));
+    EXPECT(es_file_read_all(path_of("store"), &after) == ES_OK && es_get_bin(after, &bytes_after));
+    EXPECT(!memmem((const char *)bytes_after.data + bytes.size, bytes_after.size - bytes.size, "dialog", 6));
+    hangs_up(&a, &b, 2, to);
+    close_exchange();
+}
+
+/* No process knows of the crash, so the telephones talk on. */
+REAL_STORY(a_call_that_crashed_while_there_was_no_directory_ends_for_both_when_one_hangs_up, 1, "")
+{
+    char to[400];
+    es_pid call;
+    remove(path_of("store"));
+    open_exchange();
+    struct phone a = new_phone(), b = new_phone();
+    es_drop(store_during_a_call(&a, &b, to));
+    const es_pid front = info_of(es_whereis(directory)).parent;
+    EXPECT(es_suspend(front) == ES_OK && es_members(exchange_calls, &call, 1) == 1);
+    kill_and_await(es_whereis(directory));
+    kill_and_await(call);
+    while (es_members(exchange_legs, NULL, 0) > 0)
+        es_sleep(1);
+    EXPECT(es_resume(front) == ES_OK);
+    hangs_up(&a, &b, 2, to);
+    close_exchange();
+}
+
+/* Writes a store with two dialogs of one call whose Call-IDs have nothing in common, as after a transfer. */
+static void write_transferred_call(const struct phone *a, const struct phone *b, int64_t since_s)
+{
+    char name[SAVED_NAME_MAX], text[SAVED_TEXT_MAX];
+    struct store *store = es_alloc(sizeof *store);
+    struct saved_dialog d = {
+        .call = "7",
+        .since_s = since_s,
+        .card = {.self = "<sip:bob@x>;tag=x", .peer = "<sip:anna@x>;tag=1", .target = "sip:p@127.0.0.1"}};
+    size_t length;
+    for (int i = 0; i < 2; i++) {
+        d.card.remote = i == 0 ? a->address : b->address;
+        snprintf(d.card.call_id, sizeof d.card.call_id, "c%u@x", d.card.remote.port);
+        EXPECT(saved_dialog(&d, name, text));
+        EXPECT(store_change(store, es_bytes(name, strlen(name)), es_bytes(text, strlen(text))));
+    }
+    const char *file = store_write_all(store, &length);
+    EXPECT(es_file_write_all(path_of("store"), es_bytes(file, length)) == ES_OK);
+}
+
+REAL_STORY(a_transferred_call_outlives_a_restart_unless_it_is_older_than_a_call_may_be, 1, "")
+{
+    es_term store;
+    es_bin bytes = {0};
+    struct phone a = new_phone(), b = new_phone();
+    write_transferred_call(&a, &b, time(NULL));
+    open_exchange();
+    says_in_call(&a, "BYE", 2, "To: <sip:bob@x>;tag=x\r\n");
+    EXPECT(hears(&a, "SIP/2.0 200 ") && hears(&b, "BYE sip:p@127.0.0.1"));
+    close_exchange();
+    write_transferred_call(&a, &b, time(NULL) - leg_times_standard.call_max_ms / 1000 - 1);
+    open_exchange();
+    says_in_call(&a, "BYE", 2, "To: <sip:bob@x>;tag=x\r\n");
+    EXPECT(hears(&a, "SIP/2.0 481 "));
+    EXPECT(es_file_read_all(path_of("store"), &store) == ES_OK && es_get_bin(store, &bytes));
+    EXPECT(!memmem(bytes.data, bytes.size, "dialog", 6));
+    close_exchange();
+}
+
 /* ------------------------------------------------------------ passwords */
 
 /* The Authorization header with which `user` answers the challenge that `p` has received. */
@@ -336,6 +437,9 @@ int main(void)
         cmocka_unit_test(a_registration_outlives_a_restart),
         cmocka_unit_test(a_full_disk_stops_no_telephone_and_what_was_not_written_is_written_later),
         cmocka_unit_test(a_call_of_before_a_restart_ends_for_both_when_one_hangs_up),
+        cmocka_unit_test(a_restart_of_the_front_neither_copies_nor_writes_the_dialogs_that_are_up),
+        cmocka_unit_test(a_call_that_crashed_while_there_was_no_directory_ends_for_both_when_one_hangs_up),
+        cmocka_unit_test(a_transferred_call_outlives_a_restart_unless_it_is_older_than_a_call_may_be),
         cmocka_unit_test(registrations_and_calls_are_asked_for_a_password),
     };
     signal(SIGXFSZ, SIG_IGN);
