@@ -57,12 +57,6 @@ void old_calls_hang_up(parcel *bye)
 
 /* ---- a BYE ---- */
 
-static bool has_tag(const char *party, const char *tag)
-{
-    const char *at = strstr(party, ";tag=");
-    return at && strcmp(at + 5, tag) == 0;
-}
-
 /* `line` is "NAME = TEXT". False: it is empty or malformed, or has lasted longer than a call may. */
 static bool read_dialog(es_bin line, struct saved_dialog *out)
 {
@@ -90,8 +84,8 @@ static void on_bye(past *self, const struct sip_message *m)
     es_bin line, other;
     es_term kept = exchange_ask(keeper, ES_TUPLE(fetch, sip_text(m, SIP_CALL_ID)));
     const bool is_known = es_match(kept, ES_TUPLE(&line, &other)) && read_dialog(line, &self->ended) &&
-                          has_tag(self->ended.card.self, sip_text(m, SIP_TO_TAG)) &&
-                          has_tag(self->ended.card.peer, sip_text(m, SIP_FROM_TAG));
+                          strcmp(self->ended.card.local_tag, sip_text(m, SIP_TO_TAG)) == 0 &&
+                          strcmp(self->ended.card.remote_tag, sip_text(m, SIP_FROM_TAG)) == 0;
     if (is_known && read_dialog(other, &self->other))
         say_goodbye(&self->other);
     exchange_answer(m, is_known ? 200 : 481, NULL, -1);

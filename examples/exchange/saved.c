@@ -121,6 +121,15 @@ bool saved_are_of_one_call(const char *text, const char *other)
     return strncmp(text, other, strcspn(text, " ") + 1) == 0;
 }
 
+/* A party's own tag is its last one: another may stand in its URI. */
+static void copy_tag(const char *party, char *out, size_t room)
+{
+    const char *tag = "";
+    for (const char *at = party; (at = strstr(at, ";tag=")); at++)
+        tag = at + strlen(";tag=");
+    snprintf(out, room, "%.*s", (int)strcspn(tag, ";"), tag);
+}
+
 bool saved_dialog_read(const char *name, const char *text, struct saved_dialog *out)
 {
     enum { REQUESTS_SINCE = 10000 };
@@ -136,6 +145,8 @@ bool saved_dialog_read(const char *name, const char *text, struct saved_dialog *
         !word_read(&text, card->peer, sizeof card->peer) ||
         !word_read(&text, card->routes, sizeof card->routes))
         return false;
+    copy_tag(card->self, card->local_tag, sizeof card->local_tag);
+    copy_tag(card->peer, card->remote_tag, sizeof card->remote_tag);
     card->state = LEG_UP;
     card->outgoing = strcmp(way, "out") == 0;
     card->cseq = (uint32_t)cseq + REQUESTS_SINCE;

@@ -33,7 +33,7 @@ static void open_exchange(void)
 {
     EXPECT(es_application_set_env("exchange", port, 0) == ES_OK);
     EXPECT(es_application_set_env("exchange", quiet, true) == ES_OK);
-    EXPECT(es_application_set_env("exchange", log_, "/dev/null") == ES_OK);
+    EXPECT(es_application_set_env("exchange", log_, path_of("journal")) == ES_OK);
     EXPECT(es_application_set_env("exchange", folder, office) == ES_OK);
     EXPECT(es_application_start("exchange", ES_START_TEMPORARY, ES_INFINITY, NULL) == ES_OK);
 }
@@ -174,12 +174,12 @@ REAL_STORY(a_full_disk_stops_no_telephone_and_what_was_not_written_is_written_la
 
 /* ------------------------------------------------------------ calls */
 
-/* The number of lines in the records that hold `text`. */
-static int count_recorded(const char *text)
+/* The number of lines in that file of the folder that hold `text`. */
+static int count_lines(const char *name, const char *text)
 {
     char line[2000];
     int count = 0;
-    FILE *file = fopen(path_of("calls.log"), "r");
+    FILE *file = fopen(path_of(name), "r");
     while (file && fgets(line, sizeof line, file))
         count += strstr(line, text) != NULL;
     if (file)
@@ -266,7 +266,7 @@ REAL_STORY(a_call_of_before_a_restart_ends_for_both_when_one_hangs_up, 1, "")
     es_term store = store_during_a_call(&a, &b, to);
     hangs_up(&a, &b, 2, to);
     close_exchange();
-    EXPECT(count_recorded(" anna bob ") == 1);
+    EXPECT(count_lines("calls.log", " anna bob ") == 1);
     EXPECT(rename(path_of("calls.log"), rotated) == 0); /* as logrotate does */
     EXPECT(es_get_bin(store, &bytes) && es_file_write_all(path_of("store"), bytes) == ES_OK);
     open_exchange();
@@ -277,7 +277,7 @@ REAL_STORY(a_call_of_before_a_restart_ends_for_both_when_one_hangs_up, 1, "")
     says_in_call(&a, "BYE", 5, to); /* the exchange has forgotten the call */
     EXPECT(hears(&a, "SIP/2.0 481 "));
     close_exchange();
-    EXPECT(count_recorded(" anna bob ") == 1);
+    EXPECT(count_lines("calls.log", " anna bob ") == 1);
     remove(rotated);
     EXPECT(es_file_read_all(path_of("store"), &store) == ES_OK && es_get_bin(store, &bytes));
     EXPECT(memmem(bytes.data, bytes.size, "- dialog ", 9) != NULL);
@@ -300,7 +300,7 @@ static void kill_and_await(es_pid pid)
 
 /* With 50,000 calls up, a copy of their dialogs takes more memory than the calls, and to write them takes a
  * second. */
-REAL_STORY(a_restart_of_the_front_neither_copies_nor_writes_the_dialogs_that_are_up, 1, "")
+REAL_STORY(restarted_processes_neither_copy_nor_write_the_dialogs_that_are_up, 1, "")
 {
     char to[400];
     es_term after;
@@ -331,13 +331,13 @@ REAL_STORY(a_call_that_crashed_while_there_was_no_directory_ends_for_both_when_o
     open_exchange();
     struct phone a = new_phone(), b = new_phone();
     es_drop(store_during_a_call(&a, &b, to));
-    const es_pid front = info_of(es_whereis(directory)).parent;
-    EXPECT(es_suspend(front) == ES_OK && es_members(exchange_calls, &call, 1) == 1);
+    const es_pid supervisor = info_of(es_whereis(directory)).parent;
+    EXPECT(es_suspend(supervisor) == ES_OK && es_members(exchange_calls, &call, 1) == 1);
     kill_and_await(es_whereis(directory));
     kill_and_await(call);
     while (es_members(exchange_legs, NULL, 0) > 0)
         es_sleep(1);
-    EXPECT(es_resume(front) == ES_OK);
+    EXPECT(es_resume(supervisor) == ES_OK);
     hangs_up(&a, &b, 2, to);
     close_exchange();
 }
@@ -378,6 +378,22 @@ REAL_STORY(a_transferred_call_outlives_a_restart_unless_it_is_older_than_a_call_
     EXPECT(hears(&a, "SIP/2.0 481 "));
     EXPECT(es_file_read_all(path_of("store"), &store) == ES_OK && es_get_bin(store, &bytes));
     EXPECT(!memmem(bytes.data, bytes.size, "dialog", 6));
+    close_exchange();
+}
+
+REAL_STORY(the_goodbye_of_an_old_call_is_not_repeated_when_it_is_answered, 1, "")
+{
+    struct phone a = new_phone(), b = new_phone();
+    write_transferred_call(&a, &b, time(NULL));
+    remove(path_of("journal"));
+    open_exchange();
+    says_in_call(&a, "BYE", 2, "To: <sip:bob@x>;tag=x\r\n");
+    EXPECT(hears(&b, "BYE "));
+    answers(&b, "200 OK");
+    const int64_t give_up_ns = es_now_ns() + 30 * INT64_C(1000000000); /* the leg gives up after 32 s */
+    while (count_lines("journal", " released ") == 0 && es_now_ns() < give_up_ns)
+        es_sleep(1);
+    EXPECT(count_lines("journal", " released ") == 1);
     close_exchange();
 }
 
@@ -437,15 +453,17 @@ int main(void)
         cmocka_unit_test(a_registration_outlives_a_restart),
         cmocka_unit_test(a_full_disk_stops_no_telephone_and_what_was_not_written_is_written_later),
         cmocka_unit_test(a_call_of_before_a_restart_ends_for_both_when_one_hangs_up),
-        cmocka_unit_test(a_restart_of_the_front_neither_copies_nor_writes_the_dialogs_that_are_up),
+        cmocka_unit_test(restarted_processes_neither_copy_nor_write_the_dialogs_that_are_up),
         cmocka_unit_test(a_call_that_crashed_while_there_was_no_directory_ends_for_both_when_one_hangs_up),
         cmocka_unit_test(a_transferred_call_outlives_a_restart_unless_it_is_older_than_a_call_may_be),
+        cmocka_unit_test(the_goodbye_of_an_old_call_is_not_repeated_when_it_is_answered),
         cmocka_unit_test(registrations_and_calls_are_asked_for_a_password),
     };
     signal(SIGXFSZ, SIG_IGN);
     int failed = mkdtemp(office) ? cmocka_run_group_tests(tests, NULL, NULL) : 1;
-    for (const char *const *name = (const char *const[]){"store", "calls.log", "passwords", "", NULL}; *name;
-         name++)
+    for (const char *const *name =
+             (const char *const[]){"store", "calls.log", "passwords", "journal", "", NULL};
+         *name; name++)
         remove(path_of(*name));
     return failed;
 }
