@@ -14,7 +14,7 @@
 ES_ATOMS(port, uas_port, log, quiet, shut, router, hangup, summary, board, settings);
 ES_ATOM(named_exchange, "exchange");
 
-enum { FAREWELL_MS = 4000, SOCKET_ROOM = 8 << 20, OFTEN = 100, WITHIN_S = 10, PARTITIONS = 8 };
+enum { FAREWELL_MS = 4000, SOCKET_ROOM = 8 << 20, OFTEN = 100, WITHIN_S = 10, PARTITIONS = 64 };
 
 /* ---- calls ----
  *
@@ -35,7 +35,6 @@ ES_SUPERVISOR(front_supervisor, .intensity = OFTEN, .period_s = WITHIN_S,
               ES_CHILDREN({.id = "guard", ES_START(guard_server, .name = "guard")},
                           {.id = "registrar", ES_START(registrar_server, .name = "registrar")},
                           {.id = "old_calls", ES_START(old_calls_server, .name = "old_calls")},
-                          {.id = "directory", ES_START(directory_server, .name = "directory")},
                           {.id = "router", ES_START(router_server, .name = "router")},
                           {.id = "listener", ES_START(listener_server, .name = "listener")},
                           {.id = "neighbours", ES_START(neighbours_server, .name = "neighbours")}));
@@ -140,13 +139,20 @@ static es_answer open_office(es_supervisor_spec *spec, es_term args)
     ES_START(supervisor), .type = ES_CHILD_SUPERVISOR, \
                           .backoff = {.first_ms = 5, .max_ms = 500, .reset_ms = 1000}
 
+/* What grows with the calls needs much memory to start. While there is none, it must not use up the root's
+ * restarts. For the same reason the directory is no child of `front`: it takes a second to start with 50,000
+ * calls. */
+#define A_TABLE(server, name_) \
+    ES_START(server, .name = (name_)), .backoff = {.first_ms = 1, .max_ms = 500, .reset_ms = 1000}
+
 ES_SUPERVISOR(exchange_root, .intensity = OFTEN, .period_s = WITHIN_S, .init = open_office,
-              ES_CHILDREN({.id = "keeper", ES_START(keeper_server, .name = "keeper")},
+              ES_CHILDREN({.id = "keeper", A_TABLE(keeper_server, "keeper")},
                           {.id = "journal", ES_START(journal_server, .name = "journal")},
                           {.id = "records", ES_START(records_server, .name = "records")},
                           {.id = "board", ES_START(board_server, .name = "board")},
                           {.id = "farewells", A_SUPERVISOR(farewells_supervisor), .name = "farewells"},
                           {.id = "calls", A_SUPERVISOR(calls_supervisor)},
+                          {.id = "directory", A_TABLE(directory_server, "directory")},
                           {.id = "front", A_SUPERVISOR(front_supervisor)}));
 
 /* ---- its end ---- */

@@ -197,7 +197,7 @@ static void caller(es_term starter)
 
 /* ------------------------------------------------------------ measuring */
 
-/* What belongs to a kind of process: the first word of its label, or its name. */
+/* What belongs to a kind of process: the first word of its label, or its name up to a slash. */
 struct part {
     char name[32];
     int64_t count, bytes;
@@ -226,7 +226,8 @@ static void add_up(struct part *parts, int sign)
         if (info.label[0])
             snprintf(name, sizeof name, "%.*s", (int)strcspn(info.label, " "), info.label);
         else if (info.name.w)
-            snprintf(name, sizeof name, "%s", es_atom_text(info.name));
+            snprintf(name, sizeof name, "%.*s", (int)strcspn(es_atom_text(info.name), "/"),
+                     es_atom_text(info.name));
         struct part *part = part_of(parts, name);
         part->count += sign;
         part->bytes += sign * info.memory_bytes;

@@ -305,8 +305,10 @@ REAL_STORY(a_process_that_is_killed_comes_back_and_calls_go_on, 1, "")
         begin_call(id);
     }
     es_pid pid = es_whereis(listener), front_pid = parent_of(pid);
+    const es_pid directory_pid = es_whereis(directory);
     kill_and_await(front_pid);
     await_another(listener, pid);
+    EXPECT(es_pid_equal(es_whereis(directory), directory_pid)); /* it need not ask all calls again */
     begin_call("front@here");
     EXPECT(es_is_alive(in) && es_pid_equal(process_with("0@here"), in));
     EXPECT(es_is_alive(es_whereis(named_exchange)));
