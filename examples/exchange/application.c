@@ -9,6 +9,7 @@
  *   quiet     no screen, only the summary
  *   node      the name of this node in a cluster of exchanges, and the names of the others: see neighbours.h
  *   nodes */
+#include "handover.h"
 #include "registrar_server.h"
 
 ES_SERVER(registrar_server, clerk, .init = registrar_start, .info = registrar_info, .cast = registrar_cast,
@@ -20,6 +21,7 @@ void exchange_find_callee(const struct sip_message *invite, struct bindings *out
 }
 
 ES_APPLICATION(exchange, .version = "1.0.0", .supervisor = &exchange_root, .prep_stop = exchange_close,
+               .drain = handover_is_drained,
                .env = "#{port => 5060, address => <<\"127.0.0.1\">>, folder => <<>>, sha256 => true, "
                       "uas_port => 0, log => <<>>, "
                       "quiet => false, node => <<>>, nodes => <<>>}");

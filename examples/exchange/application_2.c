@@ -7,6 +7,7 @@
  * With EXCHANGE_HAS_BUG this is version 3, in which each new call crashes. */
 #include "bugs.h"
 #include "forwarding.h"
+#include "handover.h"
 #include "registrar_server.h"
 
 ES_ATOMS(registrar, forward, forwarded, doomed);
@@ -122,6 +123,7 @@ void exchange_find_callee(const struct sip_message *invite, struct bindings *out
 #endif
 
 ES_APPLICATION(exchange, .version = VERSION, .supervisor = &exchange_root, .prep_stop = exchange_close,
+               .drain = handover_is_drained,
                .env = "#{port => 5060, address => <<\"127.0.0.1\">>, folder => <<>>, sha256 => true, "
                       "uas_port => 0, log => <<>>, "
                       "quiet => false, node => <<>>, nodes => <<>>, forward => #{}}");

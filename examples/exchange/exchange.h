@@ -29,6 +29,7 @@ struct exchange {
     char log[256];     /* the journal's file, "": stderr */
     int64_t started_ns;
     uint64_t secret; /* a random number that nobody outside knows */
+    es_atom node;    /* the node's name at the start; w 0: none. See handover.h */
 };
 extern const struct exchange *exchange;
 

@@ -7,11 +7,12 @@
  * When the keeper itself has crashed it reads the file, and asks all for what they have: what was in its
  * mailbox is lost. */
 #include "exchange.h"
+#include "handover.h"
 #include "saved.h"
 #include "site.h"
 #include "store.h"
 
-ES_ATOMS(keep, fetch, registrar, board, hand_over, keeper, folder);
+ES_ATOMS(keep, fetch, registrar, board, hand_over, keeper, folder, rewrite);
 
 enum { TOGETHER_MAX = 256, COMPLAIN_S = 60, WRITTEN_MAX = 16 * STORE_LINE_MAX };
 
@@ -63,7 +64,7 @@ static es_answer write_changes(keeper_state *self)
 {
     es_bin bytes;
     unsigned ip, port;
-    if (self->path[0] && self->length > 0) {
+    if (self->path[0] && self->length > 0 && !handover_is_old()) {
         self->is_behind = self->is_behind || store_is_long(&self->store) || !append(self);
         if (self->is_behind && !write_anew(self))
             complain(self);
@@ -176,7 +177,7 @@ static es_answer keeper_init(keeper_state *self, es_term args)
     if (site_path("store", self->path)) {
         const char *what = read_file(self);
         store_sweep(&self->store, is_too_old, &(int64_t){site_wall_ms() / 1000});
-        if (what || !write_anew(self)) {
+        if (what || (!handover_is_old() && !write_anew(self))) {
             es_log(ES_LOG_ERROR, "%s", what ? what : es_last_detail());
             return es_stop(ES_TUPLE(es_am_error, folder));
         }
@@ -187,6 +188,8 @@ static es_answer keeper_init(keeper_state *self, es_term args)
 
 static es_answer on_change(keeper_state *self, es_term message, es_bin name, es_bin text)
 {
+    if (handover_is_old())
+        es_cast(ES_AT(keeper, exchange->node), ES_TUPLE(keep, name, text));
     if (store_change(&self->store, name, text))
         self->length += store_write_change(&self->store, name, self->bytes + self->length);
     if (es_tuple_size(message) > 3)
@@ -199,6 +202,11 @@ static es_answer on_change(keeper_state *self, es_term message, es_bin name, es_
 static es_answer keeper_cast(keeper_state *self, es_term message)
 {
     es_bin name, text;
+    if (es_is(message, rewrite)) {
+        if (self->path[0] && !write_anew(self))
+            complain(self);
+        return es_with_timeout(es_noreply(), 0);
+    }
     if (es_match(message, ES_TUPLE(keep, board, &text))) {
         es_drop(self->figures);
         self->figures = es_keep(text);

@@ -4,17 +4,19 @@
  * libosip2 is a foreign library that knows nothing of processes that are killed: it runs uninterrupted, and
  * what comes out is a plain struct. What does not parse is dropped and counted, and told once a second. */
 #include "exchange.h"
+#include "handover.h"
 #include <arpa/inet.h>
 #include <netinet/in.h>
 
-ES_ATOMS(garbage, router, board, read_on);
+ES_ATOMS(garbage, router, board, read_on, datagram, keeper, rewrite);
 
-enum { SECOND_NS = 1000000000, LOOK_UP_NS = 100000000 };
+enum { SECOND_NS = 1000000000, LOOK_UP_NS = 100000000, PAUSE_MS = 100 };
 
 typedef struct {
     int64_t end_ns;  /* of this second */
     int64_t dropped; /* what it brought that was not SIP */
     char *bytes;     /* the datagram that is read: one byte more than a datagram may have */
+    bool is_paused;  /* the socket is that of a new OS process: see handover.h */
 } ear;
 
 static struct sip_address source_of(const es_address *from)
@@ -39,11 +41,11 @@ static void parse(void *argument)
 }
 
 /* What is read takes a little more room than the datagram, or much more when it has many short lines: what
- * does not fit is read again. */
-static void on_datagram(ear *self, size_t length, const es_address *from)
+ * does not fit is read again. NULL: it is no SIP. */
+static parcel *parcel_of(es_bin bytes, struct sip_address source)
 {
-    struct reading r = {self->bytes, length, source_of(from), NULL, SIP_ETOOBIG};
-    size_t room = length;
+    struct reading r = {(const char *)bytes.data, bytes.size, source, NULL, SIP_ETOOBIG};
+    size_t room = bytes.size;
     while (r.result == SIP_ETOOBIG && (r.into = parcel_new(room))) {
         r.into->arrived_ns = es_now_ns();
         room = r.into->room + 1;
@@ -51,10 +53,27 @@ static void on_datagram(ear *self, size_t length, const es_address *from)
         if (r.result != SIP_GOOD)
             es_free(r.into);
     }
-    if (r.result == SIP_GOOD)
-        exchange_give(router, r.into);
-    else
+    return r.result == SIP_GOOD ? r.into : NULL;
+}
+
+/* The router also gets an answer that was passed on: it may be that to a text. What an old OS process reads
+ * in its last moment may be for the new one, which gets the repetition. */
+static bool is_for_router(const struct sip_message *m, es_bin bytes)
+{
+    if (handover_is_old())
+        return handover_is_known(m);
+    return !handover_pass_on(m, bytes) || m->status != 0;
+}
+
+static void on_datagram(ear *self, es_bin bytes, const es_address *from)
+{
+    parcel *p = parcel_of(bytes, source_of(from));
+    if (!p)
         self->dropped++;
+    else if (is_for_router(parcel_message(p), bytes))
+        exchange_give(router, p);
+    else
+        es_free(p);
 }
 
 static void end_second(ear *self)
@@ -78,13 +97,28 @@ static void read_for_a_while(ear *self)
 {
     es_address from;
     const int64_t until_ns = es_now_ns() + LOOK_UP_NS;
-    while (es_now_ns() < until_ns) {
+    while (es_now_ns() < until_ns && !handover_is_old()) {
         int64_t length = es_recvfrom(exchange->fd, self->bytes, SIP_DATAGRAM_MAX + 1, &from, until_ns);
         if (length >= 0)
-            on_datagram(self, (size_t)length, &from);
+            on_datagram(self, es_bytes(self->bytes, (size_t)length), &from);
         if (es_now_ns() >= self->end_ns)
             end_second(self);
     }
+}
+
+/* A new OS process that did not come up may have replaced the store. */
+static void take_turn(ear *self)
+{
+    const bool was_paused = self->is_paused;
+    self->is_paused = handover_is_old();
+    if (self->is_paused) {
+        es_send_after(PAUSE_MS, es_self(), read_on);
+        return;
+    }
+    if (was_paused)
+        es_cast(keeper, rewrite);
+    read_for_a_while(self);
+    read_on_later();
 }
 
 static es_answer listener_init(ear *self, es_term args)
@@ -98,10 +132,16 @@ static es_answer listener_init(ear *self, es_term args)
 
 static es_answer listener_info(ear *self, es_term message)
 {
-    if (!es_is(message, read_on))
+    unsigned ip, port;
+    es_bin bytes;
+    parcel *p;
+    if (es_is(message, read_on))
+        take_turn(self);
+    else if (!es_match(message, ES_TUPLE(datagram, &ip, &port, &bytes)))
         return es_unknown(message);
-    read_for_a_while(self);
-    read_on_later();
+    else if (bytes.size <= SIP_DATAGRAM_MAX &&
+             (p = parcel_of(bytes, (struct sip_address){ip, (uint16_t)port})))
+        exchange_give(router, p);
     return es_noreply();
 }
 

@@ -23,7 +23,7 @@ exchange_protocol = declare_dependency(link_with: [exchange_protocol_lib, exchan
   include_directories: include_directories('.'))
 # The process half, and two programs: the exchange, and the same under attack.
 exchange_processes = files('tree.c', 'common.c', 'site.c', 'store.c', 'keeper.c', 'journal.c', 'records.c', 'board.c',
-  'histogram.c', 'guard_server.c', 'registrar_server.c', 'neighbours.c', 'old_calls.c', 'directory.c', 'routes.c', 'router.c', 'post.c', 'listener.c', 'call.c',
+  'histogram.c', 'guard_server.c', 'registrar_server.c', 'neighbours.c', 'handover.c', 'old_calls.c', 'directory.c', 'routes.c', 'router.c', 'post.c', 'listener.c', 'call.c',
   'leg.c', 'bugs.c')
 if not is_variable('exchange_objects')
   exchange_compiled = static_library('exchange_processes', 'application.c', exchange_processes, exchange_talks[0],
@@ -60,6 +60,6 @@ endif
 # Telephones call through it while it is upgraded, and while it goes back from a bad version.
 if exchange_sipp.found() and not example_is_sanitized
   test('exchange/upgrade', find_program('../../scripts/exchange-upgrade'),
-    args: [engset_command, exchange_versions, '--rate', '10', '--hold-ms', '1000', '--seconds', '1'],
+    args: [engset_command, exchange_versions, '--rate', '10', '--hold-ms', '1000', '--seconds', '1', '--restart'],
     suite: 'exchange', timeout: 300)
 endif

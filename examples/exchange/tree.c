@@ -4,9 +4,11 @@
  * needs, and asks for what it forgot. So every strategy is one_for_one. Only the processes of a call end
  * together. */
 #include "exchange.h"
+#include "handover.h"
 #include "neighbours.h"
 #include "records.h"
 #include "site.h"
+#include <engset/release.h>
 #include <netinet/in.h>
 #include <stdlib.h>
 #include <sys/socket.h>
@@ -83,7 +85,8 @@ void exchange_read_settings(struct exchange *to)
                             .is_quiet = setting(quiet, 0) != 0,
                             .times = leg_times_standard,
                             .started_ns = es_now_ns(),
-                            .secret = es_random()};
+                            .secret = es_random(),
+                            .node = handover_node()};
     read_log_name(to->log, sizeof to->log);
 }
 
@@ -125,8 +128,10 @@ static es_answer open_office(es_supervisor_spec *spec, es_term args)
         return es_stop(ES_TUPLE(es_am_error, "another exchange runs"));
     if (sip_prepare() != SIP_GOOD)
         return es_stop(es_am_system_limit);
-    int64_t fd = open_socket(office->address);
-    if (fd < 0)
+    int64_t fd = es_release_take_fd("sip");
+    if (fd == ES_ENOTFOUND)
+        fd = open_socket(office->address);
+    if (fd < 0 || es_release_pass_fd("sip", (int)fd) != ES_OK)
         return es_stop(ES_TUPLE(es_am_error, es_last_detail()));
     office->fd = (int)fd;
     office->address.port = port_of(office->fd);

@@ -15,7 +15,7 @@ exchange_talks_lib = static_library('exchange_talks', exchange_talks, include_di
 exchange_application = files('../../examples/exchange/application.c')
 exchange_processes = []
 foreach name : ['tree', 'common', 'site', 'store', 'keeper', 'journal', 'records', 'board', 'histogram',
-                'guard_server', 'registrar_server', 'neighbours', 'old_calls', 'directory', 'routes', 'router', 'post', 'listener', 'call', 'leg', 'bugs']
+                'guard_server', 'registrar_server', 'neighbours', 'handover', 'old_calls', 'directory', 'routes', 'router', 'post', 'listener', 'call', 'leg', 'bugs']
   exchange_processes += files('../../examples/exchange' / name + '.c')
 endforeach
 test_exchange_lib = static_library('test_exchange', exchange_sources, dependencies: [osip, openssl])
