@@ -22,7 +22,7 @@ endif
 exchange_protocol = declare_dependency(link_with: [exchange_protocol_lib, exchange_talks_lib], dependencies: [osip, openssl],
   include_directories: include_directories('.'))
 # The process half, and two programs: the exchange, and the same under attack.
-exchange_processes = files('tree.c', 'common.c', 'site.c', 'store.c', 'keeper.c', 'journal.c', 'records.c', 'board.c',
+exchange_processes = files('tree.c', 'common.c', 'site.c', 'slab.c', 'store.c', 'keeper.c', 'journal.c', 'records.c', 'board.c',
   'histogram.c', 'guard_server.c', 'registrar_server.c', 'neighbours.c', 'handover.c', 'old_calls.c', 'directory.c', 'routes.c', 'router.c', 'post.c', 'listener.c', 'call.c',
   'leg.c', 'bugs.c')
 if not is_variable('exchange_objects')

@@ -77,7 +77,7 @@ bool routes_add(struct routes *r, es_bin call_id, es_pid pid, bool is_call)
         return false;
     if (r->count >= 2 * r->buckets)
         grow(r);
-    struct route *route = es_alloc(offsetof(struct route, call_id) + call_id.size + 1);
+    struct route *route = slab_new(&r->slab, offsetof(struct route, call_id) + call_id.size + 1);
     memcpy(route->call_id, call_id.data, call_id.size);
     route->pid = pid.id;
     route->is_call = is_call;
@@ -137,11 +137,11 @@ static void replace(const struct routes *r, const struct route *route, struct ro
 /* Has the route room for `size` bytes, its Call-ID included. What was behind that is lost. */
 static struct route *resize(struct routes *r, struct route *route, size_t size)
 {
-    struct route *other = es_alloc(offsetof(struct route, call_id) + size);
+    struct route *other = slab_new(&r->slab, offsetof(struct route, call_id) + size);
     memcpy(other, route, offsetof(struct route, call_id));
     strcpy(other->call_id, route->call_id);
     replace(r, route, other, other);
-    es_free(route);
+    slab_free(&r->slab, route);
     return other;
 }
 
@@ -182,6 +182,6 @@ void routes_remove(struct routes *r, es_pid pid)
     if (!route)
         return;
     replace(r, route, route->next_of_id, route->next_of_pid);
-    es_free(route);
+    slab_free(&r->slab, route);
     r->count--;
 }

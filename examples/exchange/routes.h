@@ -9,6 +9,7 @@
 
 #include <engset.h>
 #include "dialog.h"
+#include "slab.h"
 
 struct route {
     struct route *next_of_id, *next_of_pid; /* in its buckets */
@@ -30,6 +31,7 @@ static inline es_pid route_pid(const struct route *route)
 struct routes {
     struct route **by_id, **by_pid; /* buckets */
     size_t buckets, count;
+    struct slab slab; /* of the routes */
 };
 
 /* Adds one. False: the Call-ID is too long. */

@@ -27,9 +27,10 @@ static struct store_entry **seek(struct store *store, es_bin name)
     return link;
 }
 
-static struct store_entry *new_entry(es_bin name, es_bin text)
+static struct store_entry *new_entry(struct store *store, es_bin name, es_bin text)
 {
-    struct store_entry *entry = es_alloc(offsetof(struct store_entry, line) + name.size + 3 + text.size + 1);
+    struct store_entry *entry =
+        slab_new(&store->slab, offsetof(struct store_entry, line) + name.size + 3 + text.size + 1);
     entry->name_length = (uint32_t)name.size;
     memcpy(entry->line, name.data, name.size);
     memcpy(entry->line + name.size, " = ", 3);
@@ -44,11 +45,11 @@ bool store_change(struct store *store, es_bin name, es_bin text)
         return false;
     if (old) {
         *link = old->next;
-        es_free(old);
+        slab_free(&store->slab, old);
         store->count--;
     }
     if (text.size > 0) {
-        struct store_entry *entry = new_entry(name, text);
+        struct store_entry *entry = new_entry(store, name, text);
         entry->next = *link;
         *link = entry;
         store->count++;
@@ -79,7 +80,7 @@ void store_sweep(struct store *store, bool (*is_stale)(const struct store_entry 
         for (struct store_entry **link = &store->buckets[i], *entry; (entry = *link);) {
             if (is_stale(entry, context)) {
                 *link = entry->next;
-                es_free(entry);
+                slab_free(&store->slab, entry);
                 store->count--;
             } else {
                 link = &entry->next;

@@ -17,6 +17,7 @@
 #define EXCHANGE_STORE_H
 
 #include <engset.h>
+#include "slab.h"
 
 enum {
     STORE_VERSION = 1,
@@ -39,7 +40,8 @@ static inline const char *store_entry_text(const struct store_entry *entry)
 struct store {
     struct store_entry *buckets[STORE_BUCKETS];
     size_t count;
-    size_t changes; /* lines in the file, its first one left out */
+    size_t changes;   /* lines in the file, its first one left out */
+    struct slab slab; /* of the entries */
 };
 
 /* What was found in a file. */

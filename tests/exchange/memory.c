@@ -21,7 +21,7 @@ enum {
     CALLS = 2000,
     FIRST_CALLS = 2000, /* before the measurement: they fill the node's pools */
     BYTES_A_CALL = 6 * 1024,
-    BYTES_OF_PROCESSES = 4000, /* of these: what belongs to processes, to the byte */
+    BYTES_OF_PROCESSES = 3700, /* of these: what belongs to processes, to the byte */
     POOLS = 2 << 20,           /* what the node's pools may grow by, however many calls there are */
     AT_A_TIME = 50,
     AGAIN_MS = 500,

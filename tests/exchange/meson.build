@@ -14,7 +14,7 @@ exchange_talks = custom_target('exchange_talks', input: '../../examples/exchange
 exchange_talks_lib = static_library('exchange_talks', exchange_talks, include_directories: [exchange_include, public_include], c_args: consumer_cflags)
 exchange_application = files('../../examples/exchange/application.c')
 exchange_processes = []
-foreach name : ['tree', 'common', 'site', 'store', 'keeper', 'journal', 'records', 'board', 'histogram',
+foreach name : ['tree', 'common', 'site', 'slab', 'store', 'keeper', 'journal', 'records', 'board', 'histogram',
                 'guard_server', 'registrar_server', 'neighbours', 'handover', 'old_calls', 'directory', 'routes', 'router', 'post', 'listener', 'call', 'leg', 'bugs']
   exchange_processes += files('../../examples/exchange' / name + '.c')
 endforeach
@@ -26,7 +26,8 @@ endforeach
 
 test('exchange/histogram', executable('test_exchange_histogram', 'histogram.c', '../../examples/exchange/histogram.c',
   include_directories: exchange_include, dependencies: cmocka), suite: 'exchange', env: test_env, timeout: 60)
-test('exchange/routes', executable('test_exchange_routes', 'routes.c', '../../examples/exchange/routes.c', link_with: test_exchange_lib,
+test('exchange/routes', executable('test_exchange_routes', 'routes.c', '../../examples/exchange/routes.c', '../../examples/exchange/slab.c',
+  link_with: test_exchange_lib,
   include_directories: [exchange_include, test_support_include], dependencies: [engset_dep, osip, openssl, cmocka]), suite: 'exchange', env: test_env, timeout: 60)
 
 # -fPIC: the modules of examples/exchange are linked from these objects, too.
@@ -34,7 +35,8 @@ tree_program = executable('test_exchange_tree', 'tree.c', exchange_application, 
   link_with: [test_exchange_lib, exchange_talks_lib],
   include_directories: [exchange_include, test_support_include], dependencies: [engset_dep, engset_tls_dep, osip, openssl, cmocka])
 test('exchange/tree', tree_program, suite: 'exchange', env: test_env, timeout: 120)
-test('exchange/store', executable('test_exchange_store', 'store.c', '../../examples/exchange/store.c', link_with: [test_exchange_lib, exchange_talks_lib],
+test('exchange/store', executable('test_exchange_store', 'store.c', '../../examples/exchange/store.c', '../../examples/exchange/slab.c',
+  link_with: [test_exchange_lib, exchange_talks_lib],
   include_directories: [exchange_include, test_support_include], dependencies: [engset_dep, engset_tls_dep, osip, openssl, cmocka]),
   args: files('store-1'), suite: 'exchange', env: test_env, timeout: 60)
 exchange_objects = tree_program.extract_objects(exchange_application, exchange_processes)
