@@ -188,15 +188,23 @@ static es_answer board_call(figures *f, es_term request, es_from from)
 
 static es_answer board_init(figures *f, es_term args)
 {
+    (void)f;
+    (void)args;
+    return es_with_continue(es_ok(), fetch);
+}
+
+/* Not in its start: the root waits for that, and restarts no keeper meanwhile. */
+static es_answer board_continued(figures *f, es_term what)
+{
     es_term kept = exchange_ask(keeper, ES_TUPLE(fetch, board));
     es_bin bytes;
-    (void)args;
+    (void)what;
     if (es_get_bin(kept, &bytes) && bytes.size == sizeof *f)
         memcpy(f, bytes.data, sizeof *f);
     es_drop(kept);
     wait_for_next_second(f);
-    return es_ok();
+    return es_noreply();
 }
 
-ES_SERVER(board_server, figures, .init = board_init, .cast = board_cast, .call = board_call,
-          .info = board_info);
+ES_SERVER(board_server, figures, .init = board_init, .continued = board_continued, .cast = board_cast,
+          .call = board_call, .info = board_info);

@@ -12,7 +12,7 @@
 #include <engset.h>
 #include "sip.h"
 
-/* The node's name for `exchange->node`; w 0: it has none. */
+/* The node's name; w 0: it has joined no cluster. */
 es_atom handover_node(void);
 
 /* Whether this is the old OS process. That is undone if the new one does not come up. */

@@ -1,6 +1,7 @@
 /* exchange/neighbours.c - the connection to the exchanges of other nodes. */
 #include "neighbours.h"
 #include "exchange.h"
+#include "handover.h"
 #include "site.h"
 #include <engset/tls.h>
 
@@ -101,8 +102,9 @@ static es_answer neighbours_init(circle *self, es_term args)
     }
     if (!*name)
         return es_ok();
-    es_err error = join(name);
-    if (error != ES_OK && error != ES_EEXIST) { /* the one before this process had joined */
+    /* A join reads files, also if the process before this one has joined. */
+    es_err error = handover_node().w ? ES_OK : join(name);
+    if (error != ES_OK && error != ES_EEXIST) {
         es_log(ES_LOG_ERROR, "the exchange cannot be the node %s: %s", name, es_last_detail());
         return es_stop(ES_TUPLE(es_am_error, node));
     }

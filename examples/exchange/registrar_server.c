@@ -62,9 +62,16 @@ es_answer registrar_start(clerk *self, es_term args)
     (void)args;
     registrar_init(&self->table, es_alloc(REGISTRAR_BINDINGS * sizeof(struct registrar_binding)),
                    REGISTRAR_BINDINGS);
+    return es_with_continue(es_ok(), fetch);
+}
+
+/* Not in its start: the root waits for that, and restarts no keeper meanwhile. */
+es_answer registrar_continued(clerk *self, es_term what)
+{
+    (void)what;
     take_from_keeper(self);
     neighbours_ask();
-    return es_ok();
+    return es_noreply();
 }
 
 /* ---- REGISTER ---- */

@@ -12,6 +12,7 @@ typedef struct {
 } clerk;
 
 es_answer registrar_start(clerk *self, es_term args);
+es_answer registrar_continued(clerk *self, es_term what);
 es_answer registrar_info(clerk *self, es_term message);
 es_answer registrar_cast(clerk *self, es_term message);
 es_answer registrar_call(clerk *self, es_term request, es_from from);

@@ -7,6 +7,7 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 #include "exchange.h"
@@ -17,7 +18,7 @@
 #include "store.h"
 #include "story.h"
 
-ES_ATOMS(port, quiet, folder, directory, old_calls, find);
+ES_ATOMS(port, quiet, folder, directory, old_calls, find, node, neighbours);
 ES_ATOM(log_, "log");
 
 static char office[] = "/tmp/exchange-restart-XXXXXX";
@@ -397,6 +398,36 @@ REAL_STORY(the_goodbye_of_an_old_call_is_not_repeated_when_it_is_answered, 1, ""
     close_exchange();
 }
 
+/* ------------------------------------------------------------ as a node */
+
+/* The node has a port mapper and a cookie of its own. */
+static void open_exchange_as_node(void)
+{
+    char mapper[8];
+    es_address local;
+    struct sockaddr_in in = {0};
+    EXPECT(es_address_parse("127.0.0.1:0", &local) == ES_OK);
+    const int fd = (int)es_listen(&local, NULL);
+    EXPECT(fd >= 0 && es_local_address(fd, &local) == ES_OK);
+    es_close(fd);
+    memcpy(&in, &local.storage, sizeof in);
+    snprintf(mapper, sizeof mapper, "%u", ntohs(in.sin_port));
+    EXPECT(setenv("ERL_EPMD_PORT", mapper, 1) == 0 && setenv("HOME", office, 1) == 0);
+    EXPECT(es_application_set_env("exchange", node, "exchange@127.0.0.1") == ES_OK);
+    open_exchange();
+}
+
+REAL_STORY(the_neighbours_of_a_node_that_has_joined_start_without_a_file, 1, "")
+{
+    open_exchange_as_node();
+    const es_pid front = info_of(es_whereis(neighbours)).parent;
+    EXPECT(chmod(path_of(".erlang.cookie"), 0644) == 0); /* to read it fails, as without descriptors */
+    EXPECT(es_terminate_child(front, neighbours) == ES_OK);
+    EXPECT(es_restart_child(front, neighbours) == ES_OK);
+    close_exchange();
+    EXPECT(es_node_leave(STORY_PATIENCE_MS) == ES_OK);
+}
+
 /* ------------------------------------------------------------ passwords */
 
 /* The Authorization header with which `user` answers the challenge that `p` has received. */
@@ -458,11 +489,12 @@ int main(void)
         cmocka_unit_test(a_transferred_call_outlives_a_restart_unless_it_is_older_than_a_call_may_be),
         cmocka_unit_test(the_goodbye_of_an_old_call_is_not_repeated_when_it_is_answered),
         cmocka_unit_test(registrations_and_calls_are_asked_for_a_password),
+        cmocka_unit_test(the_neighbours_of_a_node_that_has_joined_start_without_a_file),
     };
     signal(SIGXFSZ, SIG_IGN);
     int failed = mkdtemp(office) ? cmocka_run_group_tests(tests, NULL, NULL) : 1;
     for (const char *const *name =
-             (const char *const[]){"store", "calls.log", "passwords", "journal", "", NULL};
+             (const char *const[]){"store", "calls.log", "passwords", "journal", ".erlang.cookie", "", NULL};
          *name; name++)
         remove(path_of(*name));
     return failed;

@@ -315,6 +315,23 @@ REAL_STORY(a_process_that_is_killed_comes_back_and_calls_go_on, 1, "")
     close_exchange();
 }
 
+/* The root restarts no keeper while it waits for a child's start, so no start may wait for the keeper. */
+REAL_STORY(the_front_and_the_board_start_while_the_keeper_does_not_answer, 1, "")
+{
+    es_child_counts counts;
+    open_exchange();
+    const es_pid root = es_whereis(named_exchange), old_board = es_whereis(board), old = es_whereis(listener);
+    EXPECT(es_suspend(es_whereis(keeper)) == ES_OK);
+    kill_and_await(old_board);
+    kill_and_await(parent_of(old));
+    await_another(listener, old);
+    await_another(board, old_board);
+    EXPECT(es_count_children(root, &counts) == ES_OK && counts.active == counts.specs);
+    kill_and_await(es_whereis(keeper));
+    begin_call("1@here");
+    close_exchange();
+}
+
 /* ------------------------------------------------------------ overload */
 
 /* A REGISTER and many INVITEs have waited for the router for a second. */
@@ -355,6 +372,7 @@ int main(void)
         cmocka_unit_test(the_directory_asks_for_all_that_it_has_forgotten),
         cmocka_unit_test(no_line_is_lost_with_the_journal),
         cmocka_unit_test(a_process_that_is_killed_comes_back_and_calls_go_on),
+        cmocka_unit_test(the_front_and_the_board_start_while_the_keeper_does_not_answer),
         cmocka_unit_test(an_exchange_that_is_behind_drops_new_calls_and_nothing_else),
     };
     int failed = fd < 0 ? 1 : cmocka_run_group_tests(tests, NULL, NULL);
