@@ -32,7 +32,7 @@ if not is_variable('exchange_objects')
   exchange_common_objects = exchange_compiled.extract_objects(exchange_processes)
 endif
 exchange_program = executable('exchange', 'main.c', objects: exchange_objects, dependencies: [engset_dep, engset_tls_dep, exchange_protocol])
-exchange_attacked = executable('exchange_attacked', 'attack.c', 'injector.c',
+exchange_attacked = executable('exchange_attacked', 'attack.c', 'injector.c', 'victims.c',
   objects: exchange_objects,
   dependencies: [engset_dep, engset_tls_dep, exchange_protocol])
 

@@ -1,0 +1,73 @@
+/* exchange/victims.c - see victims.h. */
+#include "victims.h"
+#include "exchange.h"
+
+ES_ATOMS(crash, killed);
+
+enum { LOOP_MS = 20, KINDS = BUG_LOOP + 1, TRIES = 100 };
+
+static int bag_draw(struct bug_bag *bag)
+{
+    if (bag->left == 0)
+        for (; bag->left < KINDS; bag->left++)
+            bag->bugs[bag->left] = bag->left;
+    const int drawn = (int)(es_random() % (uint64_t)bag->left), bug = bag->bugs[drawn];
+    bag->bugs[drawn] = bag->bugs[--bag->left];
+    return bug;
+}
+
+static bool has(const es_pid *pids, int64_t count, es_pid pid)
+{
+    for (int64_t i = 0; i < count; i++)
+        if (es_pid_equal(pids[i], pid))
+            return true;
+    return false;
+}
+
+int victims_draw(es_pid *out, int most)
+{
+    int64_t calls, legs, count;
+    es_pid *call = exchange_members(exchange_calls, &calls), *leg = exchange_members(exchange_legs, &legs),
+           *retired = exchange_members(exchange_retired, &count);
+    int found = 0;
+    for (int tries = 0; tries < TRIES * most && calls + legs > 0 && found < most; tries++) {
+        const int64_t drawn = (int64_t)(es_random() % (uint64_t)(calls + legs));
+        out[found] = drawn < calls ? call[drawn] : leg[drawn - calls];
+        found += !has(retired, count, out[found]);
+    }
+    es_free(call);
+    es_free(leg);
+    es_free(retired);
+    return found;
+}
+
+/* ---- the end of an endless loop ----
+ *
+ * A server of its own kills the loop, since it waits without a stack. A process with a stack may be bound to
+ * the thread that the loop has taken, if an old word there looks like foreign code, and then never wakes. */
+
+typedef struct {
+    es_pid victim;
+} stopper;
+
+static es_answer stopper_init(stopper *self, es_term victim)
+{
+    (void)!es_get_pid(victim, &self->victim);
+    return es_with_timeout(es_ok(), LOOP_MS);
+}
+
+static es_answer stopper_timeout(stopper *self)
+{
+    return es_send_exit(self->victim, es_am_kill) == ES_ENOMEM ? es_with_timeout(es_noreply(), LOOP_MS)
+                                                               : es_stop(es_am_normal);
+}
+
+ES_SERVER(stopper_server, stopper, .init = stopper_init, .timeout = stopper_timeout);
+
+void victim_crash(es_pid victim, struct bug_bag *bag)
+{
+    const int bug = bag_draw(bag);
+    exchange_note(killed, victim, bug_name((enum bug)bug));
+    if (bug != BUG_LOOP || !es_pid_is_none(es_start(&stopper_server, victim)))
+        es_send(victim, ES_TUPLE(crash, bug));
+}
