@@ -5,7 +5,7 @@ DESTDIR ?=
 export DESTDIR
 
 .DEFAULT_GOAL := help
-.PHONY: help demo test test-long check bench install docs clean
+.PHONY: help demo test test-long check bench soak install docs clean
 
 help:
 	@echo 'make demo        see a telephone exchange survive its own crashes'
@@ -13,6 +13,7 @@ help:
 	@echo 'make test        every build, every test; the last line counts them'
 	@echo 'make test-long   the same with every repetition in full'
 	@echo 'make bench       measure, and compare with Erlang and Go'
+	@echo 'make soak        50,000 calls and twenty minutes of faults; writes build/soak.md'
 	@echo 'make install     build for release and install (PREFIX=$(PREFIX), DESTDIR=$(DESTDIR))'
 	@echo 'make docs        write docs/reference from the header comments'
 	@echo 'make clean       remove build/'
@@ -35,6 +36,9 @@ bench:
 	@scripts/setup.sh bench
 	@scripts/bench.sh
 	@scripts/bench-upgrade
+
+soak:
+	@scripts/soak.sh
 
 install:
 	@PREFIX='$(PREFIX)' scripts/install.sh

@@ -1,7 +1,7 @@
 #!/bin/sh
 # scripts/setup.sh [--list] GROUP... - makes sure that what a task needs is on this machine.
 #
-# Groups: build test demo bench docs ci. What is there already is not touched, and then nothing is printed. What is
+# Groups: build test demo soak bench docs ci. What is there already is not touched, and then nothing is printed. What is
 # missing is installed with apt-get, by root or through sudo. On another system the list of what is needed is
 # printed instead. A missing optional package is named with what is lost; only a missing required one stops.
 set -u
@@ -47,6 +47,7 @@ test|mmdebstrap|cmd mmdebstrap|optional|installs another release of Erlang besid
 demo|libssl-dev|file /usr/include/openssl/ssl.h|required|digests of the telephone exchange's passwords
 demo|libosip2-dev|file /usr/include/osip2/osip.h|required|parses SIP in the telephone exchange example
 demo|sip-tester|cmd sipp|required|plays the telephones of the exchange example
+soak|erlang-base|cmd erl|required|the Erlang node that injects the faults
 bench|erlang-base|cmd erl|optional|Erlang, to compare with
 bench|erlang-dev|file /usr/lib/erlang/usr/lib/libei.a|optional|Erlang's library for C nodes, to compare with
 bench|golang-go|cmd go|optional|Go, to compare with
@@ -118,8 +119,9 @@ for word in "$@"; do
         --list) list=yes ;;
         build) groups="$groups build" ;;
         test | demo | bench) groups="$groups build $word" ;;
+        soak) groups="$groups build demo soak" ;;
         docs | ci) groups="$groups $word" ;;
-        *) say "no such group: $word (build test demo bench docs ci)" >&2; exit 2 ;;
+        *) say "no such group: $word (build test demo soak bench docs ci)" >&2; exit 2 ;;
     esac
 done
 [ -n "$groups" ] || groups=' build'

@@ -47,6 +47,10 @@ foreach version, flags : {'2': [], '3': ['-DEXCHANGE_HAS_BUG']}
     objects: exchange_common_objects, link_with: exchange_forwarding_lib, dependencies: exchange_module_needs)
 endforeach
 
+# A node that runs these modules, and injects the faults of soak/.
+exchange_soak_node = executable('exchange_soak_node', 'soak/node.c', 'victims.c', 'common.c', 'bugs.c',
+  dependencies: [engset_dep, engset_tls_dep, exchange_protocol])
+
 # Telephones call through it while processes crash and are killed, and while memory is short. Alone, since times are judged,
 # too; and first, so that nothing waits for the tests beside it.
 exchange_sipp = find_program('sipp', required: false)
@@ -55,6 +59,13 @@ if exchange_sipp.found() and not example_is_sanitized and is_variable('exchange_
   test('exchange/soaks', find_program('../../tests/exchange/soaks.sh'),
     args: [exchange_pressed, exchange_attacked, is_long ? 'long' : []],
     suite: 'exchange', is_parallel: false, priority: 1, timeout: is_long ? 800 : 150)
+endif
+
+# `make soak` in a few seconds.
+if exchange_sipp.found() and find_program('erl', required: false).found() and not example_is_sanitized
+  test('exchange/axd301', find_program('soak/soak.py'),
+    args: [engset_command, exchange_soak_node, exchange_versions, '--calls', '300', '--rate', '60', '--seconds', '4', '--quick'],
+    depends: engset_node, suite: 'exchange', timeout: 300)
 endif
 
 # Telephones call through it while it is upgraded, and while it goes back from a bad version.

@@ -1,0 +1,140 @@
+/* exchange/soak/node.c - runs the exchange from a release folder, as `engset run` does, and offers faults to
+ * the Erlang node (faults.erl).
+ *
+ *     exchange_soak_node FOLDER NODE [--set exchange.KEY=TERM]...
+ *
+ * The exchange's journal has a line for each fault, before the fault takes effect. */
+#include <engset/release.h>
+#include <engset/tls.h>
+#include <time.h>
+#include "exchange.h"
+#include "victims.h"
+
+ES_ATOMS(killed, cut, joined, partition, front, listener, erlang, node, hangup, wall_us);
+
+enum { VICTIMS_MAX = 64, JOIN_MS = 1000, JOIN_TRIES = 1000, HANGUPS_A_PAUSE = 10 };
+
+/* Makes this program load libengset-tls: a module's copy does not find that library in a build folder. */
+__attribute__((used)) static __typeof__(es_tls_node_join) *const needs_tls = es_tls_node_join;
+
+/* [Count, Ms]: so many processes of calls crash within that time. */
+static es_term soak_crash(es_term arguments)
+{
+    es_pid victims[VICTIMS_MAX];
+    struct bug_bag bag = {0};
+    int wanted, within_ms;
+    if (!es_match(arguments, ES_LIST(&wanted, &within_ms)) || wanted > VICTIMS_MAX)
+        es_exit(es_am_badarg);
+    const int64_t begun_ms = exchange_now_ms();
+    const int count = victims_draw(victims, wanted);
+    for (int i = 0; i < count; i++) {
+        const int64_t left_ms = begun_ms + i * within_ms / count - exchange_now_ms();
+        es_sleep(left_ms > 0 ? left_ms : 0);
+        victim_crash(victims[i], &bag);
+    }
+    return es_none();
+}
+ES_EXPORT(soak, crash, 2, soak_crash);
+
+/* `front` has no name, and a partition is that of a call. ES_NO_PID: there is none at the moment. */
+static es_pid supervisor_of_kind(es_atom kind)
+{
+    es_info info = {.parent = es_whereis(es_atom_equal(kind, front) ? listener : kind)};
+    if (es_atom_equal(kind, partition)) {
+        int64_t count;
+        es_pid *calls = exchange_members(exchange_calls, &count);
+        info.parent = count > 0 ? calls[es_random() % (uint64_t)count] : ES_NO_PID;
+        es_free(calls);
+    } else if (!es_atom_equal(kind, front)) {
+        return info.parent;
+    }
+    return es_process_info(info.parent, &info) ? info.parent : ES_NO_PID;
+}
+
+/* [front], [partition] or [farewells]: kills that supervisor. */
+static es_term soak_kill(es_term arguments)
+{
+    es_atom kind;
+    if (!es_match(arguments, ES_LIST(&kind)))
+        es_exit(es_am_badarg);
+    const es_pid victim = supervisor_of_kind(kind);
+    if (!es_pid_is_none(victim)) {
+        exchange_note(killed, victim, kind);
+        es_send_exit(victim, es_am_kill);
+    }
+    return es_none();
+}
+ES_EXPORT(soak, kill, 1, soak_kill);
+
+static bool node_answers(es_atom other)
+{
+    es_term answer = es_none();
+    const es_err error = es_rpc(other, erlang, node, es_nil(), JOIN_MS, &answer);
+    es_drop(answer);
+    return error == ES_OK;
+}
+
+/* [Node]: ends the connection to that node, and notes when the node answers again. */
+static es_term soak_cut(es_term arguments)
+{
+    es_atom other;
+    if (!es_match(arguments, ES_LIST(&other)))
+        es_exit(es_am_badarg);
+    if (!node_answers(other))
+        return es_none();
+    exchange_note(cut, other, es_self());
+    (void)!es_disconnect_node(other);
+    for (int tries = 0; tries < JOIN_TRIES; tries++) {
+        if (node_answers(other)) {
+            exchange_note(joined, other, es_self());
+            break;
+        }
+        es_sleep(1 + tries / 10);
+    }
+    return es_none();
+}
+ES_EXPORT(soak, cut, 1, soak_cut);
+
+/* [Ms]: hangs up all calls, with that pause after every ten. */
+static es_term soak_hang_up(es_term arguments)
+{
+    int64_t count;
+    int pause_ms;
+    if (!es_match(arguments, ES_LIST(&pause_ms)))
+        es_exit(es_am_badarg);
+    es_pid *calls = exchange_members(exchange_calls, &count);
+    for (int64_t i = 0; i < count; i++) {
+        es_send(calls[i], hangup);
+        if (i % HANGUPS_A_PAUSE == HANGUPS_A_PAUSE - 1)
+            es_sleep(pause_ms);
+    }
+    es_free(calls);
+    return es_none();
+}
+ES_EXPORT(soak, hang_up, 1, soak_hang_up);
+
+/* Returns {Calls, Legs, Processes, Timers}. Its line in the journal relates the journal's times to SIPp's. */
+static es_term soak_figures(es_term arguments)
+{
+    struct timespec now;
+    es_node_info info;
+    (void)arguments;
+    clock_gettime(CLOCK_REALTIME, &now);
+    exchange_note(wall_us, (int64_t)now.tv_sec * 1000000 + now.tv_nsec / 1000);
+    es_node_info_get(&info);
+    return es_keep(ES_TUPLE(es_members(exchange_calls, NULL, 0), es_members(exchange_legs, NULL, 0),
+                            info.processes, es_timer_count()));
+}
+ES_EXPORT(soak, figures, 0, soak_figures);
+
+int main(int argc, char **argv)
+{
+    if (argc < 3) {
+        fputs("usage: exchange_soak_node FOLDER NODE [--set exchange.KEY=TERM]...\n", stderr);
+        return 2;
+    }
+    const es_release_options release = {
+        .folder = argv[1], .node = argv[2], .version = "1.0.0", .trial_ms = ES_INFINITY};
+    argv[2] = argv[0];
+    return es_release_run(&release, (es_args){argc - 2, argv + 2}, NULL);
+}

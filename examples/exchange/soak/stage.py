@@ -1,0 +1,284 @@
+"""stage.py - the programs of the soak: two exchanges, the Erlang node, and three SIPp. All are on 127.0.0.1."""
+from __future__ import annotations
+
+import hashlib
+import os
+import re
+import resource
+import secrets
+import shutil
+import signal
+import socket
+import subprocess
+import threading
+import time
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any, Callable, NamedTuple
+from xml.dom import minidom
+
+HERE = Path(__file__).resolve().parent
+PATIENCE_S = 120  # only ends a run that hangs
+
+
+class Broken(Exception):
+    """The run cannot go on."""
+
+
+def free_ports(count: int) -> list[int]:
+    """Ports below those that the kernel gives away, so that they stay free while a node is down."""
+    ports: list[int] = []
+    port = 10000 + os.getpid() * 19 % 20000
+    while len(ports) < count:
+        port += 1
+        with socket.socket(type=socket.SOCK_DGRAM) as udp, socket.socket() as tcp:
+            try:
+                udp.bind(('127.0.0.1', port))
+                tcp.bind(('127.0.0.1', port))
+            except OSError:
+                continue
+        ports.append(port)
+    return ports
+
+
+# ---- SIPp's scenarios: those of ../scenarios, with a line in the log for each step of a call ----
+
+def log(what: str, more: str = '') -> str:
+    return f'<log message="{what} [call_id] {more} [timestamp]"/>'
+
+
+class Scenario:
+    """A scenario that is being changed."""
+
+    def __init__(self, name: str) -> None:
+        self.document = minidom.parse(str(HERE.parent / 'scenarios' / name))
+
+    def step(self, pattern: str) -> Any:
+        """The first step whose text has that pattern."""
+        root: Any = self.document.documentElement
+        return next(e for e in root.childNodes if e.nodeType == e.ELEMENT_NODE and re.search(pattern, e.toxml()))
+
+    def before(self, pattern: str, actions: str) -> None:
+        step = self.step(pattern)
+        step.parentNode.insertBefore(minidom.parseString(f'<nop><action>{actions}</action></nop>').documentElement, step)
+
+    def at(self, pattern: str, actions: str) -> None:
+        self.step(pattern).appendChild(minidom.parseString(f'<action>{actions}</action>').documentElement)
+
+    def write(self, path: Path) -> None:
+        path.write_text(self.document.toxml())
+
+
+def write_scenarios(folder: Path, hold_s: float) -> None:
+    """A call's length is random without memory, so calls end at an even rate however they began."""
+    caller = Scenario('uac.xml')
+    caller.before('INVITE sip', f'<sample assign_to="hold" distribution="exponential" mean="{hold_s * 1000:.0f}"/>'
+                  + log('begun', '[$hold]'))
+    caller.at('rtd=', log('answered'))
+    caller.step('<pause').setAttribute('variable', 'hold')
+    caller.at('response_txn=', log('ended'))
+    caller.at('<recv request="BYE"', log('cut'))
+    caller.write(folder / 'caller.xml')
+    callee = Scenario('uas.xml')
+    callee.at('<recv request="INVITE"/>', log('rings'))
+    callee.before('application/sdp', log('answers'))
+    callee.at('<recv request="BYE"', log('told'))
+    callee.step('<timewait').setAttribute('milliseconds', '32000')  # as long as a BYE may be repeated
+    callee.write(folder / 'callee.xml')
+
+
+# ---- the nodes ----
+
+class Figures(NamedTuple):
+    """What a node has at one moment."""
+    calls: int
+    legs: int
+    processes: int
+    timers: int
+    atoms: int
+    known_nodes: int
+    descriptors: int
+    resident_kb: int
+
+
+@dataclass
+class Life:
+    """One OS process of an exchange. Times are those of time.time()."""
+    journal: Path
+    process: subprocess.Popen[bytes]
+    killed_at: float | None = None
+    saved: set[str] = field(default_factory=set)  # the dialogs that the disk had when it was killed
+
+
+@dataclass
+class Node:
+    """An exchange, and the SIPp that calls through it."""
+    name: str
+    port: int
+    lives: list[Life] = field(default_factory=list)
+    pressed: list[tuple[str, float, float]] = field(default_factory=list)  # what was short, from when, until when
+    lock: threading.Lock = field(default_factory=threading.Lock)  # held for a kill, or for pressure
+
+    @property
+    def process(self) -> subprocess.Popen[bytes]:
+        return self.lives[-1].process
+
+
+class Stage:
+    """Starts the programs in `folder`, and ends them."""
+
+    def __init__(self, folder: Path, engset: Path, node_program: Path, modules: list[Path]) -> None:
+        self.folder, self.engset, self.node_program, self.modules = folder, engset, node_program, modules
+        mapper, one, two, self.callee_port, *self.spare_ports = free_ports(9)
+        self.nodes = [Node('one', one), Node('two', two)]
+        self.env = os.environ | {'HOME': str(folder), 'ERL_EPMD_PORT': str(mapper), 'TERM': 'dumb'}
+        self.started: list[subprocess.Popen[bytes]] = []
+        self.needed: dict[str, subprocess.Popen[bytes]] = {}  # none of these may end
+        self.callers: list[subprocess.Popen[bytes]] = []
+        self.asking = threading.Lock()
+
+    def start(self, name: str, *command: object, **pipes: Any) -> subprocess.Popen[bytes]:
+        with open(self.folder / f'{name}.out', 'ab') as out:
+            streams: dict[str, Any] = {'stdin': subprocess.DEVNULL, 'stdout': out, 'stderr': out} | pipes
+            process = subprocess.Popen([str(word) for word in command], cwd=self.folder, env=self.env, **streams)
+        self.started.append(process)
+        self.needed[name] = process
+        return process
+
+    def end(self) -> None:
+        for process in self.started:
+            process.kill()
+        for process in self.started:
+            process.wait()
+
+    def check(self) -> None:
+        for name, process in list(self.needed.items()):
+            if process.poll() is not None and name in self.needed:
+                raise Broken(f'{name} has ended with status {process.returncode}')
+
+    def until(self, what: str, condition: Callable[[], Any], patience_s: float = PATIENCE_S) -> Any:
+        """Waits until `condition` gives something true, and returns that."""
+        begun = time.monotonic()
+        while not (result := condition()):
+            self.check()
+            waited_s = time.monotonic() - begun
+            if waited_s > patience_s:
+                raise Broken(f'waited in vain until {what}')
+            time.sleep(min(0.05 + waited_s / 20, 1))
+        return result
+
+    # ---- the cluster ----
+
+    def start_cluster(self) -> None:
+        cookie = self.folder / '.erlang.cookie'
+        cookie.write_text(secrets.token_hex(16))
+        cookie.chmod(0o400)
+        self.start('epmd', 'epmd', '-address', '127.0.0.1')
+        subprocess.run(['erlc', '-o', self.folder, HERE / 'faults.erl'], check=True, cwd=self.folder)
+        self.until('the port mapper answers',
+                   lambda: subprocess.run(['epmd', '-names'], env=self.env, capture_output=True, check=False).returncode == 0)
+        self.start('erlang', 'erl', '-noshell', '-start_epmd', 'false', '+S', '1', '+sbwt', 'none', '+sbwtdcpu', 'none', '+sbwtdio', 'none',
+                   '-name', 'faults@127.0.0.1', '-kernel', 'inet_dist_use_interface', '{127,0,0,1}', '-pa', self.folder,
+                   '-run', 'faults', 'main', self.callee_port, *(f'{node.name}@127.0.0.1' for node in self.nodes),
+                   stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        for node in self.nodes:
+            for number, module in enumerate(self.modules, 1):
+                version = self.folder / node.name / f'{number}.0.0'
+                version.mkdir(parents=True)
+                shutil.copyfile(module, version / 'exchange.so')
+                (version / 'SHA256SUMS').write_text(f'{hashlib.sha256(module.read_bytes()).hexdigest()}  exchange.so\n')
+            self.start_node(node)
+
+    def start_node(self, node: Node) -> None:
+        journal = self.folder / f'{node.name}.{len(node.lives) + 1}.journal'
+        others = ','.join(f'{other.name}@127.0.0.1' for other in self.nodes if other is not node)
+        texts = {'log': journal.name, 'folder': f'{node.name}.office', 'node': f'{node.name}@127.0.0.1', 'nodes': others}
+        settings = [f'{key}=<<"{text}">>' for key, text in texts.items()] + [f'port={node.port}', 'quiet=true']
+        process = self.start(node.name, self.node_program, node.name, texts['node'],
+                             *(word for setting in settings for word in ('--set', f'exchange.{setting}')))
+        node.lives.append(Life(journal, process))
+
+    def ask(self, term: str) -> str:
+        """Gives the Erlang node a command of faults.erl, and returns its answer."""
+        erlang = self.needed['erlang']
+        assert erlang.stdin and erlang.stdout
+        with self.asking:
+            erlang.stdin.write(f'{term}.\n'.encode())
+            erlang.stdin.flush()
+            for line in erlang.stdout:
+                if line.startswith(b'answer '):
+                    return line.decode().split()[1]
+        raise Broken('the Erlang node has ended')
+
+    def figures(self, node: Node) -> Figures:
+        """Waits until the node answers, and knows the called telephone."""
+        def numbers() -> re.Match[str] | None:
+            return re.fullmatch(r'{([\d,]+)}', self.ask(f"{{figures, '{node.name}@127.0.0.1'}}"))
+
+        found = self.until(f'node {node.name} answers', numbers)
+        proc = Path('/proc', str(node.process.pid))
+        resident_kb = int((proc / 'statm').read_text().split()[1]) * resource.getpagesize() // 1024
+        return Figures._make([*map(int, found[1].split(',')), len(os.listdir(proc / 'fd')), resident_kb])
+
+    def command(self, node: Node, verb: str, *arguments: str) -> tuple[bool, str]:
+        """Gives a command by `engset`. Returns whether it has succeeded, and what it has said."""
+        done = subprocess.run([self.engset, verb, node.name, *arguments], env=self.env, stdin=subprocess.DEVNULL, text=True,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False)
+        with open(self.folder / 'commands.out', 'a', encoding='utf-8') as out:
+            out.write(f'{time.strftime("%T")} engset {verb} {node.name} {" ".join(arguments)}\n{done.stdout}')
+        return done.returncode == 0, done.stdout
+
+    # ---- faults that come from the operating system ----
+
+    def kill(self, node: Node) -> None:
+        """Kills the node by SIGKILL, and starts it again at once."""
+        with node.lock:
+            self.check()
+            life = node.lives[-1]
+            del self.needed[node.name]
+            life.killed_at = time.time()
+            life.process.kill()
+            life.process.wait()
+            store = (self.folder / f'{node.name}.office' / 'store').read_text()
+            self.start_node(node)
+            for sign, call_id in re.findall(r'^\w+ ([+-]) dialog (\S+).*\n', store, re.MULTILINE):
+                (life.saved.add if sign == '+' else life.saved.discard)(call_id)
+            self.figures(node)
+
+    def press(self, node: Node, what: str, seconds: float) -> None:
+        """For that time the node gets no more `memory` from the kernel, or no new `descriptors`."""
+        kind, low = (resource.RLIMIT_DATA, 1) if what == 'memory' else (resource.RLIMIT_NOFILE, 3)
+        with node.lock:
+            begun = time.time()
+            before = resource.prlimit(node.process.pid, kind)
+            resource.prlimit(node.process.pid, kind, (low, before[1]))
+            time.sleep(seconds)
+            self.check()
+            resource.prlimit(node.process.pid, kind, before)
+            node.pressed.append((what, begun, time.time()))
+
+    # ---- the telephones ----
+
+    def start_sipp(self, name: str, scenario: str, port: int, *options: object) -> subprocess.Popen[bytes]:
+        (self.folder / f'{name}.log').touch()
+        return self.start(name, 'sipp', '-sf', f'{scenario}.xml', '-i', '127.0.0.1', '-bind_local', '-p', port, '-ci', '127.0.0.1',
+                          '-cp', self.spare_ports.pop(), '-nostdin', '-buff_size', 4 << 20, '-watchdog_interval', 0, '-trace_err',
+                          '-error_file', f'{name}.err', '-trace_logs', '-log_file', f'{name}.log', *options, stdout=subprocess.DEVNULL)
+
+    def start_telephones(self, calls: int, rate: int, hold_s: float, ring_ms: int) -> None:
+        """The callers begin at most `rate` calls a second together, whenever they have fewer than `calls`."""
+        write_scenarios(self.folder, hold_s)
+        self.start_sipp('callee', 'callee', self.callee_port, '-d', ring_ms, '-pause_msg_ign')
+        self.until('the callee listens', lambda: f' 0100007F:{self.callee_port:04X} ' in Path('/proc/net/udp').read_text())
+        self.callers = [self.start_sipp(f'{node.name}.caller', 'caller', self.spare_ports.pop(), f'127.0.0.1:{node.port}', '-s', 'bob',
+                                        '-r', rate // 2, '-l', calls // 2) for node in self.nodes]
+
+    def end_callers(self) -> None:
+        for caller in self.callers:
+            caller.kill()
+
+    def stop_calling(self) -> None:
+        """The callers begin no more calls, and end with their last one."""
+        for node, caller in zip(self.nodes, self.callers):
+            del self.needed[f'{node.name}.caller']
+            caller.send_signal(signal.SIGUSR1)
