@@ -631,7 +631,10 @@ static int64_t act_read_all(struct work *w)
         return -1;
     size_t room = status.st_size > 0 ? (size_t)status.st_size + 1 : 4096, size = 0;
     for (;;) {
-        char *larger = size < room && w->grown ? w->grown : esi_realloc(w->grown, room);
+        bool is_full = size == room;
+        if (is_full)
+            room *= 2;
+        char *larger = w->grown && !is_full ? w->grown : esi_realloc(w->grown, room);
         if (!larger) {
             errno = ENOMEM;
             return -1;
@@ -645,8 +648,6 @@ static int64_t act_read_all(struct work *w)
         if (count == 0)
             break;
         size += (size_t)count;
-        if (size == room)
-            room *= 2;
     }
     w->all = esi_shared_new(size);
     if (!w->all) {
