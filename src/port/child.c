@@ -396,12 +396,22 @@ static es_err send_request(struct esi_process *self, struct child *c, const stru
     return ES_OK;
 }
 
+/* As recv(2), without waiting. If the server has closed the line with a command in it, the kernel reports
+ * ECONNRESET once, before the answer that the line still holds. */
+static ssize_t line_receive(int line, struct esi_child_answer *out, int flags)
+{
+    ssize_t count = esi_os_recv(line, out, sizeof *out, MSG_DONTWAIT | flags);
+    if (count < 0 && *es_errno() == ECONNRESET)
+        count = esi_os_recv(line, out, sizeof *out, MSG_DONTWAIT | flags);
+    return count;
+}
+
 /* Receives the next answer on the line. ES_ECLOSED: the server has ended. */
 static es_err child_hear(struct esi_process *self, int line, int64_t deadline_ns,
                          struct esi_child_answer *out)
 {
     for (bool is_late = false;;) {
-        ssize_t count = esi_os_recv(line, out, sizeof *out, MSG_DONTWAIT);
+        ssize_t count = line_receive(line, out, 0);
         if (count == sizeof *out)
             return ES_OK;
         int code = *es_errno();
@@ -443,7 +453,7 @@ static bool line_is_ready(void *tag)
 {
     struct child *c = tag;
     struct esi_child_answer answer;
-    ssize_t count = esi_os_recv(c->line, &answer, sizeof answer, MSG_DONTWAIT | MSG_PEEK);
+    ssize_t count = line_receive(c->line, &answer, MSG_PEEK);
     if (count < 0 && (*es_errno() == EAGAIN || *es_errno() == EINTR))
         return false;
     struct esi_message *signal = c->message;
