@@ -349,6 +349,8 @@ es_err es_blocking(void (*function)(void *block), void *block, size_t size_bytes
         memcpy(call->copy, block, size_bytes);
     self = esi_enter();
     es_err error = esi_job_do(self, ESI_JOB_CALL, call, deadline_ns);
+    if (error != ES_OK)
+        esi_fail(self, error, "blocking: the function has not returned before the deadline");
     esi_leave();
     if (error != ES_OK)
         return error;

@@ -132,7 +132,9 @@ int64_t es_resolve(const char *name, const char *service, es_address *out, int64
         result = write_out(q, out, max); /* a fault here ends only the process, which still owns the job */
         self = esi_enter();
     }
-    if (result != ES_ETIMEOUT)
+    if (result == ES_ETIMEOUT)
+        esi_fail(self, ES_ETIMEOUT, "resolve: %.120s: no answer before the deadline", name);
+    else
         esi_job_free(self, q);
     esi_charge(self, 10);
     esi_leave();

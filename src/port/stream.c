@@ -221,7 +221,7 @@ int64_t es_read_exactly(int fd, void *buffer, size_t size, int64_t deadline_ns)
             if (count == 0 && done == 0)
                 break;
             error = count == 0 ? ES_ECLOSED : (es_err)count;
-            if (count == 0 || error == ES_ETIMEOUT)
+            if (error == ES_ETIMEOUT || (error == ES_ECLOSED && done > 0))
                 stream_cut_off(self, "read_exactly", d, done, size, "read", error);
             break;
         }
