@@ -574,6 +574,8 @@ static bool read_segment(struct parser *p, struct bits *b)
     is_string = accept(p, "\"");
     if (is_string ? !read_quoted(p, '"', "expected \" at the end of a string") : !read_number(p, &value))
         return false;
+    if (es_is_float(value))
+        return parse_fail(p, "expected an integer, a string or >> in a binary");
     skip_space(p);
     if (!is_string && accept(p, ":")) {
         skip_space(p);
