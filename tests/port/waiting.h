@@ -12,6 +12,21 @@ static inline int64_t in_ms(int64_t time_ms)
     return es_now_ns() + time_ms * 1000000;
 }
 
+/* A deadline that a call which works does not reach. */
+static inline int64_t soon(void)
+{
+    return in_ms(STORY_PATIENCE_MS);
+}
+
+/* Does es_last_detail() contain `words`? Prints it if not. */
+static inline bool detail_says(const char *words)
+{
+    bool says = strstr(es_last_detail(), words) != NULL;
+    if (!says)
+        fprintf(stderr, "not \"%s\" in: %s\n", words, es_last_detail());
+    return says;
+}
+
 static inline es_address parsed(const char *text)
 {
     es_address address = {.length = 0};
