@@ -155,6 +155,10 @@ es_err esi_tls_why(es_tls *tls)
 {
     unsigned long code = ERR_peek_error();
     int reason = ERR_GET_LIB(code) == ERR_LIB_SSL ? ERR_GET_REASON(code) : 0;
+    /* A wrong signature puts errors of the cryptography before this one. */
+    unsigned long last = ERR_peek_last_error();
+    if (ERR_GET_LIB(last) == ERR_LIB_SSL && ERR_GET_REASON(last) == SSL_R_CERTIFICATE_VERIFY_FAILED)
+        reason = SSL_R_CERTIFICATE_VERIFY_FAILED;
     es_err error = ES_EPROTO;
     if (ERR_GET_REASON(code) == ERR_R_MALLOC_FAILURE) {
         snprintf(tls->why, sizeof tls->why, "no memory");
