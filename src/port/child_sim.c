@@ -182,7 +182,8 @@ static void child_sim_begin(es_pid parent)
         es_after(0) {
         }
     }
-    es_send(parent, begins);
+    if (es_send(parent, begins) != ES_OK)
+        es_exit(es_am_system_limit);
 }
 
 static void program_main(void *given)
@@ -224,8 +225,9 @@ static void child_sim_tell(const struct life *life, enum esi_child_answer_kind k
     struct esi_child_answer answer = {.kind = kind, .value = value};
     if (kind == ESI_CHILD_STARTED)
         answer.pid = (int32_t)(life->program.id & 0xffffff) + 1000;
-    if (life->is_kept)
-        es_write(life->line, &answer, sizeof answer, ES_INFINITY);
+    int64_t written = life->is_kept ? es_write(life->line, &answer, sizeof answer, ES_INFINITY) : 0;
+    if (written < 0 && written != ES_ECLOSED)
+        es_shutdown(life->line, SHUT_WR); /* no memory: the owner must not wait for the answer */
 }
 
 static bool is_ignored(int number)
@@ -368,10 +370,11 @@ static void keeper(void *given)
     esi_leave();
     if (error != ES_OK)
         return; /* the line closes when this process ends, and the owner sees that */
-    es_link(life.program);
-    es_send(life.program, ES_TUPLE(begins, es_self()));
-    if (es_active(life.line, ES_INFINITY) != ES_OK)
-        es_exit(es_am_system_limit);
+    if (es_link(life.program) != ES_OK || es_send(life.program, ES_TUPLE(begins, es_self())) != ES_OK ||
+        es_active(life.line, ES_INFINITY) != ES_OK) {
+        es_send_exit(life.program, es_am_kill); /* it still traps exits */
+        return;
+    }
     while (live(&life, c->request))
         ;
 }
