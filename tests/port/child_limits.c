@@ -4,6 +4,8 @@
 #include <poll.h>
 #include <sys/resource.h>
 #include <sys/syscall.h>
+#include "base/fail.h"
+#include "port/child_inherit.h"
 #include "streams.h"
 
 #define COUNT_OF(array)     (sizeof(array) / sizeof *(array))
@@ -327,6 +329,41 @@ SIMULATED_STORY(a_wait_that_timed_out_or_of_another_process_does_not_take_the_me
            got(ES_TUPLE(es_am_child_exit, lent.ref, ES_CHILD_SIGNALED(SIGTERM))));
 }
 
+SIMULATED_STORY(a_start_without_memory_leaves_no_process_and_no_descriptor, "")
+{
+    int before = descriptors_open();
+    int64_t processes = es_processes(NULL, 0);
+    bool is_short = true;
+    EXPECT(es_simulate_program("stays", stays) == ES_OK);
+    for (uint64_t n = 1; is_short; n++) {
+        es_child child;
+        esi_fail_after(n);
+        es_err error =
+            es_child_start(OPTIONS("stays", .output = ES_CHILD_PIPE, .exit_message = true), &child);
+        is_short = esi_fail_stop();
+        EXPECT(error == ES_OK || is_short);
+        if (error == ES_OK) {
+            es_child_stop(child); /* it may have ended for lack of memory */
+            EXPECT(es_close(child.output) == ES_OK && got(ES_TUPLE(es_am_child_exit, child.ref, ES_ANY)));
+        }
+        es_sleep(10000); /* simulated time: all that can end has ended */
+        EXPECT(es_processes(NULL, 0) == processes && descriptors_open() == before);
+    }
+}
+
+static void test_a_server_of_children_is_kept_unless_rights_or_hard_limits_have_grown(void **state)
+{
+    struct esi_inherited then = {.rights = 1}, now = then;
+    (void)state;
+    assert_true(esi_inherit_suffices(&then, &now));
+    now.limits[RLIM_NLIMITS - 1].rlim_max = 1;
+    assert_false(esi_inherit_suffices(&then, &now));
+    assert_true(esi_inherit_suffices(&now, &then));
+    assert_false(esi_inherit_suffices(&then, &(struct esi_inherited){.rights = 2}));
+    then.rights = 0; /* unknown */
+    assert_false(esi_inherit_suffices(&then, &then));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -347,6 +384,8 @@ int main(void)
         cmocka_unit_test(a_program_has_its_name_its_environment_and_an_empty_input),
         cmocka_unit_test(a_number_just_beyond_its_range_is_refused),
         cmocka_unit_test(a_wait_that_timed_out_or_of_another_process_does_not_take_the_message),
+        cmocka_unit_test(a_start_without_memory_leaves_no_process_and_no_descriptor),
+        cmocka_unit_test(test_a_server_of_children_is_kept_unless_rights_or_hard_limits_have_grown),
     };
     (void)signal(SIGTERM, SIG_DFL); /* children ignore what this program ignores */
     return cmocka_run_group_tests(tests, NULL, NULL);

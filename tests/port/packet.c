@@ -95,16 +95,16 @@ REAL_STORY(a_header_is_big_endian_and_takes_each_length_that_fits, 1, "")
 STORY(many_packets_that_wait_are_read_whole_and_in_order, "")
 {
     enum { PACKETS = 12 };
-    static char data[4000], back[sizeof data];
+    static char data[7100], back[sizeof data];
     int pair[2];
     for (size_t i = 0; i < sizeof data; i++)
         data[i] = byte_at(i);
     open_packets(pair, ES_PACKET_2, 0);
     for (size_t i = 0; i < PACKETS; i++)
-        EXPECT(es_write_packet(pair[0], data + i, 3001 - 250 * i, soon()) > 0);
+        EXPECT(es_write_packet(pair[0], data + i, 7001 / (i + 1), soon()) > 0);
     for (size_t i = 0; i < PACKETS; i++) {
-        EXPECT(es_read_packet(pair[1], back, sizeof back, soon()) == (int64_t)(3001 - 250 * i));
-        EXPECT(memcmp(back, data + i, 3001 - 250 * i) == 0);
+        EXPECT(es_read_packet(pair[1], back, sizeof back, soon()) == (int64_t)(7001 / (i + 1)));
+        EXPECT(memcmp(back, data + i, 7001 / (i + 1)) == 0);
     }
 }
 
@@ -208,17 +208,21 @@ REAL_STORY(all_bytes_that_wait_in_a_pipe_come_as_messages, 1, "")
 {
     enum { SIZE = 400 << 10 };
     static char data[SIZE];
-    int fds[2];
-    size_t total = 0;
-    es_bin piece = {0};
-    EXPECT(es_pipe(fds) == ES_OK);
-    size_t size = fcntl(fds[1], F_SETPIPE_SZ, SIZE) >= SIZE ? SIZE : 4096;
-    EXPECT(es_active(fds[0], 0) == ES_OK);
-    puts_bytes(fds[1], data, size);
-    EXPECT(es_active(fds[0], ES_INFINITY) == ES_OK);
-    while (total < size && EXPECT(got(ES_TUPLE(tcp, fds[0], &piece))))
-        total += piece.size;
-    EXPECT(total == size);
+    for (size_t i = 4095; i < SIZE; i += 4096)
+        data[i] = '\n';
+    for (int has_lines = 0; has_lines <= 1; has_lines++) {
+        int fds[2];
+        size_t total = 0;
+        es_bin piece = {0};
+        EXPECT(es_pipe(fds) == ES_OK);
+        size_t size = fcntl(fds[1], F_SETPIPE_SZ, SIZE) >= SIZE ? SIZE : 4096;
+        EXPECT(es_packet(fds[0], has_lines ? ES_PACKET_LINE : ES_PACKET_RAW, 0) == ES_OK);
+        puts_bytes(fds[1], data, size);
+        EXPECT(es_active(fds[0], ES_INFINITY) == ES_OK);
+        while (total < size && EXPECT(got(ES_TUPLE(tcp, fds[0], &piece))))
+            total += piece.size;
+        EXPECT(total == size);
+    }
 }
 
 /* ---------------------------------------------------------------- another owner */

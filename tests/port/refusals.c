@@ -2,22 +2,25 @@
  *
  * The library calls the functions of this file in place of the C library's. No name server is asked. */
 #include <engset/blocking.h>
+#include <engset/child.h>
 #include <engset/file.h>
 #include <engset/resolve.h>
 #include <fcntl.h>
 #include <netdb.h>
 #include <netinet/in.h>
+#include <poll.h>
 #include <semaphore.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
 #include "base/log.h"
+#include "port/socket.h"
 #include "streams.h"
 
 #define COUNT_OF(array) (sizeof(array) / sizeof *(array))
 
 ES_ATOMS(tcp_closed, tcp_error);
 
-enum call { NONE, RECV, SEND, ACCEPT, CONNECT, FSYNC, PREAD, PWRITE };
+enum call { NONE, RECV, SEND, ACCEPT, CONNECT, SOCKET, FSYNC, PREAD, PWRITE };
 
 static _Atomic(int) failing, calls_before, failing_code;
 
@@ -57,6 +60,11 @@ int accept4(int fd, struct sockaddr *address, socklen_t *length, int flags)
 int connect(int fd, const struct sockaddr *address, socklen_t length)
 {
     return fails_now(CONNECT) ? -1 : (int)syscall(SYS_connect, fd, address, length);
+}
+
+int socket(int family, int type, int protocol)
+{
+    return fails_now(SOCKET) ? -1 : (int)syscall(SYS_socket, family, type, protocol);
 }
 
 int fsync(int fd)
@@ -193,6 +201,15 @@ REAL_STORY(a_connect_to_a_unix_socket_is_tried_again_when_it_was_interrupted, 1,
     fail_once(CONNECT, 0, EINTR);
     EXPECT(es_connect(&at, 0) >= 0 && es_accept((int)listener, &peer, soon()) >= 0);
     EXPECT(es_address_print(&peer, text, sizeof text) == 5 && strcmp(text, "unix:") == 0);
+}
+
+REAL_STORY(every_address_keeps_its_port_on_a_machine_without_ipv6, 1, "")
+{
+    char text[32];
+    es_address any = parsed("[::]:5060");
+    fail_once(SOCKET, 0, EAFNOSUPPORT);
+    EXPECT(close(esi_socket_new(&any, SOCK_STREAM, false)) == 0);
+    EXPECT(es_address_print(&any, text, sizeof text) > 0 && strcmp(text, "0.0.0.0:5060") == 0);
 }
 
 /* ---------------------------------------------------------------- names */
@@ -373,6 +390,56 @@ REAL_STORY(a_replacement_whose_sync_fails_is_an_error_before_and_after_the_renam
     EXPECT(descriptors_open() == before);
 }
 
+/* ---------------------------------------------------------------- threads that are no processes */
+
+static void test_a_thread_that_is_no_process_is_refused_by_each_call(void **state)
+{
+    es_address at;
+    es_child child = {.os_pid = 0};
+    es_term term;
+    es_file_info info;
+    int fds[2];
+    char byte = 0;
+    (void)state;
+    assert_int_equal(es_address_parse("127.0.0.1:0", &at), ES_OK);
+    const int64_t results[] = {es_listen(&at, NULL),
+                               es_accept(-1, NULL, 0),
+                               es_connect(&at, 0),
+                               es_read(-1, &byte, 1, 0),
+                               es_read_exactly(-1, &byte, 1, 0),
+                               es_write(-1, &byte, 1, 0),
+                               es_shutdown(-1, SHUT_WR),
+                               es_pipe(fds),
+                               es_stream_pair(fds),
+                               es_packet(-1, ES_PACKET_1, 0),
+                               es_read_packet(-1, &byte, 1, 0),
+                               es_write_packet(-1, &byte, 1, 0),
+                               es_active(-1, 1),
+                               es_fd_give(-1, ES_NO_PID),
+                               es_wait_fd(-1, POLLIN, 0),
+                               es_resolve("name", NULL, NULL, 0, 0),
+                               es_blocking(NULL, NULL, 0, 0),
+                               es_child_start(&(es_child_options){.program = NULL}, &child),
+                               es_child_wait(child, 0, NULL),
+                               es_child_kill(child, SIGTERM),
+                               es_child_stop(child),
+                               es_file_open("", O_RDONLY, 0),
+                               es_file_read(-1, &byte, 1),
+                               es_file_pread(-1, &byte, 1, 0),
+                               es_file_write(-1, &byte, 1),
+                               es_file_pwrite(-1, &byte, 1, 0),
+                               es_file_sync(-1),
+                               es_file_stat("", &info),
+                               es_file_rename("", ""),
+                               es_file_remove(""),
+                               es_file_make_directory("", 0),
+                               es_file_list_directory("", &term),
+                               es_file_read_all("", &term),
+                               es_file_write_all("", es_bytes("", 0))};
+    for (size_t i = 0; i < COUNT_OF(results); i++)
+        assert_int_equal(results[i], ES_ENOPROC);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -384,6 +451,7 @@ int main(void)
         cmocka_unit_test(a_lack_of_the_system_makes_a_listener_wait_and_another_error_does_not),
         cmocka_unit_test(a_connect_that_fails_names_a_remedy_and_closes_its_socket),
         cmocka_unit_test(a_connect_to_a_unix_socket_is_tried_again_when_it_was_interrupted),
+        cmocka_unit_test(every_address_keeps_its_port_on_a_machine_without_ipv6),
         cmocka_unit_test(a_lookup_counts_all_addresses_and_writes_those_that_have_room),
         cmocka_unit_test(a_name_and_a_service_may_be_as_long_as_the_system_takes_them),
         cmocka_unit_test(each_error_of_a_lookup_has_its_kind),
@@ -391,6 +459,7 @@ int main(void)
         cmocka_unit_test(a_slow_disk_gets_and_gives_all_bytes_at_their_offsets),
         cmocka_unit_test(each_error_of_the_disk_has_its_kind_and_its_number),
         cmocka_unit_test(a_replacement_whose_sync_fails_is_an_error_before_and_after_the_rename),
+        cmocka_unit_test(test_a_thread_that_is_no_process_is_refused_by_each_call),
     };
     int fd = mkstemp(path);
     if (fd < 0)

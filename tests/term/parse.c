@@ -209,8 +209,18 @@ static void test_as_many_brackets_as_the_limit_are_read(void **state)
 
 static void test_each_token_without_memory_is_an_error(void **state)
 {
-    static const char *const texts[] = {"1",         "1.5",          "\"a\"",       "'ok'", "<<1:3>>",
-                                        "<<\"a\">>", "<<233/utf8>>", "fun ok:ok/1", "{}",   "<<0:1600>>"};
+    static const char *const texts[] = {
+        "1",
+        "1.5",
+        "\"a\"",
+        "'ok'",
+        "<<1:3>>",
+        "<<\"a\">>",
+        "<<233/utf8>>",
+        "fun ok:ok/1",
+        "{}",
+        "<<0:1600>>",
+        "[[[[[[[[[[[[[[[[[[[[1],1],1],1],1],1],1],1],1],1],1],1],1],1],1],1],1],1],1],1]"};
     (void)state;
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
         bool is_short = true;

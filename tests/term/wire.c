@@ -272,6 +272,46 @@ static void test_atoms_of_one_letter_and_several_lengths_stay_apart(void **state
     assert_true(es_equal(decoded(NULL, encode(NULL, term)), term));
 }
 
+static void test_a_full_table_of_atoms_is_an_error_of_its_own(void **state)
+{
+    es_term term;
+    (void)state;
+    esi_atom_set_limit(esi_atom_count());
+    es_err error = decode(NULL, from_hex("77 03 3f3f3f"), &term);
+    esi_atom_set_limit(ESI_ATOM_LIMIT_DEFAULT);
+    assert_int_equal(error, ES_ELIMIT);
+}
+
+static void test_a_frame_lists_255_atoms_and_one_of_those_that_share_a_slot(void **state)
+{
+    static struct esi_atom_cache cache;
+    (void)state;
+    esi_atom_cache_next(&cache);
+    for (uint32_t i = 0; i < ESI_ATOM_REFS; i++) {
+        assert_int_equal(esi_atom_cache_place(&cache, i), i);
+        assert_int_equal(esi_atom_cache_place(&cache, i + ESI_ATOM_SLOTS), -1);
+    }
+    assert_int_equal(esi_atom_cache_place(&cache, ESI_ATOM_REFS), -1);
+    assert_int_equal(esi_atom_cache_place(&cache, 7), 7);
+    assert_int_equal(cache.new_count, ESI_ATOM_REFS);
+}
+
+static void test_the_text_of_an_atom_is_sent_again_only_if_its_frame_was_not_sent(void **state)
+{
+    static struct esi_atom_cache cache;
+    (void)state;
+    esi_atom_cache_next(&cache);
+    assert_int_equal(esi_atom_cache_place(&cache, 1), 0);
+    for (int is_sent = 0; is_sent <= 1; is_sent++) {
+        esi_atom_cache_next(&cache);
+        assert_int_equal(esi_atom_cache_place(&cache, 2), 0);
+        assert_int_equal(esi_atom_cache_place(&cache, 1), 1);
+        assert_true(cache.used[0].is_new && !cache.used[1].is_new && cache.new_count == 1);
+        if (!is_sent)
+            esi_atom_cache_undo(&cache);
+    }
+}
+
 /* ---------------------------------------------------------------- identifiers */
 
 static void test_a_port_has_the_short_form_up_to_28_bits(void **state)
@@ -383,6 +423,16 @@ static void test_only_a_long_binary_that_is_most_of_its_buffer_keeps_the_buffer(
     assert_false(refers_to_its_home(1000, 1005));
 }
 
+static void test_a_binary_that_is_longer_than_the_format_allows_has_no_bytes(void **state)
+{
+    uint64_t size = 0;
+    (void)state;
+    /* Measuring reads none of the bytes. */
+    assert_int_equal(esi_encode_measure(es_lend(es_bytes(wire, UINT32_MAX)), NULL, &size), ES_OK);
+    assert_int_equal(size, UINT64_C(5) + UINT32_MAX);
+    assert_int_equal(esi_encode_measure(es_lend(es_bytes(wire, UINT64_C(1) << 32)), NULL, &size), ES_ELIMIT);
+}
+
 /* ---------------------------------------------------------------- compression */
 
 static void test_a_stream_is_uncompressed_to_its_size_and_to_no_other(void **state)
@@ -417,12 +467,16 @@ int main(void)
         cmocka_unit_test(test_an_atom_has_255_characters_in_each_form),
         cmocka_unit_test(test_short_binaries_and_atoms_of_each_length_come_back),
         cmocka_unit_test(test_atoms_of_one_letter_and_several_lengths_stay_apart),
+        cmocka_unit_test(test_a_full_table_of_atoms_is_an_error_of_its_own),
+        cmocka_unit_test(test_a_frame_lists_255_atoms_and_one_of_those_that_share_a_slot),
+        cmocka_unit_test(test_the_text_of_an_atom_is_sent_again_only_if_its_frame_was_not_sent),
         cmocka_unit_test(test_a_port_has_the_short_form_up_to_28_bits),
         cmocka_unit_test(test_identifiers_of_an_earlier_life_of_this_node_are_not_its_own),
         cmocka_unit_test(test_under_an_alias_own_pids_have_its_name_and_one_stands_for_another),
         cmocka_unit_test(test_only_references_that_the_peer_did_not_make_are_covered),
         cmocka_unit_test(test_the_encoder_lends_a_long_binary_and_goes_on_behind_it),
         cmocka_unit_test(test_only_a_long_binary_that_is_most_of_its_buffer_keeps_the_buffer),
+        cmocka_unit_test(test_a_binary_that_is_longer_than_the_format_allows_has_no_bytes),
         cmocka_unit_test(test_a_stream_is_uncompressed_to_its_size_and_to_no_other),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

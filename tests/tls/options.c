@@ -56,7 +56,6 @@ static bool starts_script(void (*script)(es_tls *tls))
 /* ---------------------------------------------------------------- certificates */
 
 static time_t expires_s;
-static char long_name[65];
 
 static void write_identity(const char *name, const char *subject, const char *hosts, long from_days,
                            long to_days, const struct authority *by)
@@ -111,6 +110,9 @@ static int make_identities(void **state)
     write_identity("partial", "partial", "DNS:w*.example.org", -1, 30, &ca);
     write_identity("self", "self", "DNS:localhost", -1, 30, NULL);
     write_chain(&ca);
+    struct authority namesake = certify("CA", NULL, -40, 40, NULL);
+    write_identity("forged", "forged", "DNS:localhost", -1, 30, &namesake);
+    forget_authority(&namesake);
     forget_authority(&ca);
     return symlink("ca.pem", in_folder(hashed));
 }
@@ -137,6 +139,12 @@ REAL_STORY(a_part_of_a_name_is_no_wildcard_and_a_certificate_cannot_vouch_for_it
            detail_has("wrong host"));
     EXPECT(shake(server_as("self"), a_client(), "localhost", NULL) == ES_EAUTH &&
            detail_has("unknown authority (CN=self)"));
+}
+
+REAL_STORY(a_certificate_that_its_authority_did_not_sign_is_refused, 1, "")
+{
+    EXPECT(shake(server_as("forged"), a_client(), "localhost", NULL) == ES_EAUTH);
+    EXPECT(detail_has("does not hold") && detail_has("signature"));
 }
 
 REAL_STORY(one_file_may_hold_the_certificate_its_chain_and_its_key, 1, "")
@@ -215,8 +223,17 @@ REAL_STORY(version_1_2_is_taken_unless_the_options_ask_for_more, 1, "")
     esi_tls_context_unref(usual);
 }
 
+REAL_STORY(with_version_1_2_a_client_without_a_certificate_is_refused_in_the_handshake, 1, "")
+{
+    int64_t strict =
+        server_with("server", (es_tls_options){.ca_file = in_folder("ca.pem"), .verify = ES_TLS_VERIFY_PEER});
+    EXPECT(shake(strict, with_version_at_most(TLS1_2_VERSION, a_client()), "localhost", NULL) == ES_EPROTO);
+    EXPECT(detail_has("wants a certificate of us") && server.error == ES_EAUTH);
+}
+
 REAL_STORY(a_server_without_protocols_chooses_none_and_a_long_name_is_cut, 1, "")
 {
+    char long_name[65] = "";
     memset(long_name, 'p', sizeof long_name - 1);
     int64_t offers = client_with((es_tls_options){.alpn = long_name});
     EXPECT(shake(server_as("server"), offers, "localhost", NULL) == ES_OK && !server.info.alpn[0]);
@@ -379,11 +396,13 @@ int main(void)
         cmocka_unit_test(a_certificate_out_of_its_time_is_refused_with_that_time),
         cmocka_unit_test(an_address_is_checked_and_not_sent_as_a_name),
         cmocka_unit_test(a_part_of_a_name_is_no_wildcard_and_a_certificate_cannot_vouch_for_itself),
+        cmocka_unit_test(a_certificate_that_its_authority_did_not_sign_is_refused),
         cmocka_unit_test(one_file_may_hold_the_certificate_its_chain_and_its_key),
         cmocka_unit_test(a_directory_of_authorities_counts_alone_and_beside_a_file),
         cmocka_unit_test(a_server_that_checks_its_clients_needs_an_authority_and_learns_their_names),
         cmocka_unit_test(what_a_connection_does_not_have_is_empty_in_its_information),
         cmocka_unit_test(version_1_2_is_taken_unless_the_options_ask_for_more),
+        cmocka_unit_test(with_version_1_2_a_client_without_a_certificate_is_refused_in_the_handshake),
         cmocka_unit_test(a_server_without_protocols_chooses_none_and_a_long_name_is_cut),
         cmocka_unit_test(an_option_just_beyond_its_range_is_refused),
         cmocka_unit_test(a_context_that_is_closed_leaves_the_older_and_the_newer_one),
