@@ -194,6 +194,36 @@ STORY(so_it_is_when_the_holder_never_used_its_end, "CHN-15")
     EXPECT(esi_talk_recv(deposit(c, 1), &client_answers, &m, &next, ES_INFINITY) == ESI_TALK_GONE);
 }
 
+static es_chan(int) numbers;
+
+static void faults_with_three_partners(void *s)
+{
+    es_term from;
+    int number;
+    (void)s;
+    es_receive
+        es_case_call(from, go)
+            es_alt {
+                es_alt_recv(numbers, &number) * (volatile int *)8 = number;
+            }
+}
+
+STORY(a_fault_is_told_to_the_partners_of_a_call_a_channel_and_a_conversation, "CRH-10")
+{
+    void *c, *s, *next;
+    bank_message m;
+    es_term reason;
+    numbers = es_chan_new(int, 1);
+    esi_talk_new(&bank, &c, &s);
+    EXPECT(es_chan_send(numbers, 1) == ES_OK);
+    es_pid pid = es_spawn(faults_with_three_partners, s);
+    if (!EXPECT(es_try_call(pid, go, STORY_PATIENCE_MS, &reason) == ES_ECLOSED))
+        return;
+    EXPECT(es_match(reason, ES_TUPLE(es_am_signal, ES_ANY, ES_ANY)));
+    EXPECT(es_chan_send(numbers, 2) == ES_ECLOSED);
+    EXPECT(esi_talk_recv(deposit(c, 1), &client_answers, &m, &next, ES_INFINITY) == ESI_TALK_GONE);
+}
+
 /* ---- beginning by a call ---- */
 
 /* An older release of the contract does not know Pass. */
@@ -411,6 +441,7 @@ int main(void)
         cmocka_unit_test(an_endpoint_moves_in_a_message),
         cmocka_unit_test(the_other_side_is_told_when_the_holder_ends),
         cmocka_unit_test(so_it_is_when_the_holder_never_used_its_end),
+        cmocka_unit_test(a_fault_is_told_to_the_partners_of_a_call_a_channel_and_a_conversation),
         cmocka_unit_test(a_conversation_begins_by_a_call),
         cmocka_unit_test(a_server_may_be_called_by_its_name_and_node),
         cmocka_unit_test(releases_of_a_contract_use_what_both_know),
