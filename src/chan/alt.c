@@ -339,9 +339,10 @@ static void wait_for_one(struct round *r)
         choose(r, r->chooser->chosen, r->chooser->error);
         take_value(r);
     } else if (error == ES_EEXIST) {
-        for (int i = 0; i < r->alt->count; i++)
-            if (r->alt->guards[i].kind == ESI_GUARD_MESSAGE)
-                choose(r, i, ES_OK);
+        int first = 0;
+        while (r->alt->guards[first].kind != ESI_GUARD_MESSAGE)
+            first++;
+        choose(r, first, ES_OK);
     } /* else the time-out, which alt->chosen says already */
 }
 
