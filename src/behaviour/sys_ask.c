@@ -17,13 +17,20 @@ static es_err sys_ask_ask(es_term to, es_term request, es_term *out)
     return esi_try_call_as(es_from_atom(es_am_system), to, request, SYS_TIMEOUT_MS, out);
 }
 
+/* A state may have any form, also {error, Data}, and no process refuses to tell it. */
+static bool is_refusal(es_term request, es_term got, es_term *reason)
+{
+    return es_match(got, ES_TUPLE(es_am_error, reason)) &&
+           (!es_is(request, es_am_get_state) || es_is(*reason, es_am_system_limit));
+}
+
 /* Converts an answer: {error, Reason}, or the requested value. */
-static es_err result(es_err error, es_term got, es_term *out)
+static es_err result(es_err error, es_term request, es_term got, es_term *out)
 {
     if (error != ES_OK)
         return error;
     es_term value;
-    if (es_match(got, ES_TUPLE(es_am_error, &value)))
+    if (is_refusal(request, got, &value))
         error = es_is(value, es_am_system_limit) ? es_fail(ES_ENOMEM, "sys: the process found no memory")
                                                  : esi_fail_why(ES_EINVAL, value, "sys: the process refused");
     if (error == ES_OK && out)
@@ -39,7 +46,7 @@ es_err esi_sys_ask(es_term to, es_term request, es_term *out)
     es_err error = sys_ask_ask(to, request, &got);
     if (error == ES_ECLOSED)
         es_drop(got);
-    return result(error, got, out);
+    return result(error, request, got, out);
 }
 
 es_err esi_sys_replace_state(es_term to, es_term state)
