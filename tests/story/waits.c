@@ -4,6 +4,7 @@
 #include <engset/chan.h>
 #include <engset/par.h>
 #include <string.h>
+#include "outcome.h"
 
 static bool says(const char *text, const char *what)
 {
@@ -134,12 +135,182 @@ STORY(places_where_many_wait_are_counted, "")
     es_chan_close(es_out(c));
 }
 
+/* ---- who is counted ---- */
+
+enum how {
+    RECEIVES,
+    SENDS,
+    HAS_A_TIME_OUT,
+    CHOOSES,
+    CHOOSES_OR_TIMES_OUT,
+    CHOOSES_OR_READS_MAIL,
+    HAS_A_WAY_OUT
+};
+
+/* Has one end of `owned`, and waits for the other end of `awaited`. */
+typedef struct {
+    es_chan(int) owned, awaited, way_out;
+    enum how how;
+} member;
+
+static void takes_part(member *m)
+{
+    int value;
+    if (m->how == SENDS)
+        es_chan_recv_wait(m->owned, &value, 0);
+    else
+        es_chan_send_wait(m->owned, 0, 0);
+    let_all_come_to_rest();
+    if (m->how == SENDS)
+        es_chan_send(m->awaited, 0);
+    else if (m->how < CHOOSES)
+        es_chan_recv_wait(m->awaited, &value, m->how == RECEIVES ? ES_INFINITY : 5000);
+    else
+        es_alt {
+            es_alt_recv(m->awaited, &value)
+            {
+            }
+            es_alt_recv(m->how == HAS_A_WAY_OUT ? m->way_out : m->awaited, &value)
+            {
+            }
+            es_alt_after(m->how == CHOOSES_OR_TIMES_OUT ? 5000 : ES_INFINITY)
+            {
+            }
+            if (m->how == CHOOSES_OR_READS_MAIL) {
+                es_alt_message
+                {
+                }
+            }
+        }
+}
+
+enum { RING_MOST = 70 };
+static member ring[RING_MOST];
+
+/* Starts `count` processes of which each waits for the next. The first waits as `how` says. Returns its pid. */
+static es_pid ring_of(int count, enum how how)
+{
+    es_pid pid = ES_NO_PID;
+    for (int i = 0; i < count; i++)
+        ring[i] =
+            (member){es_chan_new(int, 0), NULL, es_chan_new(int, 0), i == 0 || how == SENDS ? how : RECEIVES};
+    for (int i = count - 1; i >= 0; i--) {
+        ring[i].awaited = ring[(i + 1) % count].owned;
+        pid = es_spawn(takes_part, &ring[i]);
+    }
+    es_sleep(10);
+    return pid;
+}
+
+static void break_ring(es_pid first)
+{
+    es_send_exit(first, es_am_kill);
+    let_all_come_to_rest();
+}
+
+SIMULATED_STORY(a_circle_is_stuck_only_if_nothing_else_can_end_a_wait, "")
+{
+    static const int64_t stuck[] = {[RECEIVES] = 3, [SENDS] = 3, [CHOOSES] = 3, [HAS_A_WAY_OUT] = 0};
+    for (enum how how = RECEIVES; how <= HAS_A_WAY_OUT; how++) {
+        es_pid first = ring_of(3, how);
+        EXPECT(es_deadlock(NULL, 0) == stuck[how]);
+        break_ring(first);
+    }
+}
+
+SIMULATED_STORY(any_process_may_serve_a_shared_end, "")
+{
+    es_pid first = ring_of(2, RECEIVES);
+    EXPECT(es_chan_share(es_in(ring[0].owned)) == ES_OK && es_deadlock(NULL, 0) == 2);
+    EXPECT(es_chan_share(es_out(ring[0].owned)) == ES_OK && es_deadlock(NULL, 0) == 0);
+    break_ring(first);
+}
+
+SIMULATED_STORY(all_members_of_a_large_circle_are_counted, "")
+{
+    es_pid first = ring_of(RING_MOST, RECEIVES);
+    EXPECT(es_deadlock(NULL, 0) == RING_MOST);
+    break_ring(first);
+}
+
+static int count_of(const char *text, const char *part)
+{
+    int count = 0;
+    for (; (text = strstr(text, part)); text++)
+        count++;
+    return count;
+}
+
+LOGGED_STORY(the_text_has_a_line_for_each_member_and_none_for_a_process_that_waits_for_them)
+{
+    char text[1000], pid[32], line_end[48];
+    es_pid first = ring_of(3, SENDS);
+    es_spawn(asks, first);
+    let_all_come_to_rest();
+    EXPECT(es_deadlock(text, sizeof text) == 4 && !says(text, "asks"));
+    EXPECT(count_of(text, "\n") == 3 && count_of(text, " sends at ") == 3);
+    es_print(pid, sizeof pid, es_lend(first));
+    snprintf(line_end, sizeof line_end, " to %s\n", pid);
+    EXPECT(count_of(text, pid) == 2 && count_of(text, line_end) == 1);
+    memset(text, 'x', sizeof text);
+    EXPECT(es_deadlock(text, 10) == 4 && strnlen(text, 11) == 9 && text[10] == 'x');
+    break_ring(first);
+}
+
+static void syncs(es_barrier barrier)
+{
+    EXPECT(es_barrier_enrol(barrier) == ES_OK);
+    es_barrier_sync(barrier);
+}
+
+/* The runtime notes the start of a wait by a coarse clock. */
+static bool has_waited(const es_waiters *place, int64_t time_ms)
+{
+    return place->longest_ms >= time_ms && place->longest_ms <= time_ms + 3;
+}
+
+LOGGED_STORY(a_place_has_the_number_of_its_processes_and_the_longest_time)
+{
+    es_waiters places[2] = {{.count = -1}, {.count = -1}};
+    es_chan(int) c = es_chan_new(int, 0);
+    EXPECT(es_chan_share(es_in(c)) == ES_OK);
+    es_spawn(syncs, es_barrier_new()); /* neither a barrier nor a call is a channel */
+    es_spawn(asks, es_spawn(waits));
+    es_spawn(waits_there, es_in(c));
+    for (int i = 0; i < 3; i++) {
+        es_sleep(100);
+        es_spawn(waits_here, es_in(c));
+    }
+    es_sleep(100);
+    EXPECT(es_chan_waiters(0, NULL, 0) == 2);
+    EXPECT(es_chan_waiters(0, places, 1) == 2 && places[1].count == -1);
+    EXPECT(places[0].count == 3 && has_waited(&places[0], 300));
+    EXPECT(es_chan_waiters(150, places, 2) == 2 && places[0].count == 2 && has_waited(&places[0], 300));
+    EXPECT(places[1].count == 1 && has_waited(&places[1], 400));
+    EXPECT(es_chan_waiters(395, places, 2) == 1 && es_chan_waiters(405, places, 2) == 0);
+    es_chan_close(es_out(c));
+}
+
+LOGGED_STORY(a_process_with_two_guards_is_counted_once)
+{
+    es_waiters place;
+    es_pid first = ring_of(1, CHOOSES);
+    EXPECT(es_chan_waiters(0, &place, 1) == 1 && place.count == 1);
+    break_ring(first);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_circle_of_channels_is_found),
         cmocka_unit_test(a_circle_with_a_call_is_found),
         cmocka_unit_test(places_where_many_wait_are_counted),
+        cmocka_unit_test(a_circle_is_stuck_only_if_nothing_else_can_end_a_wait),
+        cmocka_unit_test(any_process_may_serve_a_shared_end),
+        cmocka_unit_test(all_members_of_a_large_circle_are_counted),
+        cmocka_unit_test(the_text_has_a_line_for_each_member_and_none_for_a_process_that_waits_for_them),
+        cmocka_unit_test(a_place_has_the_number_of_its_processes_and_the_longest_time),
+        cmocka_unit_test(a_process_with_two_guards_is_counted_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

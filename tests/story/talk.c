@@ -1,0 +1,346 @@
+/* talk.c - proves the time limits, reasons and breaches of conversations, and their messages as terms. */
+#include "outcome.h"
+#include <engset/contract.h>
+#include "chan/wire.h"
+
+ES_ATOMS(first);
+
+typedef struct {
+    int32_t x, y;
+} point;
+ES_STRUCT(point, x, y);
+
+typedef struct {
+    uint16_t port;
+    point corners[2];
+    es_term bytes;
+} draw;
+
+typedef struct {
+    _Alignas(8) uint32_t number;
+    draw draw;
+} letter;
+
+enum { DRAW, CANCEL, REFUSAL, HINT, NEWS, MESSAGES };
+enum { OPEN, BUSY };
+
+static const struct es_contract_field draw_fields[] = {
+    {ESI_PLACE(draw, port), ESI_FIELD_U16, NULL},
+    {ESI_PLACE(draw, corners), ESI_FIELD_STRUCT, &point_has_no_ES_STRUCT},
+    {ESI_PLACE(draw, bytes), ESI_FIELD_BYTES, NULL}};
+static const struct es_contract_message messages[] = {
+    {"Draw", draw_fields, 3, 0, ESI_CLIENT, false, true, sizeof(draw)},
+    {"CancelIO", NULL, 0, 0, ESI_CLIENT, false, false, 0},
+    {"CouldNot", NULL, 0, 0, ESI_SERVER, false, false, 0},
+    {"HTTPHint", NULL, 0, 1, ESI_CLIENT, true, false, 0},
+    {"Big_News", NULL, 0, 1, ESI_CLIENT, false, false, 0}};
+static const struct es_contract_step open_steps[] = {{CANCEL, BUSY, false},
+                                                     {HINT, OPEN, false},
+                                                     {NEWS, OPEN, false}},
+                                     busy_steps[] = {{REFUSAL, OPEN, false}};
+static const struct es_contract_state states[] = {{"Open", open_steps, 3, OPEN, 0},
+                                                  {"Busy", busy_steps, 1, ESI_CONTRACT_END, 50}};
+static const struct es_contract_level levels[] = {{"pen", 1, 5}, {"pen2", 2, 7}};
+
+static struct es_contract release_of(const struct es_contract_level *known, uint16_t count)
+{
+    return (struct es_contract){"pen", messages, {states, states},
+                                known, MESSAGES, {2, 2},
+                                count, {2, 2},   {sizeof(letter), sizeof(letter)}};
+}
+
+static struct es_contract pen, other;
+static const struct es_contract_place client_open = {&pen, ESI_CLIENT, OPEN},
+                                      client_busy = {&pen, ESI_CLIENT, BUSY},
+                                      server_open = {&pen, ESI_SERVER, OPEN};
+
+static void *sends(void *client, unsigned step)
+{
+    return esi_talk_send(client, &client_open, step, &(letter){0});
+}
+
+/* ---- time ---- */
+
+SIMULATED_STORY(the_earlier_of_the_callers_time_and_that_of_the_state_counts, "")
+{
+    static const struct {
+        int64_t timeout_ms, took_ms;
+        unsigned result;
+    } rows[] = {{0, 0, ESI_TALK_NOTHING},
+                {49, 49, ESI_TALK_NOTHING},
+                {50, 50, ESI_TALK_TIMEOUT},
+                {51, 50, ESI_TALK_TIMEOUT},
+                {ES_INFINITY, 50, ESI_TALK_TIMEOUT}};
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        void *c, *s;
+        unsigned result;
+        letter m;
+        pen = release_of(levels, 2);
+        esi_talk_new(&pen, &c, &s);
+        EXPECT(took_ms(result = esi_talk_recv(s, &server_open, &m, &s, 70)) == 70 &&
+               result == ESI_TALK_NOTHING);
+        c = sends(c, 0);
+        EXPECT(took_ms(result = esi_talk_recv(c, &client_busy, &m, &c, rows[i].timeout_ms)) ==
+               rows[i].took_ms);
+        EXPECT(result == rows[i].result && (c == NULL) == (result == ESI_TALK_TIMEOUT));
+    }
+}
+
+static bool is_ready_within(void *endpoint, int64_t time_ms)
+{
+    bool is_ready = false;
+    es_alt {
+        es_alt_talk(endpoint) is_ready = true;
+        es_alt_after(time_ms)
+        {
+        }
+    }
+    return is_ready;
+}
+
+static void hints_and_exits(void *client)
+{
+    es_sleep(10);
+    (void)sends(client, 1);
+    es_sleep(10);
+    es_exit(ES_TUPLE(first, "why"));
+}
+
+SIMULATED_STORY(a_guard_leaves_the_message_for_the_receive_and_sees_the_end_of_the_peer, "")
+{
+    void *c, *s;
+    letter m;
+    pen = release_of(levels, 2);
+    esi_talk_new(&pen, &c, &s);
+    es_spawn(hints_and_exits, c);
+    EXPECT(!is_ready_within(s, 5) && is_ready_within(s, 10) && is_ready_within(s, 0));
+    EXPECT(esi_talk_recv(s, &server_open, &m, &s, 0) == 1 && !is_ready_within(s, 0));
+    EXPECT(is_ready_within(s, 20) && is_ready_within(s, 0));
+    EXPECT(esi_talk_recv(s, &server_open, &m, &s, 0) == ESI_TALK_GONE);
+}
+
+SIMULATED_STORY(the_reason_is_that_of_the_last_peer_that_was_gone, "")
+{
+    void *c, *s;
+    letter m;
+    pen = release_of(levels, 2);
+    EXPECT(es_is(es_peer_reason(), es_am_normal));
+    esi_talk_new(&pen, &c, &s);
+    wait_for_end(es_spawn(hints_and_exits, c));
+    EXPECT(esi_talk_recv(s, &server_open, &m, &s, 0) == 1 &&
+           esi_talk_recv(s, &server_open, &m, &s, 0) == ESI_TALK_GONE);
+    for (int i = 0; i < 2; i++)
+        EXPECT(es_match(es_peer_reason(), ES_TUPLE(first, "why")));
+    esi_talk_new(&pen, &c, &s);
+    esi_talk_close(c);
+    esi_talk_close(NULL);
+    EXPECT(esi_talk_recv(s, &server_open, &m, &s, 0) == ESI_TALK_GONE &&
+           es_is(es_peer_reason(), es_am_normal));
+}
+
+/* ---- releases ---- */
+
+/* Accepts one client with the contract `other`, and exits with the step of its first message. */
+static void serves(void)
+{
+    es_term from, request;
+    es_receive
+        es_case_call(from, &request) {
+            letter m;
+            EXPECT(esi_talk_accept(&other, from, es_from_atom(first)) == NULL); /* this one is not answered */
+            void *s = esi_talk_accept(&other, from, request);
+            if (s)
+                es_exit(esi_talk_recv(s, &(struct es_contract_place){&other, ESI_SERVER, OPEN}, &m, &s,
+                                      ES_INFINITY));
+        }
+}
+
+static void *connects(es_pid server)
+{
+    return esi_talk_connect(&pen, es_lend(ES_T(server)), 100);
+}
+
+SIMULATED_STORY(a_level_is_common_if_its_name_version_and_hash_and_all_before_it_are_the_same, "")
+{
+    static const struct {
+        struct es_contract_level levels[2];
+        int common;
+    } rows[] = {{{{"pen", 1, 5}, {"pen2", 2, 7}}, 2},  {{{"pen", 1, 5}, {"pen3", 2, 7}}, 1},
+                {{{"pen", 1, 5}, {"pen22", 2, 7}}, 1}, {{{"pen", 1, 5}, {"pen2", 3, 7}}, 1},
+                {{{"pen", 1, 5}, {"pen2", 2, 8}}, 1},  {{{"pen", 1, 6}, {"pen2", 2, 7}}, 0}};
+    pen = release_of(levels, 2);
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        other = release_of(rows[i].levels, 2);
+        void *c = connects(es_spawn(serves));
+        EXPECT((c ? 1 + esi_talk_knows(c, &client_open, 1) : 0) == rows[i].common);
+        EXPECT(c || (es_last_error() == ES_EPROTO && detail_has("no_common_version")));
+        esi_talk_close(c);
+        let_all_come_to_rest();
+    }
+}
+
+SIMULATED_STORY(an_optional_message_that_the_peer_does_not_know_is_dropped, "")
+{
+    es_ref ref;
+    pen = release_of(levels, 2);
+    other = release_of(levels, 1);
+    void *c = connects(es_spawn_monitor(&ref, serves));
+    EXPECT(sends(sends(c, 1), 0) != NULL && got_down(ref, ES_ANY, 0));
+}
+
+SIMULATED_STORY(a_server_that_is_late_or_missing_gives_no_conversation, "")
+{
+    es_ref ref;
+    pen = other = release_of(levels, 2);
+    EXPECT(connects(dead_pid()) == NULL && es_last_error() == ES_ECLOSED && detail_has("noproc"));
+    es_pid server = es_spawn_monitor(&ref, serves);
+    EXPECT(es_suspend(server) == ES_OK);
+    EXPECT(took_ms(EXPECT(connects(server) == NULL && es_last_error() == ES_ETIMEOUT)) == 100);
+    EXPECT(es_resume(server) == ES_OK && got_down(ref, ES_ANY, es_am_normal));
+}
+
+/* ---- breaches ---- */
+
+static void breaks_a_rule(es_term which)
+{
+    letter m;
+    void *c = connects(es_spawn(serves));
+    if (es_match(which, 0)) {
+        (void)sends(c, 2);
+    } else if (es_match(which, 1)) {
+        (void)sends(sends(c, 0), 0);
+    } else if (es_match(which, 2)) {
+        (void)sends(c, 1);
+        esi_talk_close(c);
+    } else {
+        (void)esi_talk_recv(sends(c, 0), &client_busy, &m, &c, -2);
+    }
+}
+
+SIMULATED_STORY(a_breach_names_the_contract_the_state_what_was_allowed_and_what_happened, "")
+{
+    static const char *const reasons[] = {
+        "{protocol,pen,'Open',['CancelIO','HTTPHint','Big_News'],not_supported}",
+        "{protocol,pen,'Busy',['CouldNot'],'CancelIO'}", "{protocol,stale_state}", "{badarg,contract}"};
+    pen = release_of(levels, 2);
+    other = release_of(levels, 1);
+    for (int i = 0; i < 4; i++) {
+        es_ref ref;
+        es_term reason;
+        es_spawn_monitor(&ref, breaks_a_rule, i);
+        es_receive
+            es_case(ES_TUPLE(es_am_DOWN, ref, ES_ANY, ES_ANY, &reason))
+                EXPECT(reads(reason, reasons[i]));
+    }
+}
+
+/* ---- messages as terms ---- */
+
+static es_term parsed(const char *text)
+{
+    es_term term = es_none();
+    EXPECT(es_parse_term(text, &term) == ES_OK);
+    return term;
+}
+
+SIMULATED_STORY(a_message_has_its_name_in_erlangs_way_and_its_fields_in_order, "")
+{
+    static const char *const texts[] = {"{pen,first,draw,80,[{point,1,2},{point,3,-4}],<<\"ink\">>}",
+                                        "{pen,first,cancel_io}", "{pen,first,could_not}",
+                                        "{pen,first,http_hint}", "{pen,first,big_news}"};
+    pen = release_of(levels, 2);
+    for (int number = 0; number < MESSAGES; number++) {
+        letter m;
+        es_term term = parsed(texts[number]), back = es_none();
+        EXPECT(esi_wire_number(&pen, term) == number && esi_wire_read(&pen, number, term, &m) == ES_OK);
+        EXPECT(number != DRAW || (m.draw.port == 80 && m.draw.corners[0].y == 2 && m.draw.corners[1].x == 3));
+        EXPECT(esi_wire_write(&pen, es_from_atom(first), &m, &back) == ES_OK && reads(back, texts[number]));
+    }
+    EXPECT(esi_wire_number(&pen, parsed("{pen,first,cancel}")) == -1 &&
+           esi_wire_number(&pen, parsed("{pen,first,1}")) == -1);
+}
+
+SIMULATED_STORY(a_term_that_does_not_fit_its_message_is_refused, "")
+{
+    static const struct {
+        const char *text;
+        es_err error;
+    } rows[] = {{"{pen,r,draw,65535,[{point,1,2},{point,3,4}],<<>>}", ES_OK},
+                {"{pen,r,draw,65536,[{point,1,2},{point,3,4}],<<>>}", ES_ERANGE},
+                {"{pen,r,draw,80,[{point,1,2}],<<>>}", ES_ERANGE},
+                {"{pen,r,draw,80,[{point,1,2},{point,3,4},{point,5,6}],<<>>}", ES_ERANGE},
+                {"{pen,r,draw,80,{point,1,2},<<>>}", ES_EINVAL},
+                {"{pen,r,draw,80,[{point,1,2},{spot,3,4}],<<>>}", ES_EINVAL},
+                {"{pen,r,draw,80,[{point,1,2},{point,3,4}],ink}", ES_EINVAL},
+                {"{pen,r,draw,80,[{point,1,2},{point,3,4}]}", ES_EINVAL},
+                {"{pen,r,draw,80,[{point,1,2},{point,3,4}],<<>>,more}", ES_EINVAL}};
+    pen = release_of(levels, 2);
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
+        EXPECT(esi_wire_read(&pen, DRAW, parsed(rows[i].text), &(letter){0}) == rows[i].error);
+}
+
+/* ---- who has an endpoint ---- */
+
+static void waits_for_a_message(void *server)
+{
+    letter m;
+    es_exit(esi_talk_recv(server, &server_open, &m, &server, ES_INFINITY));
+}
+
+static void *copied;
+
+static void uses_the_copy(void)
+{
+    waits_for_a_message(copied);
+}
+
+SIMULATED_STORY(an_endpoint_on_which_another_process_waits_is_not_used, "")
+{
+    void *c;
+    es_ref ref;
+    pen = release_of(levels, 2);
+    esi_talk_new(&pen, &c, &copied);
+    es_spawn_monitor(&ref, waits_for_a_message, copied);
+    let_all_come_to_rest();
+    EXPECT(process_ends_with(es_am_not_owner, uses_the_copy));
+    EXPECT(sends(c, 1) != NULL && got_down(ref, ES_ANY, 1));
+}
+
+static es_chan(void *) gifts;
+
+static void gives(void *endpoint)
+{
+    EXPECT(es_chan_give(gifts, endpoint) == NULL);
+}
+
+SIMULATED_STORY(an_endpoint_on_its_way_outlives_its_giver_and_closes_with_the_channel, "")
+{
+    void *c, *s;
+    letter m;
+    pen = release_of(levels, 2);
+    gifts = es_chan_new(void *, 1);
+    esi_talk_new(&pen, &c, &s);
+    wait_for_end(es_spawn(gives, c));
+    EXPECT(!is_ready_within(s, 0) && es_chan_close(es_in(gifts)) == ES_OK);
+    EXPECT(esi_talk_recv(s, &server_open, &m, &s, 0) == ESI_TALK_GONE &&
+           es_is(es_peer_reason(), es_am_normal));
+}
+
+int main(void)
+{
+    be_quiet();
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_earlier_of_the_callers_time_and_that_of_the_state_counts),
+        cmocka_unit_test(a_guard_leaves_the_message_for_the_receive_and_sees_the_end_of_the_peer),
+        cmocka_unit_test(the_reason_is_that_of_the_last_peer_that_was_gone),
+        cmocka_unit_test(a_level_is_common_if_its_name_version_and_hash_and_all_before_it_are_the_same),
+        cmocka_unit_test(an_optional_message_that_the_peer_does_not_know_is_dropped),
+        cmocka_unit_test(a_server_that_is_late_or_missing_gives_no_conversation),
+        cmocka_unit_test(a_breach_names_the_contract_the_state_what_was_allowed_and_what_happened),
+        cmocka_unit_test(a_message_has_its_name_in_erlangs_way_and_its_fields_in_order),
+        cmocka_unit_test(a_term_that_does_not_fit_its_message_is_refused),
+        cmocka_unit_test(an_endpoint_on_which_another_process_waits_is_not_used),
+        cmocka_unit_test(an_endpoint_on_its_way_outlives_its_giver_and_closes_with_the_channel),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
