@@ -1,5 +1,6 @@
 /* event_handler.c - event managers and their handlers: events, calls, crashes and new code. */
 #include "event.h"
+#include "outcome.h"
 
 STORY(the_handler_that_was_added_last_is_told_first, "GEV-01")
 {
@@ -311,6 +312,108 @@ STORY(a_handler_that_takes_a_parcel_and_crashes_mixes_nothing_up, "")
     EXPECT(is_quiet());
 }
 
+/* ------------------------------------------------------------ answers that only a server may give */
+
+static es_answer wishes(grabber *self, es_term what)
+{
+    (void)self;
+    if (es_is(what, es_am_timeout))
+        return es_with_timeout(es_ok(), 10);
+    if (es_is(what, second))
+        return es_with_continue(es_ok(), 0);
+    return es_is(what, quit) ? es_remove_handler() : es_with_hibernate(es_ok());
+}
+
+static es_answer answers_later(grabber *self, es_term request, es_from from)
+{
+    (void)self, (void)request;
+    es_send(told, from);
+    return es_noreply();
+}
+
+static es_term gives_nothing(grabber *self, es_term why)
+{
+    (void)self, (void)why;
+    return es_none();
+}
+
+ES_EVENT_HANDLER(wishing, grabber, .init = wishes, .event = wishes, .call = answers_later,
+                 .terminate = gives_nothing);
+
+SIMULATED_STORY(a_handler_may_hibernate_but_has_no_idle_time_and_no_continue, "")
+{
+    const es_atom refused[] = {es_am_timeout, second, quit};
+    es_term out = es_none();
+    es_pid m = es_event_start(NULL);
+    for (int i = 0; i < 3; i++) {
+        EXPECT(es_event_add(m, ES_HANDLER(wishing), refused[i], NULL) == ES_EINVAL &&
+               detail_has("bad_return_value"));
+        EXPECT(es_event_add(m, ES_HANDLER(wishing), nop, NULL) == ES_OK &&
+               es_event_sync_notify(m, nop) == ES_OK);
+        EXPECT(has(m, ES_LIST(ES_ANY)) && es_event_sync_notify(m, refused[i]) == ES_OK && has(m, ES_NIL));
+    }
+    EXPECT(es_event_add(m, ES_HANDLER(wishing), nop, NULL) == ES_OK);
+    EXPECT(es_event_delete(m, ES_HANDLER(wishing), r, &out) == ES_OK && es_is(out, es_am_ok));
+}
+
+static void calls_the_wishing_handler(es_term manager)
+{
+    es_term out = es_none();
+    EXPECT(es_event_call(manager, ES_HANDLER(wishing), get, 1000, &out) == ES_OK);
+    es_exit(out);
+}
+
+SIMULATED_STORY(another_process_may_answer_the_call_of_a_handler_later, "")
+{
+    es_ref ref;
+    es_term from;
+    es_pid m = manager_of_one(none);
+    EXPECT(es_event_add(m, ES_HANDLER(wishing), nop, NULL) == ES_OK);
+    es_spawn_monitor(&ref, calls_the_wishing_handler, m);
+    es_receive
+        es_case(&from) {
+            EXPECT(es_event_sync_notify(m, nop) == ES_OK);
+            es_reply_to(from, r);
+        }
+    EXPECT(got_down(ref, ES_ANY, r));
+}
+
+ES_ATOMS(get_modules, add_handler);
+
+SIMULATED_STORY(a_manager_lists_its_modules_refuses_an_unknown_one_and_stops_on_request, "")
+{
+    es_pid m = manager_of_one(none);
+    es_ref ref = es_monitor(m);
+    EXPECT(es_event_add(m, ES_HANDLER(plain_handler, 7), none, NULL) == ES_OK);
+    EXPECT(reads(es_call(m, get_modules, 100), "[plain_handler,alarm_handler]"));
+    EXPECT(reads(es_call(m, ES_TUPLE(add_handler, nop, none), 100), "{'EXIT',{undef,nop}}"));
+    EXPECT(es_is(es_call(m, es_am_stop, 100), es_am_ok) && is_heard(alert, ended, es_am_stop) &&
+           got_down(ref, m, es_am_normal));
+}
+
+SIMULATED_STORY(a_second_handler_of_the_same_name_is_refused, "")
+{
+    es_event_handler twin = plain_handler;
+    es_pid m = manager_of_one(none);
+    EXPECT(es_event_add(m, ES_HANDLER(twin), none, NULL) == ES_ETAKEN &&
+           es_event_delete(m, ES_HANDLER(twin), r, NULL) == ES_ETAKEN);
+    EXPECT(es_event_swap(m, ES_HANDLER(alarm_handler), r, ES_HANDLER(twin), none, NULL) == ES_ETAKEN);
+    EXPECT(has(m, ES_LIST(alarm_name())));
+}
+
+SIMULATED_STORY(each_valid_state_of_a_list_is_taken_by_the_handler_with_its_id, "")
+{
+    es_term state = es_none();
+    es_pid m = manager_of_one(none);
+    EXPECT(es_event_add(m, ES_HANDLER(alarm_handler, 7), none, NULL) == ES_OK);
+    EXPECT(es_sys_replace_state(m, r) == ES_EINVAL && es_sys_replace_state(m, ES_LIST(r)) == ES_EINVAL);
+    EXPECT(es_sys_replace_state(m, ES_LIST(ES_TUPLE(alarm_name(), es_am_false, r),
+                                           ES_TUPLE(alarm_name(), 7, ES_TUPLE(alarms_tag, 9, 0)))) ==
+           ES_EINVAL);
+    EXPECT(es_sys_get_state(m, &state) == ES_OK &&
+           reads(state, "[{alarm_handler,7,{alarms,9,0}},{alarm_handler,false,{alarms,0,0}}]"));
+}
+
 int main(void)
 {
     be_quiet();
@@ -332,6 +435,11 @@ int main(void)
         cmocka_unit_test(the_states_of_handlers_can_be_seen_and_replaced),
         cmocka_unit_test(a_handler_that_refuses_new_code_is_heard_wherever_it_stands),
         cmocka_unit_test(a_handler_that_takes_a_parcel_and_crashes_mixes_nothing_up),
+        cmocka_unit_test(a_handler_may_hibernate_but_has_no_idle_time_and_no_continue),
+        cmocka_unit_test(another_process_may_answer_the_call_of_a_handler_later),
+        cmocka_unit_test(a_manager_lists_its_modules_refuses_an_unknown_one_and_stops_on_request),
+        cmocka_unit_test(a_second_handler_of_the_same_name_is_refused),
+        cmocka_unit_test(each_valid_state_of_a_list_is_taken_by_the_handler_with_its_id),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

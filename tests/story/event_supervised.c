@@ -1,5 +1,6 @@
 /* event_supervised.c - processes that supervise an event handler, and the end of a manager. */
 #include "event.h"
+#include "outcome.h"
 
 #define got_told(handler, reason) got(ES_TUPLE(gen_event_EXIT, (handler), (reason)))
 
@@ -119,6 +120,73 @@ STORY(a_parent_that_supervises_a_handler_gets_the_managers_exit_too, "GEV-17")
     EXPECT(is_quiet());
 }
 
+static es_pid shared_manager;
+
+/* Supervises the handlers 1 and 2, and exits with what it is told about one of them. */
+static void supervises_two(void)
+{
+    es_term told_of;
+    for (int id = 1; id <= 2; id++)
+        EXPECT(es_event_add_supervised(shared_manager, ES_HANDLER(plain_handler, id), none, NULL) == ES_OK);
+    es_receive
+        es_case(ES_TUPLE(gen_event_EXIT, ES_ANY, &told_of))
+            es_exit(told_of);
+}
+
+SIMULATED_STORY(the_end_of_a_process_removes_all_handlers_that_it_supervised_and_no_other, "")
+{
+    es_term list = es_none();
+    es_pid m = shared_manager = es_event_start(NULL);
+    EXPECT(es_event_add_supervised(m, ES_HANDLER(plain_handler, 3), none, NULL) == ES_OK);
+    es_pid owner = es_spawn(supervises_two);
+    let_all_come_to_rest();
+    EXPECT(es_event_add(m, ES_HANDLER(plain_handler, 4), none, NULL) == ES_OK);
+    es_send_exit(owner, es_am_kill);
+    let_all_come_to_rest();
+    EXPECT(es_event_handlers(m, &list) == ES_OK && reads(list, "[{plain_handler,4},{plain_handler,3}]") &&
+           is_quiet());
+}
+
+SIMULATED_STORY(the_old_supervisor_is_told_who_supervises_the_new_handler, "")
+{
+    es_ref ref;
+    es_pid m = shared_manager = es_event_start(NULL);
+    es_spawn_monitor(&ref, supervises_two);
+    let_all_come_to_rest();
+    EXPECT(es_event_swap_supervised(m, ES_HANDLER(plain_handler, 1), r, ES_HANDLER(audit_handler), none,
+                                    NULL) == ES_OK);
+    EXPECT(got_down(ref, ES_ANY, ES_TUPLE(swapped, audit_name(), es_self())));
+    let_all_come_to_rest();
+    EXPECT(has(m, ES_LIST(audit_name())));
+}
+
+SIMULATED_STORY(a_handler_that_swaps_itself_keeps_its_place_and_its_supervisor, "")
+{
+    es_pid m = es_event_start(NULL);
+    EXPECT(es_event_add(m, ES_HANDLER(plain_handler, 1), none, NULL) == ES_OK);
+    EXPECT(es_event_add_supervised(m, ES_HANDLER(alarm_handler), none, NULL) == ES_OK);
+    EXPECT(es_event_add(m, ES_HANDLER(plain_handler, 2), none, NULL) == ES_OK);
+    EXPECT(es_event_sync_notify(m, ES_TUPLE(alert, change)) == ES_OK);
+    EXPECT(has(m, ES_LIST(ES_TUPLE(ES_ANY, 2), audit_name(), ES_TUPLE(ES_ANY, 1))));
+    EXPECT(got_told(alarm_name(), ES_TUPLE(swapped, audit_name(), es_self())) && is_quiet());
+    EXPECT(es_event_delete(m, ES_HANDLER(audit_handler), r, NULL) == ES_OK &&
+           got_told(audit_name(), es_am_normal));
+}
+
+LOGGED_STORY(a_handler_that_makes_an_error_is_logged_and_one_that_leaves_is_not)
+{
+    const es_atom orders[] = {quit, crash, nonsense};
+    es_pid m = es_event_start(NULL);
+    for (int i = 0; i < 3; i++) {
+        EXPECT(es_event_add_supervised(m, ES_HANDLER(alarm_handler, i), none, NULL) == ES_OK);
+        EXPECT(es_event_sync_notify(m, ES_TUPLE(alert, orders[i])) == ES_OK);
+    }
+    EXPECT(is_logged("event handler {alarm_handler,1} made an error and is removed: {'EXIT',boom}"));
+    EXPECT(is_logged("{alarm_handler,2} made an error and is removed: {bad_return_value,") &&
+           times_logged("made an error") == 2);
+    EXPECT(got_told(ES_TUPLE(alarm_name(), 2), ES_TUPLE(bad_return_value, ES_ANY)));
+}
+
 int main(void)
 {
     be_quiet();
@@ -130,6 +198,10 @@ int main(void)
         cmocka_unit_test(a_manager_that_stops_ends_all_handlers),
         cmocka_unit_test(a_process_that_supervised_a_handler_is_told_of_the_managers_end_once),
         cmocka_unit_test(a_parent_that_supervises_a_handler_gets_the_managers_exit_too),
+        cmocka_unit_test(the_end_of_a_process_removes_all_handlers_that_it_supervised_and_no_other),
+        cmocka_unit_test(the_old_supervisor_is_told_who_supervises_the_new_handler),
+        cmocka_unit_test(a_handler_that_swaps_itself_keeps_its_place_and_its_supervisor),
+        cmocka_unit_test(a_handler_that_makes_an_error_is_logged_and_one_that_leaves_is_not),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -4,7 +4,7 @@ module_tests += ['logger_event', 'logger_thread']
 module_tests += 'second_wait'
 module_tests += ['misuse', 'snapshot', 'owned', 'receivers', 'report_fields', 'own_settings', 'last_signals', 'locks']
 module_tests += ['alt_guards', 'channel_ends', 'barrier', 'talk']
-module_tests += ['supervisor_spec', 'supervisor_answer', 'application_start']
+module_tests += ['supervisor_spec', 'supervisor_answer', 'application_start', 'server_answer', 'task_time']
 module_tests += ['application_end', 'terms', 'priority', 'channel', 'alt', 'par', 'give', 'contract', 'waits']
 module_compiler_tests = ['stale', 'receive', 'send', 'call', 'spawn', 'schedule', 'crash_fault', 'crash_resources', 'loop', 'limits', 'report', 'sweep']
 # The rounding mode is changed by a function of libm.

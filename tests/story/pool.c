@@ -4,6 +4,7 @@
 #include <engset/sys.h>
 #include "story.h"
 #include "quiet.h"
+#include "outcome.h"
 
 ES_ATOMS(square, hold, crash, none, decoders, done, let_go, r, third_stops);
 
@@ -282,6 +283,111 @@ REAL_STORY(a_thread_that_is_no_process_gets_no_worker, 1, "")
     EXPECT(es_is_alive(pool) && has(pool, 2, 0));
 }
 
+ES_POOL(default_pool, .worker = &worker_server);
+ES_POOL(odd_pool, .worker = &worker_server, .size = 3, .most = 2);
+ES_POOL(elastic_pool, .worker = &worker_server, .size = 1, .most = 2, .queue_limit = 3);
+ES_POOL(garbled_pool, .worker = &worker_server, .args = "{");
+ES_POOL(once_pool, .worker = &worker_server, .args = "third_stops", .size = 2);
+
+static es_pid taken(es_pid pool)
+{
+    es_pid one = ES_NO_PID;
+    EXPECT(es_pool_take(pool, 100, &one) == ES_OK);
+    return one;
+}
+
+SIMULATED_STORY(by_default_a_pool_has_one_worker_and_no_queue_and_never_fewer_than_its_size, "")
+{
+    es_pid one;
+    for (int size = 1; size <= 3; size += 2) {
+        es_pid pool = up(size == 1 ? &default_pool : &odd_pool);
+        EXPECT(has(pool, size, 0));
+        for (int i = 0; i < size; i++)
+            taken(pool);
+        EXPECT(es_pool_take(pool, 100, &one) == ES_EFULL && has(pool, size, 0));
+    }
+    EXPECT(es_pid_is_none(es_start(&garbled_pool, none)) && detail_has("badarg"));
+}
+
+static es_pid queued_at;
+
+static void takes_and_tells(es_term boss)
+{
+    es_send(boss, ES_TUPLE(es_self(), taken(queued_at)));
+    waits();
+}
+
+SIMULATED_STORY(those_that_wait_get_the_workers_in_their_order_and_the_last_extra_one_ends, "")
+{
+    es_pid pool = queued_at = up(&elastic_pool), first = taken(pool), extra = taken(pool), users[3],
+           none_left;
+    es_ref ref = es_monitor(extra);
+    for (int i = 0; i < 3; i++) {
+        users[i] = es_spawn(takes_and_tells, es_self());
+        let_all_come_to_rest();
+    }
+    EXPECT(has(pool, 2, 3) && es_pool_take(pool, 100, &none_left) == ES_EFULL &&
+           es_pool_give(pool, extra) == ES_OK);
+    for (int i = 0; i < 3; i++) {
+        EXPECT(got(ES_TUPLE(users[i], extra)) && is_quiet());
+        es_send_exit(users[i], es_am_kill);
+    }
+    EXPECT(got_down(ref, extra, es_am_shutdown) && has(pool, 1, 0) && es_is_alive(first));
+}
+
+SIMULATED_STORY(an_extra_worker_that_ends_is_replaced_only_for_a_process_that_waits, "")
+{
+    es_pid pool = queued_at = up(&elastic_pool), next = ES_NO_PID;
+    taken(pool);
+    es_pid extra = taken(pool), user = es_spawn(takes_and_tells, es_self());
+    let_all_come_to_rest();
+    es_send_exit(extra, es_am_kill);
+    EXPECT(got(ES_TUPLE(user, &next)) && has(pool, 2, 0));
+    es_send_exit(next, es_am_kill);
+    EXPECT(info_at_rest(pool).monitors == 1 && has(pool, 1, 0));
+}
+
+SIMULATED_STORY(a_worker_that_is_idle_is_replaced_and_ends_with_the_pool, "")
+{
+    es_pid pool = up(&default_pool), first = taken(pool);
+    EXPECT(es_pool_give(pool, first) == ES_OK && info_at_rest(pool).monitors == 0);
+    es_send_exit(first, es_am_kill);
+    let_all_come_to_rest();
+    es_pid second = taken(pool);
+    EXPECT(es_is_alive(second) && es_pool_give(pool, second) == ES_OK);
+    EXPECT(took_ms(EXPECT(es_stop_process(pool, es_am_normal, 9000) == ES_OK)) == 0 && !es_is_alive(second));
+}
+
+SIMULATED_STORY(a_worker_comes_back_after_a_call_that_was_late, "")
+{
+    es_term answer = es_none();
+    es_pid pool = up(&default_pool);
+    EXPECT(es_pool_call(pool, ES_TUPLE(hold, 50), 10, &answer) == ES_ETIMEOUT);
+    EXPECT(es_pool_call(pool, ES_TUPLE(square, 3), 100, &answer) == ES_OK && es_match(answer, 9) &&
+           is_quiet());
+}
+
+SIMULATED_STORY(a_replacement_whose_init_fails_ends_the_pool_and_the_other_workers, "")
+{
+    es_ref ref;
+    atomic_store(&inits, 0);
+    es_pid pool = es_start_monitor(&ref, &once_pool, none);
+    es_send_exit(begun[0], es_am_kill);
+    EXPECT(got_down(ref, pool, es_am_normal) && !es_is_alive(begun[1]));
+}
+
+SIMULATED_STORY(a_pool_outlasts_messages_and_requests_that_are_not_for_it, "")
+{
+    es_term answer = es_none();
+    es_pid pool = up(&default_pool);
+    es_send(pool, r);
+    es_cast(pool, r);
+    EXPECT(es_try_call(pool, r, 100, &answer) == ES_ECLOSED && reads(answer, "{undef,r}"));
+    EXPECT(es_sys_suspend(pool) == ES_OK && es_sys_change_code(pool, r, r) == ES_OK &&
+           es_sys_resume(pool) == ES_OK);
+    EXPECT(es_sys_replace_state(pool, r) == ES_EINVAL && has(pool, 1, 0));
+}
+
 int main(void)
 {
     be_quiet();
@@ -300,6 +406,13 @@ int main(void)
         cmocka_unit_test(a_pool_that_does_not_start_leaves_no_worker),
         cmocka_unit_test(the_workers_end_with_the_pool),
         cmocka_unit_test(a_thread_that_is_no_process_gets_no_worker),
+        cmocka_unit_test(by_default_a_pool_has_one_worker_and_no_queue_and_never_fewer_than_its_size),
+        cmocka_unit_test(those_that_wait_get_the_workers_in_their_order_and_the_last_extra_one_ends),
+        cmocka_unit_test(an_extra_worker_that_ends_is_replaced_only_for_a_process_that_waits),
+        cmocka_unit_test(a_worker_that_is_idle_is_replaced_and_ends_with_the_pool),
+        cmocka_unit_test(a_worker_comes_back_after_a_call_that_was_late),
+        cmocka_unit_test(a_replacement_whose_init_fails_ends_the_pool_and_the_other_workers),
+        cmocka_unit_test(a_pool_outlasts_messages_and_requests_that_are_not_for_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -5,6 +5,7 @@
 #include <engset/sys.h>
 #include "story.h"
 #include "quiet.h"
+#include "outcome.h"
 
 ES_ATOMS(add, get, later, unknown, quit, r, first, second, label, a_server, hold, hibernate, filler, ready,
          send_request);
@@ -283,6 +284,81 @@ SIMULATED_STORY(a_call_does_not_look_at_a_full_mailbox, "GSV-38")
     EXPECT(es_process_info(es_self(), &info) && info.messages == rounds(200000));
 }
 
+/* ------------------------------------------------------------ what belongs to a set */
+
+SIMULATED_STORY(a_set_lists_no_more_requests_than_there_is_room_for, "")
+{
+    es_request ids[3] = {0};
+    es_term labels[3] = {0};
+    es_requests *set = es_requests_new();
+    for (int i = 0; i < 3; i++)
+        EXPECT(es_requests_add(set, es_send_request(started(), i), label) == ES_OK);
+    EXPECT(es_requests_list(set, ids, NULL, 2) == 3 && ids[1].ref.id && !ids[2].ref.id);
+    EXPECT(es_requests_list(set, NULL, labels, 1) == 3 && es_is(labels[0], label) && es_is_none(labels[1]));
+    EXPECT(es_requests_add(set, ids[0], first) == ES_EEXIST && es_requests_size(set) == 3);
+    es_requests_free(set);
+    es_requests_free(NULL);
+    EXPECT(es_receive_response(ids[0], 100, &labels[0]) == ES_OK); /* it was not given up */
+}
+
+SIMULATED_STORY(a_set_leaves_the_answers_of_other_requests_in_the_mailbox, "")
+{
+    es_response response;
+    es_term out = es_none();
+    es_request answered = es_send_request(started(), 1), failed = es_send_request(dead_pid(), 2);
+    es_requests *set = es_requests_new();
+    for (int i = 0; i < 2; i++)
+        EXPECT(es_requests_add(set, es_send_request(started(), hold), i) == ES_OK);
+    EXPECT(es_requests_receive(set, 10, true, &response) == ES_ETIMEOUT && es_requests_size(set) == 0);
+    EXPECT(es_wait_response(answered, 0, &out) == ES_OK && es_wait_response(failed, 0, &out) == ES_ECLOSED);
+    EXPECT(info_at_rest(es_self()).monitors == 0);
+}
+
+SIMULATED_STORY(a_checked_message_names_its_request_and_removes_it_only_if_that_is_asked, "")
+{
+    es_response response;
+    es_term received;
+    for (int row = 0; row < 4; row++) {
+        bool fails = row % 2, is_delete = row / 2;
+        es_requests *set = es_requests_new(), *other = es_requests_new();
+        es_request id = es_send_request(started(), fails ? es_from_atom(quit) : es_lend(ES_T(7)));
+        EXPECT(es_requests_add(set, id, label) == ES_OK);
+        es_receive
+            es_case(&received) {
+                EXPECT(es_requests_check(other, received, true, &response) == ES_ENOTFOUND);
+                EXPECT(es_requests_check(set, received, is_delete, &response) ==
+                       (fails ? ES_ECLOSED : ES_OK));
+            }
+        EXPECT(es_ref_equal(response.request.ref, id.ref) && es_is(response.label, label));
+        EXPECT(reads(response.answer, fails ? "r" : "7") && es_requests_size(set) == !is_delete);
+    }
+}
+
+SIMULATED_STORY(a_failed_request_stays_in_its_set_unless_it_is_deleted, "")
+{
+    es_response response;
+    es_requests *set = es_requests_new();
+    EXPECT(es_requests_add(set, es_send_request(dead_pid(), get), label) == ES_OK);
+    EXPECT(es_requests_receive(set, 100, false, &response) == ES_ECLOSED && es_requests_size(set) == 1);
+}
+
+ES_ATOMS(multi_call);
+ES_ATOM(far_away, "far@nohost");
+
+static void asks_nodes(es_term nodes)
+{
+    es_multi_call(nodes, a_server, 1, 100);
+}
+
+SIMULATED_STORY(the_nodes_are_a_list_of_atoms_and_keep_their_order, "")
+{
+    EXPECT(process_ends_with(ES_TUPLE(es_am_badarg, multi_call), asks_nodes, first));
+    EXPECT(process_ends_with(ES_TUPLE(es_am_badarg, multi_call), asks_nodes, ES_LIST(elsewhere, 1)));
+    EXPECT(reads(es_multi_call(ES_NIL, a_server, 1, 100), "{[],[]}"));
+    EXPECT(reads(es_multi_call(ES_LIST(far_away, elsewhere), a_server, 1, 100),
+                 "{[],[far@nohost,elsewhere@nohost]}"));
+}
+
 int main(void)
 {
     be_quiet();
@@ -299,6 +375,11 @@ int main(void)
         cmocka_unit_test(a_server_that_hibernates_has_no_stack_and_answers),
         cmocka_unit_test(each_of_many_callers_gets_its_own_answer),
         cmocka_unit_test(a_call_does_not_look_at_a_full_mailbox),
+        cmocka_unit_test(a_set_lists_no_more_requests_than_there_is_room_for),
+        cmocka_unit_test(a_set_leaves_the_answers_of_other_requests_in_the_mailbox),
+        cmocka_unit_test(a_checked_message_names_its_request_and_removes_it_only_if_that_is_asked),
+        cmocka_unit_test(a_failed_request_stays_in_its_set_unless_it_is_deleted),
+        cmocka_unit_test(the_nodes_are_a_list_of_atoms_and_keep_their_order),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,5 +1,6 @@
 /* statem_end.c - how a state machine ends, hibernates, and refuses events. */
 #include "statem.h"
+#include "outcome.h"
 
 /* The machine gets `request`, tells `told`, and ends with `reason`. */
 #define ends_by(machine, enters, request, told, reason)          \
@@ -162,6 +163,120 @@ STORY(actions_are_for_machines, "")
     EXPECT(got(ES_TUPLE(es_am_DOWN, ref, ES_ANY, ES_ANY, ES_TUPLE(es_am_badarg, ES_ANY))));
 }
 
+/* ---- the limits of actions and of states ---- */
+
+SIMULATED_MACHINE(the_first_time_below_an_update_is_no_time, "")
+{
+    ends_by(machine, ES_NIL, DO(a, AFTER(es_am_timeout, -3, t)),
+            "s1 cast a; s1 terminate {bad_action_from_state_function,{timeout,-3,t}}", ES_ANY);
+}
+
+SIMULATED_MACHINE(time_outs_may_be_inserted_as_events, "")
+{
+    es_pid pid = begun(machine, ES_NIL);
+    es_cast(pid, DO(a, ES_TUPLE(insert, es_am_timeout, b), ES_TUPLE(insert, es_am_state_timeout, c)));
+    EXPECT(is_told("s1 cast a; s1 timeout b; s1 state_timeout c"));
+}
+
+SIMULATED_MACHINE(a_named_time_out_that_is_postponed_keeps_its_name, "")
+{
+    es_pid pid = begun(machine, ES_NIL);
+    es_cast(pid, DO(a, ES_TUPLE(named, x, 5, WAIT(p))));
+    EXPECT(is_told("s1 cast a; s1 named x p"));
+    es_cast(pid, GO(b, s2));
+    EXPECT(is_told("s1 cast b; s2 enter s1; s2 named x p"));
+}
+
+SIMULATED_MACHINE(a_machine_that_hibernates_keeps_its_postponed_events, "")
+{
+    es_pid pid = begun(machine, ES_NIL);
+    es_cast(pid, WAIT(p));
+    es_cast(pid, DO(a, hibernate));
+    es_cast(pid, GO(b, s2));
+    EXPECT(is_told("s1 cast p; s1 cast a; s1 cast b; s2 enter s1; s2 cast p"));
+}
+
+LOGGED_STORY(an_unknown_event_is_logged_by_its_type_and_an_entry_is_not)
+{
+    es_pid pid = begun(&with_functions, ES_LIST(ES_TUPLE(s1, ES_LIST(unknown))));
+    es_cast(pid, DO(a, unknown, ES_TUPLE(insert, internal, b)));
+    es_send(pid, DO(c, unknown));
+    EXPECT(is_told("s1 cast a; s1 internal b; s1 info c") && times_logged("has no clause") == 2);
+    EXPECT(is_logged("gen_statem with_functions has no clause for the cast {a,") &&
+           is_logged("for the message {c,"));
+}
+
+typedef struct {
+    int entries;
+} counted;
+
+/* Goes to the state {p, Content} at a call, and answers how often it was entered. An entry from {p, repeat} is
+ * repeated until that number is 9. A cast inserts an event of the type that it names. */
+static es_step counts_entries(counted *self, const es_event *event, es_term state)
+{
+    int64_t type;
+    EXPECT(es_is_none(event->name) && es_is_none(event->from) == (event->type != ES_EVENT_CALL));
+    if (event->type == ES_EVENT_ENTER)
+        return ++self->entries < 9 && es_match(event->content, ES_TUPLE(p, repeat)) ? es_repeat_state()
+                                                                                    : es_next_state(state);
+    if (event->type == ES_EVENT_CAST && es_match(event->content, &type))
+        es_next_event((es_event_type)type, x);
+    if (event->type != ES_EVENT_CALL)
+        return es_keep_state();
+    es_reply_to(event->from, self->entries);
+    return es_next_state(ES_TUPLE(p, event->content));
+}
+
+static es_step stays(counted *self, const es_event *event)
+{
+    (void)self;
+    return es_next_state(event->content);
+}
+
+ES_STATEM(counting_machine, counted, .handle_event = counts_entries, .enter = true);
+ES_STATEM(staying_machine, counted, .states = ES_STATES(stays));
+ES_STATEM(machine_of_both_kinds, counted, .states = ES_STATES(stays), .handle_event = counts_entries);
+ES_STATEM(machine_of_no_kind, counted, .enter = true);
+
+SIMULATED_STORY(an_equal_term_is_the_same_state_and_an_entry_may_be_repeated, "")
+{
+    const es_atom states[] = {a, a, repeat, b, b};
+    static const int entries_before[] = {1, 2, 2, 3, 9};
+    es_pid pid = es_start(&counting_machine, x);
+    for (int i = 0; i < 5; i++)
+        EXPECT(es_match(es_call(pid, states[i], 100), entries_before[i]));
+}
+
+SIMULATED_STORY(neither_an_entry_nor_a_named_time_out_can_be_inserted, "")
+{
+    for (int type = ES_EVENT_INTERNAL; type <= ES_EVENT_ENTER; type++) {
+        es_pid pid = es_start(&counting_machine, x);
+        es_cast(pid, type);
+        let_all_come_to_rest();
+        EXPECT(es_is_alive(pid) == (type <= ES_EVENT_STATE_TIMEOUT));
+    }
+}
+
+SIMULATED_STORY(a_machine_has_either_functions_or_terms_as_states, "")
+{
+    es_term why = es_none();
+    EXPECT(es_pid_is_none(es_start(&machine_of_both_kinds, x)) && detail_has("badarg"));
+    EXPECT(es_pid_is_none(es_start(&machine_of_no_kind, x)) && detail_has("badarg"));
+    EXPECT(es_try_call(es_start(&staying_machine, x), s2, 100, &why) == ES_ECLOSED);
+    EXPECT(reads(why, "{bad_return_from_state_function,{next_state,s2}}"));
+}
+
+SIMULATED_STORY(a_state_stays_when_the_data_beside_its_replacement_are_refused, "")
+{
+    es_term state = es_none();
+    es_pid pid = begun(&with_functions, ES_NIL);
+    EXPECT(es_sys_replace_state(pid, ES_TUPLE(s2, x)) == ES_EINVAL &&
+           es_sys_replace_state(pid, s2) == ES_EINVAL);
+    EXPECT(es_sys_get_state(pid, &state) == ES_OK && reads(state, "{s1,undefined}"));
+    EXPECT(es_sys_replace_state(pid, ES_TUPLE(s2, es_am_undefined)) == ES_OK);
+    EXPECT(es_sys_get_state(pid, &state) == ES_OK && reads(state, "{s2,undefined}"));
+}
+
 int main(void)
 {
     be_quiet();
@@ -178,6 +293,15 @@ int main(void)
         cmocka_unit_test(what_a_state_does_not_know),
         cmocka_unit_test(an_answer_is_for_servers),
         cmocka_unit_test(actions_are_for_machines),
+        cmocka_unit_test(the_first_time_below_an_update_is_no_time),
+        cmocka_unit_test(time_outs_may_be_inserted_as_events),
+        cmocka_unit_test(a_named_time_out_that_is_postponed_keeps_its_name),
+        cmocka_unit_test(a_machine_that_hibernates_keeps_its_postponed_events),
+        cmocka_unit_test(an_unknown_event_is_logged_by_its_type_and_an_entry_is_not),
+        cmocka_unit_test(an_equal_term_is_the_same_state_and_an_entry_may_be_repeated),
+        cmocka_unit_test(neither_an_entry_nor_a_named_time_out_can_be_inserted),
+        cmocka_unit_test(a_machine_has_either_functions_or_terms_as_states),
+        cmocka_unit_test(a_state_stays_when_the_data_beside_its_replacement_are_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
