@@ -1,4 +1,4 @@
-/* outcome.h - tells what a call has led to in a simulated world: its time, an exit reason, lines of the log. */
+/* outcome.h - what a call has led to in a simulated world: its time, an exit reason, lines of the log. */
 #ifndef STORY_OUTCOME_H
 #define STORY_OUTCOME_H
 

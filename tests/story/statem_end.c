@@ -210,8 +210,8 @@ typedef struct {
     int entries;
 } counted;
 
-/* Goes to the state {p, Content} at a call, and answers how often it was entered. An entry from {p, repeat} is
- * repeated until that number is 9. A cast inserts an event of the type that it names. */
+/* Goes to the state {p, Content} at a call, and answers how often it was entered. An entry from {p, repeat}
+ * is repeated until that number is 9. A cast inserts an event of the type that it names. */
 static es_step counts_entries(counted *self, const es_event *event, es_term state)
 {
     int64_t type;

@@ -187,7 +187,7 @@ static void takes_part(member *m)
 enum { RING_MOST = 70 };
 static member ring[RING_MOST];
 
-/* Starts `count` processes of which each waits for the next. The first waits as `how` says. Returns its pid. */
+/* Starts `count` processes of which each waits for the next. Returns the first, which waits as `how` says. */
 static es_pid ring_of(int count, enum how how)
 {
     es_pid pid = ES_NO_PID;
