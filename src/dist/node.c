@@ -210,10 +210,18 @@ static void forget_membership(void)
     esi_node_set(es_am_nonode_nohost, 0);
 }
 
+/* The time for es_after(). `deadline_ns` may be ES_INFINITY. */
+static int64_t left_ms(int64_t deadline_ns)
+{
+    if (deadline_ns == ES_INFINITY)
+        return ES_INFINITY;
+    int64_t time_ms = (deadline_ns - es_now_ns()) / NS_PER_MS;
+    return time_ms > 0 ? time_ms : 0;
+}
+
 /* Afterwards the name is free. */
 static void unregister(int64_t deadline_ns)
 {
-    int64_t left_ms = (deadline_ns - es_now_ns()) / NS_PER_MS;
     if (es_pid_is_none(registrar))
         return;
     es_ref ref = es_monitor(registrar);
@@ -221,7 +229,7 @@ static void unregister(int64_t deadline_ns)
     es_receive {
         es_case(ES_TUPLE(es_am_DOWN, ref, ES_ANY, ES_ANY, ES_ANY)) {
         }
-        es_after(left_ms > 0 ? left_ms : 0) {
+        es_after(left_ms(deadline_ns)) {
         }
     }
 }
@@ -232,13 +240,12 @@ static es_err end_connections(int64_t deadline_ns)
     es_atom node;
     es_err error = ES_OK;
     for (es_pid carrier; !es_pid_is_none(carrier = esi_route_any(&node));) {
-        int64_t left_ms = (deadline_ns - es_now_ns()) / NS_PER_MS;
         es_ref ref = es_monitor(carrier);
         es_send_exit(carrier, es_am_shutdown);
         es_receive {
             es_case(ES_TUPLE(es_am_DOWN, ref, ES_ANY, ES_ANY, ES_ANY)) {
             }
-            es_after(left_ms > 0 ? left_ms : 0) {
+            es_after(left_ms(deadline_ns)) {
                 es_send_exit(carrier, es_am_kill);
                 error = ES_ETIMEOUT;
             }
@@ -405,8 +412,11 @@ es_err es_node_leave(int64_t timeout_ms)
 {
     int error = ES_OK;
     es_term why = es_none();
-    if (es_try_call(net_kernel_, ES_TUPLE(leave, es_now_ns() + timeout_ms * NS_PER_MS), ES_INFINITY, &why) ==
-        ES_ECLOSED)
+    const int64_t now_ns = es_now_ns();
+    const bool has_limit = timeout_ms != ES_INFINITY && timeout_ms <= (INT64_MAX - now_ns) / NS_PER_MS;
+    const int64_t deadline_ns =
+        has_limit ? now_ns + (timeout_ms > 0 ? timeout_ms : 0) * NS_PER_MS : ES_INFINITY;
+    if (es_try_call(net_kernel_, ES_TUPLE(leave, deadline_ns), ES_INFINITY, &why) == ES_ECLOSED)
         es_match(why, ES_TUPLE(es_am_shutdown, &error)); /* otherwise this node had not joined */
     es_drop(why);
     return (es_err)error;
