@@ -87,24 +87,26 @@ static size_t put_name(uint8_t *at, const char *name)
     return size;
 }
 
-/* Turns a question into its answer: two SRV records, or "no such name" for another service. */
+/* Turns a question into its answer: two SRV records with one of another type between them, or "no such name"
+ * for another service. */
 static size_t answer(uint8_t *message, size_t size)
 {
-    static const char *const hosts[] = {"one.example", "two.example"};
+    static const char *const hosts[] = {"one.example", "other.example", "two.example"};
     static const char known[] = "\x07_engset\x04_tcp";
     const bool is_known = memcmp(message + 12, known, sizeof known - 1) == 0;
     message[2] |= 0x80;
     message[3] = is_known ? 0 : 3;
-    message[7] = is_known ? 2 : 0; /* the number of answers */
+    message[7] = is_known ? 3 : 0; /* the number of answers */
     message[11] = 0;               /* no further records */
     const uint8_t *end = message + 12;
     while (*end)
         end += 1 + *end;
     size = (size_t)(end + 5 - message); /* without what stands behind the question */
-    for (int i = 0; is_known && i < 2; i++) {
+    for (int i = 0; is_known && i < 3; i++) {
         static const uint8_t head[] = {0xc0, 12, 0, 33, 0, 1, 0, 0, 0, 60, 0, 0, 0, 0, 0, 0, 0x11, 0x51};
         memcpy(message + size, head, sizeof head);
         size_t length = put_name(message + size + sizeof head, hosts[i]);
+        message[size + 3] = i == 1 ? 16 : 33; /* TXT or SRV */
         message[size + 11] = (uint8_t)(6 + length);
         size += sizeof head + length;
     }

@@ -111,6 +111,64 @@ static void test_a_call_that_is_given_up_leaves_the_other_connection(void **stat
     assert_int_equal(b.state, ESI_HANDSHAKE_FAILED);
 }
 
+static void test_each_status_has_its_text_and_its_effect_at_both_nodes(void **state)
+{
+    static const char *const texts[] = {"sok", "sok_simultaneous", "snok", "snot_allowed"};
+    (void)state;
+    for (int status = ESI_HANDSHAKE_OK; status <= ESI_HANDSHAKE_NOT_ALLOWED; status++) {
+        struct esi_handshake a = node_a(), b = node_b();
+        size_t at = 0;
+        TAKE(&b, name_of_a);
+        esi_handshake_admit(&b, (enum esi_handshake_status)status);
+        expect_out(&b, &at, (const uint8_t *)texts[status], strlen(texts[status]));
+        esi_handshake_take(&a, b.out + 2, at - 2);
+        assert_int_equal(a.state,
+                         status < ESI_HANDSHAKE_NOK ? ESI_HANDSHAKE_CHALLENGE : ESI_HANDSHAKE_FAILED);
+        assert_int_equal(b.state, status < ESI_HANDSHAKE_NOK ? ESI_HANDSHAKE_REPLY : ESI_HANDSHAKE_FAILED);
+        assert_int_equal(a.is_refused_as_busy, status == ESI_HANDSHAKE_NOK);
+        assert_int_equal(b.is_refused_as_busy, status == ESI_HANDSHAKE_NOK);
+    }
+}
+
+static void test_a_called_node_that_is_too_old_gets_no_proof(void **state)
+{
+    struct esi_handshake h = node_a();
+    uint8_t challenge[sizeof challenge_of_b];
+    (void)state;
+    memcpy(challenge, challenge_of_b, sizeof challenge);
+    memset(challenge + 1, 0, 8);
+    TAKE(&h, status_ok);
+    TAKE(&h, challenge);
+    assert_string_equal(h.why, "the other node is older than OTP 25");
+    assert_int_equal(h.out_size, 0);
+}
+
+static void test_a_name_has_at_most_255_bytes(void **state)
+{
+    char name[256];
+    (void)state;
+    memset(name, 'n', sizeof name);
+    name[1] = '@';
+    assert_true(esi_node_name_is_valid(name, 255));
+    assert_false(esi_node_name_is_valid(name, 256));
+}
+
+/* All of a long cookie counts, and a challenge has no sign. */
+static void test_the_proof_is_the_digest_of_the_cookie_and_the_challenge(void **state)
+{
+    char cookie[256] = "", text[300];
+    uint8_t challenge[sizeof challenge_of_b], digest[ESI_MD5_BYTES];
+    struct esi_handshake h = node_a();
+    (void)state;
+    h.cookie = memset(cookie, 'c', 255);
+    memcpy(challenge, challenge_of_b, sizeof challenge);
+    memset(challenge + 9, 0xff, 4);
+    TAKE(&h, status_ok);
+    TAKE(&h, challenge);
+    esi_md5(text, (size_t)snprintf(text, sizeof text, "%s4294967295", cookie), digest);
+    assert_memory_equal(h.out + 2 + 1 + 4, digest, sizeof digest);
+}
+
 /* Each byte of a proof counts. */
 CASE(a_wrong_proof_is_refused, 1, "DST-02 SEC-03")
 {
@@ -235,6 +293,10 @@ int main(void)
         cmocka_unit_test(test_the_called_node_sends_what_erlang_sends),
         cmocka_unit_test(test_a_node_that_is_alive_is_called_again),
         cmocka_unit_test(test_a_call_that_is_given_up_leaves_the_other_connection),
+        cmocka_unit_test(test_each_status_has_its_text_and_its_effect_at_both_nodes),
+        cmocka_unit_test(test_a_called_node_that_is_too_old_gets_no_proof),
+        cmocka_unit_test(test_a_name_has_at_most_255_bytes),
+        cmocka_unit_test(test_the_proof_is_the_digest_of_the_cookie_and_the_challenge),
         cmocka_unit_test(a_wrong_proof_is_refused),
         cmocka_unit_test(test_a_missing_ability_is_refused),
         cmocka_unit_test(a_name_of_another_form_is_refused),

@@ -55,6 +55,24 @@ REAL_STORY(numbers_are_written_as_by_erlang, 1, "")
     EXPECT(writes("~f", ES_LIST(3), NULL));
 }
 
+REAL_STORY(a_float_has_its_digits_in_each_decade, 1, "")
+{
+    EXPECT(writes("~g ~g ~g ~g", ES_LIST(0.1, 1.0, 10.0, 100.0), "0.100000 1.00000 10.0000 100.000"));
+    EXPECT(writes("~g ~g ~g", ES_LIST(1000.0, 10000.0, -99.5), "1000.00 1.00000e+4 -99.5000"));
+    EXPECT(writes("~.2e ~.1f", ES_LIST(1.0, 1.0), "1.0e+0 1.0"));
+    EXPECT(writes("~.1e", ES_LIST(1.0), NULL) && writes("~.0f", ES_LIST(1.0), NULL));
+}
+
+REAL_STORY(a_value_that_just_fits_its_field_is_written, 1, "")
+{
+    EXPECT(writes("~3b|~-4b|~*.*f|~.10B", ES_LIST(123, 12, 5, 2, 1.5, 19), "123|12  | 1.50|19"));
+    EXPECT(writes("~.36b ~.36B", ES_LIST(INT64_C(1047601316295595), INT64_C(1047601316295595)),
+                  "abcdefghij ABCDEFGHIJ"));
+    EXPECT(writes("~lp ~kp ~Kp ~2P|~3~", ES_LIST(ab, ab, ab, abcdef, 9), "ab ab ab abcdef|~~~"));
+    EXPECT(writes("~tc", ES_LIST(0x10ffff), "\xf4\x8f\xbf\xbf") && writes("~tc", ES_LIST(0x110000), NULL));
+    EXPECT(writes("~W", ES_LIST(ab), NULL) && writes("~s", ES_LIST(ES_CONS('a', 'b')), NULL));
+}
+
 REAL_STORY(terms_are_written_as_by_erlang, 1, "")
 {
     EXPECT(writes("~p ~20p|~w", ES_LIST(ES_LIST(1), ab, "b"), "[1] ab|<<\"b\">>"));
@@ -100,6 +118,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(texts_are_written_as_by_erlang),
         cmocka_unit_test(numbers_are_written_as_by_erlang),
+        cmocka_unit_test(a_float_has_its_digits_in_each_decade),
+        cmocka_unit_test(a_value_that_just_fits_its_field_is_written),
         cmocka_unit_test(terms_are_written_as_by_erlang),
         cmocka_unit_test(formats_without_their_arguments_are_refused),
         cmocka_unit_test(lists_in_lists_without_end_are_refused),

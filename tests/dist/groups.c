@@ -1,0 +1,177 @@
+/* groups.c - proves what the scope of a node tells the scopes of other nodes, and what it learns from them. */
+#include <engset/global.h>
+#include "conversation.h"
+
+ES_ATOMS(red, green, discover, sync_, leave, scope);
+
+#define MEMBERS(group) es_pg_members(scope, group)
+
+static es_atom joins(void)
+{
+    return atom_of("join");
+}
+
+static void tell_scope(int fd, es_literal what)
+{
+    say(fd, ES_TUPLE(6, pid_there(), hello, scope), what);
+}
+
+/* The scope of `node`, its process 1, meets that of this node. Returns the connection. */
+static int meet_scope(es_atom node)
+{
+    const int fd = connect_as(node, 0);
+    EXPECT(es_pg_start(scope) == ES_OK);
+    tell_scope(fd, ES_TUPLE(discover, pid_at(node, 1)));
+    EXPECT(reads_payload(fd, ES_TUPLE(es_am_gen_cast, ES_TUPLE(sync_, es_whereis(scope), ES_ANY))));
+    EXPECT(reads_payload(fd, ES_TUPLE(discover, es_whereis(scope))));
+    return fd;
+}
+
+SHORT_STORY(only_a_living_process_of_this_node_joins_a_group)
+{
+    join();
+    EXPECT(es_pg_join(scope, red, dead_pid()) == ES_ENOPROC);
+    EXPECT(es_pg_join(scope, red, pid_at(peer_name, es_self().id)) == ES_ENOPROC);
+    EXPECT(es_pg_leave(scope, red, es_self()) == ES_ENOTFOUND);
+    EXPECT(es_pg_join(scope, red, es_self()) == ES_OK &&
+           es_pg_leave(scope, green, es_self()) == ES_ENOTFOUND);
+    EXPECT(is_like(MEMBERS(red), ES_LIST(es_self())) && es_is_nil(es_pg_members(es_am_pg, red)));
+}
+
+SHORT_STORY(a_scope_starts_when_its_name_is_free)
+{
+    join();
+    const es_pid other = es_spawn_opt(ES_WITH(.name = "scope"), waits);
+    EXPECT(es_pg_start(scope) == ES_ETAKEN && strstr(es_last_detail(), "has the name scope") != NULL);
+    es_send_exit(other, es_am_kill);
+    settle();
+    EXPECT(es_pg_start(scope) == ES_OK && es_pg_start(scope) == ES_OK);
+}
+
+SHORT_STORY(each_join_and_each_leave_is_told_to_each_peer)
+{
+    join();
+    const int fds[] = {meet_scope(peer_name), meet_scope(other_name)};
+    const es_pid own = es_whereis(scope), self = es_self();
+    EXPECT(es_pg_join(scope, red, self) == ES_OK && es_pg_leave(scope, red, self) == ES_OK);
+    EXPECT(es_pg_leave(scope, red, self) == ES_ENOTFOUND);
+    for (int i = 0; i < 2; i++) {
+        EXPECT(reads_payload(fds[i], ES_TUPLE(joins(), own, red, self)));
+        EXPECT(reads_payload(fds[i], ES_TUPLE(leave, own, self, ES_LIST(red))) && is_silent(fds[i]));
+    }
+    es_info info;
+    EXPECT(es_process_info(self, &info) && info.monitored_by == 0);
+}
+
+SHORT_STORY(a_process_that_ends_leaves_as_often_as_it_is_in_a_group)
+{
+    join();
+    const es_pid pid = es_spawn(waits);
+    for (int i = 0; i < 3; i++)
+        EXPECT(es_pg_join(scope, red, pid) == ES_OK);
+    EXPECT(es_pg_leave(scope, red, pid) == ES_OK);
+    const int fd = meet_scope(peer_name);
+    es_send_exit(pid, es_am_kill);
+    EXPECT(reads_payload(fd, ES_TUPLE(leave, ES_ANY, pid, ES_LIST(red, red))) && es_is_nil(MEMBERS(red)));
+}
+
+SHORT_STORY(a_peer_joins_and_leaves_with_lists_of_its_own_processes)
+{
+    join();
+    const int fd = meet_scope(peer_name);
+    const es_pid peer = pid_at(peer_name, 1), a = pid_at(peer_name, 2), b = pid_at(peer_name, 3);
+    tell_scope(fd, ES_TUPLE(joins(), peer, red, ES_LIST(a, es_self(), pid_at(other_name, 2), b, b)));
+    tell_scope(fd, ES_TUPLE(joins(), peer, green, a));
+    tell_scope(fd, ES_TUPLE(joins(), b, green, b)); /* no scope */
+    EXPECT(es_list_length(MEMBERS(red)) == 3 && is_like(MEMBERS(green), ES_LIST(a)));
+    EXPECT(es_is_nil(es_pg_local_members(scope, red)));
+    tell_scope(fd, ES_TUPLE(leave, peer, ES_LIST(a, b), ES_LIST(red, green)));
+    EXPECT(is_like(MEMBERS(red), ES_LIST(b)) && es_is_nil(MEMBERS(green)));
+}
+
+SHORT_STORY(all_members_of_a_peer_replace_those_that_were_known)
+{
+    join();
+    const int fd = meet_scope(peer_name);
+    const es_pid peer = pid_at(peer_name, 1), a = pid_at(peer_name, 2);
+    tell_scope(fd, ES_TUPLE(joins(), peer, red, a));
+    tell_scope(fd, ES_TUPLE(es_am_gen_cast, ES_TUPLE(sync_, peer, ES_LIST(ES_TUPLE(green, ES_LIST(a, a))))));
+    EXPECT(es_is_nil(MEMBERS(red)) && is_like(MEMBERS(green), ES_LIST(a, a)));
+    /* A known peer is answered and not asked again. */
+    EXPECT(es_pg_join(scope, green, es_self()) == ES_OK && reads_payload(fd, ES_ANY));
+    tell_scope(fd, ES_TUPLE(discover, peer, 1));
+    EXPECT(reads_payload(
+        fd, ES_TUPLE(es_am_gen_cast, ES_TUPLE(sync_, ES_ANY, ES_LIST(ES_TUPLE(green, ES_LIST(es_self())))))));
+    EXPECT(is_silent(fd));
+}
+
+SHORT_STORY(the_members_of_other_nodes_stay_when_one_node_is_lost)
+{
+    const es_atom nodes[] = {peer_name, other_name};
+    join();
+    for (int lost = 0; lost < 2; lost++) {
+        int fds[2];
+        for (int i = 0; i < 2; i++) {
+            fds[i] = meet_scope(nodes[i]);
+            tell_scope(fds[i], ES_TUPLE(joins(), pid_at(nodes[i], 1), red, pid_at(nodes[i], 2)));
+        }
+        es_close(fds[lost]);
+        settle();
+        EXPECT(is_like(MEMBERS(red), ES_LIST(pid_at(nodes[1 - lost], 2))));
+        es_close(fds[1 - lost]);
+        settle();
+    }
+}
+
+SHORT_STORY(a_scope_that_is_started_again_has_the_members_that_it_had)
+{
+    join();
+    const es_pid self = es_self(), ends = es_spawn(waits), ends_later = es_spawn(waits);
+    EXPECT(es_pg_join(scope, red, ends) == ES_OK && es_pg_join(scope, green, ends_later) == ES_OK);
+    for (int i = 0; i < 3; i++)
+        EXPECT(es_pg_join(scope, red, self) == ES_OK);
+    EXPECT(es_pg_leave(scope, red, self) == ES_OK);
+    es_send_exit(ends, es_am_kill);
+    for (int i = 0; i < 2; i++) {
+        settle();
+        es_send_exit(es_whereis(scope), es_am_kill);
+        settle();
+        EXPECT(is_like(MEMBERS(red), ES_LIST(self, self)) && is_like(MEMBERS(green), ES_LIST(ends_later)));
+    }
+    es_send_exit(ends_later, es_am_kill);
+    settle();
+    EXPECT(es_is_nil(MEMBERS(green)));
+}
+
+SHORT_STORY(a_scope_asks_each_visible_node_whichever_was_there_first)
+{
+    join();
+    int fds[2] = {connect_as(peer_name, ESI_NODE_PUBLISHED)};
+    EXPECT(es_pg_start(scope) == ES_OK);
+    fds[1] = connect_as(other_name, ESI_NODE_PUBLISHED);
+    for (int i = 0; i < 2; i++) {
+        int asked = 0;
+        for (es_term signal; !es_is_none(signal = next_signal(fds[i]));)
+            asked += es_match(
+                signal, ES_TUPLE(ES_TUPLE(6, ES_ANY, ES_ANY, scope), ES_TUPLE(discover, es_whereis(scope))));
+        EXPECT(asked == 1);
+    }
+}
+
+int main(void)
+{
+    be_quiet();
+    choose_mapper_port();
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(only_a_living_process_of_this_node_joins_a_group),
+        cmocka_unit_test(a_scope_starts_when_its_name_is_free),
+        cmocka_unit_test(each_join_and_each_leave_is_told_to_each_peer),
+        cmocka_unit_test(a_process_that_ends_leaves_as_often_as_it_is_in_a_group),
+        cmocka_unit_test(a_peer_joins_and_leaves_with_lists_of_its_own_processes),
+        cmocka_unit_test(all_members_of_a_peer_replace_those_that_were_known),
+        cmocka_unit_test(the_members_of_other_nodes_stay_when_one_node_is_lost),
+        cmocka_unit_test(a_scope_that_is_started_again_has_the_members_that_it_had),
+        cmocka_unit_test(a_scope_asks_each_visible_node_whichever_was_there_first),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

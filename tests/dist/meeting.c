@@ -1,0 +1,359 @@
+/* meeting.c - proves how a node calls other nodes, how often it tries, and what it has to do with port
+ * mappers. */
+#include "conversation.h"
+#include "dist/mapper.h"
+#include "dist/route.h"
+
+ES_ATOMS(node_discovery);
+
+/* ---- calling another node ---- */
+
+/* Returns the listener of a node of the test, which the port mapper knows. */
+static int listen_as(const char *name)
+{
+    es_address address = local_at(0);
+    uint32_t creation;
+    const int fd = (int)es_listen(&address, NULL);
+    EXPECT(es_local_address(fd, &address) == ES_OK);
+    EXPECT(esi_epmd_register(name, esi_address_port(&address), false, &creation, in_ms(1000)) >= 0);
+    return fd;
+}
+
+static bool take_step(int fd, struct esi_handshake *h)
+{
+    uint8_t head[2], bytes[ESI_HANDSHAKE_MOST];
+    if (es_read_exactly(fd, head, 2, in_ms(1000)) != 2 ||
+        es_read_exactly(fd, bytes, head[1], in_ms(1000)) != head[1])
+        return false;
+    esi_handshake_take(h, bytes, head[1]);
+    return true;
+}
+
+/* Takes the call of the node, up to its name. */
+static int take_call(int listener, es_atom as, struct esi_handshake *h)
+{
+    const int fd = (int)es_accept(listener, NULL, in_ms(1000));
+    *h = (struct esi_handshake){
+        .own_name = es_atom_text(as), .cookie = "secret", .own_flags = PLAIN_FLAGS, .own_creation = 77};
+    esi_handshake_begin(h);
+    EXPECT(take_step(fd, h) && h->state == ESI_HANDSHAKE_ASKS);
+    return fd;
+}
+
+static void admit(int fd, struct esi_handshake *h, enum esi_handshake_status status)
+{
+    esi_handshake_admit(h, status);
+    do
+        es_write(fd, h->out, h->out_size, in_ms(1000));
+    while (h->state < ESI_HANDSHAKE_DONE && take_step(fd, h));
+}
+
+SHORT_STORY(what_is_sent_during_a_call_waits_for_its_end)
+{
+    struct esi_handshake h;
+    join();
+    const int listener = listen_as("peer");
+    es_send(pid_there(), 1);
+    const int fd = take_call(listener, peer_name, &h);
+    es_send(pid_there(), 2);
+    EXPECT(strcmp(h.peer_name, "node@127.0.0.1") == 0 && h.peer_creation > 3 &&
+           es_hidden_nodes(NULL, 0) == 0);
+    admit(fd, &h, ESI_HANDSHAKE_IS_ALIVE);
+    EXPECT(reads_payload(fd, 1) && reads_payload(fd, 2));
+}
+
+SHORT_STORY(a_call_that_fails_is_told_with_its_cause)
+{
+    struct esi_handshake h;
+    join();
+    const int listener = listen_as("peer");
+    for (int i = 0; i < 3; i++) {
+        EXPECT(es_monitor_node(peer_name, true) == ES_OK);
+        const int fd = take_call(listener, i == 0 ? other_name : peer_name, &h);
+        if (i < 2)
+            admit(fd, &h, i == 0 ? ESI_HANDSHAKE_OK : ESI_HANDSHAKE_NOT_ALLOWED);
+        else
+            EXPECT(!is_closed_within(fd, 6900));
+        EXPECT(is_closed_within(fd, 200) && times_told(es_am_nodedown, peer_name) == 1);
+    }
+    EXPECT(times_logged("another node has answered") == 1 && times_logged("does not allow this one") == 1);
+    EXPECT(times_logged("does not answer") == 1);
+}
+
+SHORT_STORY(of_two_calls_at_once_that_of_the_greater_name_goes_on)
+{
+    struct esi_handshake h;
+    join();
+    const int smaller = listen_as("absent"), greater = listen_as("peer");
+    es_send(pid_at(absent_name, 1), 1);
+    int fd = take_call(smaller, absent_name, &h);
+    EXPECT(meet("absent@127.0.0.1", "secret") == -1);
+    admit(fd, &h, ESI_HANDSHAKE_OK_SIMULTANEOUS);
+    EXPECT(reads_payload(fd, 1));
+
+    es_send(pid_there(), 2);
+    admit(take_call(greater, peer_name, &h), &h, ESI_HANDSHAKE_NOK);
+    es_sleep(3000);
+    fd = connect_as(peer_name, 0);
+    EXPECT(reads_payload(fd, 2));
+}
+
+/* Calls the node, and stops before the proof. */
+static int begin_call(struct esi_handshake *h)
+{
+    const int fd = (int)call_node();
+    *h = (struct esi_handshake){.own_name = "peer@127.0.0.1",
+                                .cookie = "secret",
+                                .own_flags = PLAIN_FLAGS,
+                                .own_creation = 77,
+                                .wanted = "node@127.0.0.1"};
+    esi_handshake_begin(h);
+    es_write(fd, h->out, h->out_size, in_ms(1000));
+    EXPECT(take_step(fd, h) && take_step(fd, h));
+    return fd;
+}
+
+static void end_call(int fd, struct esi_handshake *h)
+{
+    es_write(fd, h->out, h->out_size, in_ms(1000));
+    take_step(fd, h);
+}
+
+SHORT_STORY(a_node_that_is_calling_is_called_only_if_its_call_fails)
+{
+    struct esi_handshake h;
+    join();
+    const int listener = listen_as("peer");
+    int fd = begin_call(&h);
+    es_send(pid_there(), 1);
+    EXPECT(es_accept(listener, NULL, in_ms(3000)) == ES_ETIMEOUT);
+    end_call(fd, &h);
+    EXPECT(reads_payload(fd, 1));
+    es_close(fd);
+    settle();
+    fd = begin_call(&h);
+    es_send(pid_there(), 2);
+    settle();
+    es_close(fd);
+    fd = take_call(listener, peer_name, &h);
+    admit(fd, &h, ESI_HANDSHAKE_OK);
+    EXPECT(reads_payload(fd, 2));
+}
+
+SHORT_STORY(a_call_that_began_before_the_node_left_makes_no_connection)
+{
+    struct esi_handshake h;
+    for (int i = 0; i < 2; i++) {
+        join();
+        const int fd = begin_call(&h);
+        EXPECT(es_node_leave(1000) == ES_OK);
+        if (i)
+            join();
+        end_call(fd, &h);
+        EXPECT(is_closed_within(fd, 100) && es_hidden_nodes(NULL, 0) == 0);
+    }
+}
+
+/* ---- es_discover() ---- */
+
+/* Refuses the next call, and returns whether it came after `pause_ms`, less a quarter at most. */
+static bool is_called_after(int listener, int64_t pause_ms)
+{
+    const int64_t from_ms = now_ms(), fd = es_accept(listener, NULL, in_ms(pause_ms + 20));
+    if (fd >= 0)
+        es_close((int)fd);
+    return fd >= 0 && now_ms() - from_ms >= pause_ms * 3 / 4;
+}
+
+static const char *const wanted[] = {"node@127.0.0.1", "peer@127.0.0.1", "peer@127.0.0.1", NULL};
+
+SHORT_STORY(the_pause_between_calls_doubles_up_to_its_limit)
+{
+    static const int64_t pauses_ms[] = {0, 1000, 2000, 4000, 8000, 16000, 32000, 60000, 60000};
+    join();
+    const int listener = listen_as("peer");
+    EXPECT(es_discover(&(es_discovery){.nodes = wanted}) == ES_OK);
+    for (size_t i = 0; i < sizeof pauses_ms / sizeof *pauses_ms; i++)
+        EXPECT(is_called_after(listener, pauses_ms[i]));
+    EXPECT(es_pid_is_none(esi_route_find(es_node_name())) && times_logged("node@127.0.0.1") == 0);
+}
+
+SHORT_STORY(the_pause_is_short_again_after_a_connection_that_has_lasted)
+{
+    struct esi_handshake h;
+    join();
+    const int listener = listen_as("peer");
+    EXPECT(es_discover(&(es_discovery){.nodes = wanted, .pause_most_ms = 2500}) == ES_OK);
+    EXPECT(is_called_after(listener, 0) && is_called_after(listener, 1000) &&
+           is_called_after(listener, 2000));
+    EXPECT(is_called_after(listener, 2500));
+    es_sleep(2500);
+    const int fd = take_call(listener, peer_name, &h);
+    admit(fd, &h, ESI_HANDSHAKE_OK);
+    es_sleep(3000);
+    es_close(fd);
+    EXPECT(is_called_after(listener, 1000));
+}
+
+SHORT_STORY(each_of_many_nodes_is_called)
+{
+    enum { NODES = 20 };
+    char texts[NODES][32];
+    const char *nodes[NODES + 1] = {NULL};
+    int listeners[NODES];
+    join();
+    for (int i = 0; i < NODES; i++) {
+        (void)snprintf(texts[i], sizeof texts[i], "n%d", i);
+        listeners[i] = listen_as(texts[i]);
+        (void)snprintf(texts[i], sizeof texts[i], "n%d@127.0.0.1", i);
+        nodes[i] = texts[i];
+    }
+    EXPECT(es_discover(&(es_discovery){.nodes = nodes}) == ES_OK);
+    for (int i = 0; i < NODES; i++)
+        EXPECT(is_called_after(listeners[i], 0));
+}
+
+SHORT_STORY(a_search_ends_with_the_next_one_with_null_and_with_the_membership)
+{
+    static const char *const none[] = {NULL};
+    join();
+    const int listener = listen_as("peer");
+    EXPECT(es_discover(&(es_discovery){.nodes = wanted, .interval_ms = -1}) == ES_EINVAL);
+    EXPECT(es_discover(&(es_discovery){.nodes = wanted, .pause_most_ms = -1}) == ES_EINVAL);
+    for (int i = 0; i < 2; i++) {
+        EXPECT(es_discover(&(es_discovery){.nodes = wanted}) == ES_OK && is_called_after(listener, 0));
+        EXPECT(es_discover(i ? &(es_discovery){.nodes = none} : NULL) == ES_OK);
+        EXPECT(es_accept(listener, NULL, in_ms(10000)) == ES_ETIMEOUT);
+    }
+    EXPECT(es_node_leave(1000) == ES_OK);
+    settle();
+    EXPECT(es_pid_is_none(es_whereis(node_discovery)));
+}
+
+SHORT_STORY(a_node_is_called_until_a_file_that_can_be_read_no_longer_names_it)
+{
+    static const char text[] = "wrong\npeer@127.0.0.1\n";
+    char path[] = "/tmp/engset-nodes-XXXXXX";
+    close(mkstemp(path));
+    join();
+    const int listener = listen_as("peer");
+    EXPECT(es_discover(&(es_discovery){.file = path, .pause_most_ms = 1000}) == ES_OK);
+    settle();
+    FILE *file = fopen(path, "w");
+    EXPECT(file && fputs(text, file) >= 0 && fclose(file) == 0);
+    EXPECT(is_called_after(listener, 5000));
+    for (int i = 0; i < 20; i++) {
+        if (i == 10)
+            unlink(path);
+        EXPECT(is_called_after(listener, 1000));
+    }
+    EXPECT(times_logged("\"wrong\" is no name") == 1);
+    file = fopen(path, "w");
+    EXPECT(file && fclose(file) == 0);
+    for (int i = 0; i < 8; i++)
+        is_called_after(listener, 1000);
+    EXPECT(es_accept(listener, NULL, in_ms(20000)) == ES_ETIMEOUT);
+    unlink(path);
+}
+
+/* ---- the port mapper ---- */
+
+SHORT_STORY(a_name_is_registered_as_long_as_its_connection_lasts)
+{
+    uint32_t first = 0, second = 0;
+    join();
+    const int64_t fd = esi_epmd_register("peer", 40001, false, &first, in_ms(1000));
+    EXPECT(port_of("peer") == 40001 && port_of("pee") == ES_ENOTFOUND && port_of("peers") == ES_ENOTFOUND);
+    es_close((int)fd);
+    settle();
+    EXPECT(port_of("peer") == ES_ENOTFOUND);
+    EXPECT(esi_epmd_register("peer", 40002, false, &second, in_ms(1000)) >= 0 && port_of("peer") == 40002);
+    EXPECT(first > 3 && second > 3 && first != second);
+}
+
+SHORT_STORY(a_port_mapper_lists_its_port_and_all_nodes)
+{
+    static const char lines[] = "name node at port 40123\nname peer at port 40001\n";
+    const es_address mapper = local_at(esi_epmd_port());
+    uint8_t answer[4 + sizeof lines - 1] = {0};
+    uint32_t creation;
+    join_with((es_join_options){.port = 40123});
+    EXPECT(esi_epmd_register("peer", 40001, false, &creation, in_ms(1000)) >= 0);
+    const int fd = (int)es_connect(&mapper, in_ms(1000));
+    es_write(fd, "\0\1n", 3, in_ms(1000));
+    EXPECT(es_read_exactly(fd, answer, sizeof answer, in_ms(1000)) == sizeof answer &&
+           is_closed_within(fd, 10));
+    EXPECT((answer[2] << 8 | answer[3]) == esi_epmd_port() &&
+           memcmp(answer + 4, lines, sizeof lines - 1) == 0);
+}
+
+static int listen_as_mapper(void)
+{
+    const es_address address = local_at(esi_epmd_port());
+    return (int)es_listen(&address, NULL);
+}
+
+static void has_the_name(es_term time)
+{
+    uint32_t creation;
+    int64_t time_ms = 0;
+    es_get_int64(time, &time_ms);
+    EXPECT(esi_epmd_register("node", 1, false, &creation, in_ms(1000)) >= 0);
+    es_sleep(time_ms);
+}
+
+SHORT_STORY(a_node_waits_two_seconds_for_its_name)
+{
+    es_spawn(esi_mapper_main, listen_as_mapper());
+    es_spawn(has_the_name, 3500);
+    settle();
+    EXPECT(es_node_join("node@127.0.0.1", &(es_join_options){.cookie = "secret"}) == ES_ETAKEN);
+    EXPECT(strstr(es_last_detail(), "has the name node") != NULL);
+    join();
+    EXPECT(port_of("node") > 1 && es_node_leave(1000) == ES_OK && port_of("node") == ES_ENOTFOUND);
+}
+
+/* Registers one hidden node with the creation 256. */
+static void maps_one_node(void)
+{
+    uint8_t request[2 + 13 + 4] = {0};
+    const int listener = listen_as_mapper(), fd = (int)es_accept(listener, NULL, ES_INFINITY);
+    EXPECT(es_read_exactly(fd, request, sizeof request, in_ms(1000)) == sizeof request && request[5] == 'H');
+    es_write(fd, "v\0\0\0\1\0", 6, in_ms(1000));
+    waits();
+}
+
+SHORT_STORY(a_node_whose_port_mapper_ends_becomes_one_and_keeps_its_creation)
+{
+    struct esi_handshake h;
+    const es_pid mapper = es_spawn(maps_one_node);
+    settle();
+    join_with((es_join_options){.hidden = true});
+    es_send_exit(mapper, es_am_kill);
+    es_sleep(500);
+    begin_call(&h);
+    EXPECT(h.peer_creation == 256);
+}
+
+int main(void)
+{
+    be_quiet();
+    choose_mapper_port();
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(what_is_sent_during_a_call_waits_for_its_end),
+        cmocka_unit_test(a_call_that_fails_is_told_with_its_cause),
+        cmocka_unit_test(of_two_calls_at_once_that_of_the_greater_name_goes_on),
+        cmocka_unit_test(a_node_that_is_calling_is_called_only_if_its_call_fails),
+        cmocka_unit_test(a_call_that_began_before_the_node_left_makes_no_connection),
+        cmocka_unit_test(the_pause_between_calls_doubles_up_to_its_limit),
+        cmocka_unit_test(the_pause_is_short_again_after_a_connection_that_has_lasted),
+        cmocka_unit_test(each_of_many_nodes_is_called),
+        cmocka_unit_test(a_search_ends_with_the_next_one_with_null_and_with_the_membership),
+        cmocka_unit_test(a_node_is_called_until_a_file_that_can_be_read_no_longer_names_it),
+        cmocka_unit_test(a_name_is_registered_as_long_as_its_connection_lasts),
+        cmocka_unit_test(a_port_mapper_lists_its_port_and_all_nodes),
+        cmocka_unit_test(a_node_waits_two_seconds_for_its_name),
+        cmocka_unit_test(a_node_whose_port_mapper_ends_becomes_one_and_keeps_its_creation),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

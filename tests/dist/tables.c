@@ -1,0 +1,431 @@
+/* tables.c - proves the tables of a node: groups, locks, names, monitors, routes, atoms and fragments. */
+#include "conversation.h"
+#include "dist/callers.h"
+#include "dist/global/locks.h"
+#include "dist/global/names.h"
+#include "dist/isolated/isolated.h"
+#include "dist/parts.h"
+#include "dist/pg/groups.h"
+#include "dist/quota.h"
+#include "dist/route.h"
+#include "dist/watch.h"
+#include "process_memory.h"
+#include "term/copy.h"
+
+ES_ATOMS(red, green);
+
+#define TERM(x) es_lend(ES_T(x))
+
+/* ---- groups ---- */
+
+static es_term members_of(const struct esi_groups *groups, es_atom group, bool is_local)
+{
+    es_builder *b = es_builder_new();
+    esi_groups_build_members(groups, es_from_atom(group), is_local, b);
+    return es_builder_finish(b);
+}
+
+SHORT_STORY(a_lost_node_takes_only_its_own_members_from_each_group)
+{
+    const es_atom nodes[] = {peer_name, other_name, absent_name}, names[] = {red, green};
+    for (int lost = 0; lost < 3; lost++) {
+        struct esi_groups groups = {0};
+        for (int i = 0; i < 2 * 3 * 2; i++)
+            esi_groups_add(&groups, TERM(names[i % 2]), pid_at(nodes[i % 3], 1 + (uint64_t)i));
+        esi_groups_add(&groups, TERM(red), es_self());
+        esi_groups_remove_node(&groups, esi_atom_index(nodes[lost]));
+        for (int i = 0; i < 2 * 3 * 2; i++)
+            EXPECT(esi_groups_remove(&groups, TERM(names[i % 2]), pid_at(nodes[i % 3], 1 + (uint64_t)i)) ==
+                   (i % 3 != lost));
+        EXPECT(is_like(members_of(&groups, red, false), ES_LIST(es_self())));
+    }
+}
+
+SHORT_STORY(a_group_exists_as_long_as_it_has_members)
+{
+    struct esi_groups groups = {0};
+    const es_pid far = pid_at(peer_name, 1);
+    esi_groups_add(&groups, TERM(red), far);
+    esi_groups_add(&groups, TERM(red), far);
+    EXPECT(!esi_groups_remove(&groups, TERM(green), far));
+    EXPECT(esi_groups_remove(&groups, TERM(red), far));
+    EXPECT(is_like(members_of(&groups, red, false), ES_LIST(far)));
+    EXPECT(esi_groups_remove(&groups, TERM(red), far));
+    EXPECT(!esi_dictionary_first(&groups.by_name));
+    esi_groups_add(&groups, TERM(green), far);
+    esi_groups_remove_node(&groups, far.node);
+    EXPECT(!esi_dictionary_first(&groups.by_name));
+}
+
+SHORT_STORY(the_local_members_are_those_of_this_node_alone)
+{
+    struct esi_groups groups = {0};
+    es_builder *b = es_builder_new();
+    esi_groups_add(&groups, TERM(red), pid_at(peer_name, es_self().id));
+    esi_groups_add(&groups, TERM(green), pid_at(peer_name, 1));
+    esi_groups_add(&groups, TERM(red), es_self());
+    esi_groups_add(&groups, TERM(red), es_self());
+    EXPECT(es_list_length(members_of(&groups, red, false)) == 3);
+    EXPECT(es_is_nil(members_of(&groups, green, true)));
+    esi_groups_build_local(&groups, b);
+    EXPECT(is_like(es_builder_finish(b), ES_LIST(ES_TUPLE(red, ES_LIST(es_self(), es_self())))));
+}
+
+SHORT_STORY(long_keys_that_differ_at_their_end_are_two_keys)
+{
+    char text[600] = "";
+    struct esi_map map = {0};
+    struct esi_entry entries[2];
+    for (int i = 0; i < 2; i++) {
+        text[sizeof text - 1] = (char)i;
+        EXPECT(!esi_dictionary_find(&map, TERM(es_bytes(text, sizeof text))));
+        esi_dictionary_add(&map, &entries[i], TERM(es_bytes(text, sizeof text)));
+    }
+    esi_dictionary_remove(&map, &entries[0]);
+    EXPECT(esi_dictionary_find(&map, TERM(es_bytes(text, sizeof text))) == &entries[1]);
+}
+
+/* ---- locks and names ---- */
+
+static es_ref next_down(void)
+{
+    es_ref ref = {0};
+    EXPECT(got(ES_TUPLE(es_am_DOWN, &ref, ES_ANY, ES_ANY, ES_ANY)));
+    return ref;
+}
+
+SHORT_STORY(a_lock_is_free_when_its_last_holder_has_released_it)
+{
+    struct esi_locks locks = {0};
+    const es_pid a = es_spawn(waits), b = es_spawn(waits);
+    const es_term id = es_keep(ES_TUPLE(red, 1)), rival = es_keep(ES_TUPLE(red, 2));
+    EXPECT(!esi_locks_is_set(&locks, id) && !esi_locks_set(&locks, TERM(red), a));
+    EXPECT(esi_locks_set(&locks, id, a) && esi_locks_set(&locks, id, a));
+    EXPECT(!esi_locks_has(&locks, TERM(red), b) && !esi_locks_has(&locks, TERM(green), a));
+    EXPECT(esi_locks_set(&locks, id, b) && !esi_locks_set(&locks, rival, b));
+    EXPECT(esi_locks_is_set(&locks, id) && !esi_locks_is_set(&locks, rival));
+    esi_locks_release(&locks, rival, a);
+    esi_locks_release(&locks, id, es_self());
+    esi_locks_release(&locks, id, b);
+    EXPECT(esi_locks_has(&locks, TERM(red), a) && !esi_locks_admit(&locks, rival));
+    esi_locks_release(&locks, id, a);
+    EXPECT(esi_locks_admit(&locks, rival));
+    es_send_exit(a, es_am_kill);
+    EXPECT(is_quiet());
+}
+
+SHORT_STORY(a_holder_that_ends_releases_only_its_own_share)
+{
+    struct esi_locks locks = {0};
+    const es_pid a = es_spawn(waits), b = es_spawn(waits);
+    const es_term id = es_keep(ES_TUPLE(red, 1));
+    EXPECT(esi_locks_set(&locks, id, a) && esi_locks_set(&locks, id, b));
+    es_send_exit(a, es_am_kill);
+    esi_locks_down(&locks, next_down());
+    EXPECT(!esi_locks_has(&locks, TERM(red), a) && esi_locks_has(&locks, TERM(red), b));
+    es_send_exit(b, es_am_kill);
+    esi_locks_down(&locks, next_down());
+    EXPECT(!esi_locks_is_set(&locks, id));
+}
+
+SHORT_STORY(a_name_that_gets_another_process_forgets_the_one_before)
+{
+    struct esi_names names = {0};
+    const es_pid a = es_spawn(waits), b = es_spawn(waits);
+    es_term method = es_none();
+    es_builder *all = es_builder_new();
+    esi_names_insert(&names, TERM(red), a, TERM(1));
+    esi_names_insert(&names, TERM(red), b, TERM(2));
+    EXPECT(es_pid_equal(esi_names_find(&names, TERM(red), &method), b) && is_like(method, ES_T(2)));
+    EXPECT(!esi_names_has(&names, a) && esi_names_has(&names, b));
+    EXPECT(!esi_names_has(&names, pid_at(peer_name, b.id)));
+    esi_names_build(&names, all);
+    EXPECT(is_like(es_builder_finish(all), ES_LIST(ES_TUPLE(red, b, 2))));
+    es_send_exit(a, es_am_kill);
+    EXPECT(is_quiet());
+}
+
+SHORT_STORY(a_process_with_two_names_loses_both_when_it_ends)
+{
+    struct esi_names names = {0};
+    const es_pid pid = es_spawn(waits);
+    esi_names_insert(&names, TERM(red), pid, TERM(1));
+    esi_names_insert(&names, TERM(green), pid, TERM(1));
+    es_send_exit(pid, es_am_kill);
+    esi_names_down(&names, next_down());
+    esi_names_down(&names, next_down());
+    EXPECT(!esi_dictionary_first(&names.by_name) && !esi_names_has(&names, pid));
+}
+
+/* ---- monitors of another node ---- */
+
+SHORT_STORY(references_that_differ_in_one_word_are_different_monitors)
+{
+    struct esi_watches watches = {0};
+    es_ref there[4] = {ref_there(1), ref_there(2), ref_there(1), ref_there(1)}, here[4], found;
+    es_pid watcher;
+    es_term object;
+    there[2].first = 1;
+    there[3].pid = 1;
+    for (int i = 0; i < 4; i++) {
+        here[i] = es_make_ref();
+        esi_watch_add(&watches, here[i], pid_at(peer_name, 1 + (uint64_t)i), there[i], TERM(i));
+    }
+    esi_watch_add(&watches, es_make_ref(), pid_there(), there[0], TERM(red)); /* the first one stays */
+    for (int i = 0; i < 4; i++)
+        EXPECT(es_ref_equal(esi_watch_here(&watches, there[i]), here[i]));
+    EXPECT(es_ref_equal(esi_watch_forget(&watches, there[1]), here[1]));
+    EXPECT(!esi_watch_take(&watches, here[1], &watcher, &found, &object));
+    EXPECT(esi_watch_take(&watches, here[2], &watcher, &found, &object) && watcher.id == 3 &&
+           es_ref_equal(found, there[2]) && is_like(object, ES_T(2)));
+    EXPECT(!esi_watch_here(&watches, there[2]).id && !esi_watch_forget(&watches, there[2]).id);
+}
+
+static void fill_and_empty_tables(void)
+{
+    struct esi_groups groups = {0};
+    struct esi_locks locks = {0};
+    struct esi_names names = {0};
+    struct esi_watches watches = {0};
+    const es_term key = es_keep(ES_TUPLE(ES_TUPLE(red, 1), ES_TUPLE(green, 2)));
+    const es_pid pid = es_whereis(echo);
+    esi_groups_add(&groups, key, pid);
+    esi_groups_remove(&groups, key, pid);
+    esi_locks_set(&locks, key, pid);
+    esi_locks_release(&locks, key, pid);
+    esi_names_insert(&names, key, pid, key);
+    esi_names_delete(&names, key);
+    esi_watch_add(&watches, es_make_ref(), pid, ref_there(1), key);
+    esi_watch_add(&watches, es_make_ref(), pid, ref_there(1), key);
+    esi_watch_forget(&watches, ref_there(1));
+    es_drop(key);
+    settle();
+}
+
+SHORT_STORY(a_table_that_is_empty_again_has_no_memory)
+{
+    enum { TIMES = 200 };
+    es_spawn_opt(ES_WITH(.name = "echo"), waits);
+    fill_and_empty_tables();
+    const int64_t before = memory_of_processes();
+    for (int i = 0; i < TIMES; i++)
+        fill_and_empty_tables();
+    EXPECT(memory_of_processes() - before < TIMES);
+}
+
+/* ---- routes ---- */
+
+SHORT_STORY(a_route_belongs_to_the_carrier_that_claimed_it_first)
+{
+    const es_pid a = es_spawn(waits), b = es_spawn(waits);
+    EXPECT(es_pid_equal(esi_route_claim(peer_name, a), a) && es_pid_equal(esi_route_claim(peer_name, b), a));
+    esi_route_up(peer_name, b, true);
+    esi_route_drop(peer_name, b);
+    EXPECT(!esi_route_is_up(peer_name) && es_nodes(NULL, 0) + es_hidden_nodes(NULL, 0) == 0);
+    EXPECT(es_pid_equal(esi_route_find(peer_name), a));
+    esi_route_drop(peer_name, a);
+    EXPECT(es_pid_is_none(esi_route_find(peer_name)));
+    EXPECT(es_pid_equal(esi_route_claim(peer_name, b), b) && es_pid_equal(esi_route_find(peer_name), b));
+    esi_route_up(peer_name, b, true);
+    es_send_exit(b, es_am_kill);
+    settle();
+    EXPECT(es_nodes(NULL, 0) == 0 && es_pid_is_none(esi_route_find(peer_name)));
+}
+
+SHORT_STORY(a_new_route_has_nothing_of_the_one_before)
+{
+    const es_pid a = es_spawn(waits), b = es_spawn(waits);
+    esi_route_claim(other_name, b);
+    for (int i = 0; i < 2; i++) {
+        esi_route_claim(peer_name, a);
+        EXPECT(!esi_route_is_up(peer_name) && !esi_route_is_given_up(peer_name) &&
+               !esi_route_has_failed(a.id));
+        EXPECT(esi_route_wait(a.id, 7) == 7 && esi_route_wait(a.id, -2) == 5 && esi_route_wait(b.id, 0) == 0);
+        esi_route_up(peer_name, a, true);
+        esi_route_give_up(peer_name);
+        esi_route_fail(a.id);
+        EXPECT(esi_route_is_given_up(peer_name) && esi_route_has_failed(a.id) && !esi_route_has_failed(b.id));
+        esi_route_drop(peer_name, a);
+    }
+}
+
+SHORT_STORY(each_of_a_hundred_nodes_has_its_own_route)
+{
+    enum { NODES = 100 };
+    es_atom nodes[NODES], listed[3] = {0}, any = {0};
+    es_pid carriers[NODES];
+    char name[32];
+    esi_route_claim(red, es_self()); /* an isolated child */
+    EXPECT(es_pid_is_none(esi_route_any(&any)));
+    for (int i = 0; i < NODES; i++) {
+        (void)snprintf(name, sizeof name, "n%d@h", i);
+        nodes[i] = atom_of(name);
+        carriers[i] = es_spawn(waits);
+        esi_route_claim(nodes[i], carriers[i]);
+        esi_route_up(nodes[i], carriers[i], i % 4 != 0);
+    }
+    for (int i = 0; i < 2 * NODES; i++)
+        EXPECT(es_pid_equal(esi_route_find(nodes[i % NODES]), carriers[i % NODES]));
+    EXPECT(es_nodes(listed, 2) == 75 && listed[1].w && !listed[2].w);
+    EXPECT(es_hidden_nodes(NULL, 0) == 25);
+    const es_pid carrier = esi_route_any(&any);
+    EXPECT(es_pid_equal(carrier, esi_route_find(any)));
+}
+
+static void calls_as(es_term node)
+{
+    es_atom name = {0};
+    es_get_atom(node, &name);
+    esi_caller_add(es_atom_text(name));
+    waits();
+}
+
+SHORT_STORY(a_node_is_calling_until_its_handshake_is_over_or_its_process_ends)
+{
+    const es_pid first = es_spawn(calls_as, peer_name);
+    for (int i = 0; i < 20; i++)
+        es_spawn(calls_as, red);
+    settle();
+    esi_caller_add(es_atom_text(other_name));
+    EXPECT(es_pid_equal(esi_caller_find(es_atom_text(other_name)), es_self()));
+    esi_caller_remove();
+    EXPECT(es_pid_is_none(esi_caller_find(es_atom_text(other_name))));
+    EXPECT(es_pid_equal(esi_caller_find(es_atom_text(peer_name)), first));
+    es_send_exit(first, es_am_kill);
+    settle();
+    EXPECT(es_pid_is_none(esi_caller_find(es_atom_text(peer_name))));
+}
+
+/* ---- what an isolated child may send ---- */
+
+SHORT_STORY(an_isolated_child_reaches_neither_the_runtime_nor_other_nodes_and_forges_no_signal)
+{
+    static const char *const runtime[] = {"net_kernel", "rex", "global_name_server", "user",
+                                          "application_controller"};
+    const es_atom forged[] = {es_am_system, es_am_EXIT, es_am_DOWN}, heartbeat = atom_of("heartbeat");
+    const es_pid child = es_self(), usual = es_spawn_opt(ES_WITH(.name = "echo"), waits);
+    EXPECT(esi_isolated_may_send(child, TERM(usual), TERM(hello)) &&
+           esi_isolated_may_send(child, TERM(echo), TERM(hello)));
+    EXPECT(!esi_isolated_may_send(child, TERM(pid_there()), TERM(hello)));
+    EXPECT(!esi_isolated_may_send(child, TERM(ES_TUPLE(echo, peer_name)), TERM(hello)));
+    for (int i = 0; i < 3; i++)
+        EXPECT(!esi_isolated_may_send(child, TERM(usual), TERM(ES_TUPLE(forged[i], 1, 2))));
+    for (int i = 0; i < 5; i++) {
+        const es_pid pid = es_spawn_opt(ES_WITH(.name = runtime[i]), waits);
+        EXPECT(!esi_isolated_may_send(child, TERM(pid), TERM(hello)));
+        EXPECT(!esi_isolated_may_send(child, TERM(atom_of(runtime[i])),
+                                      TERM(ES_TUPLE(ES_TUPLE(heartbeat, usual), 1))));
+    }
+}
+
+/* ---- atoms ---- */
+
+SHORT_STORY(a_node_may_make_100000_atoms_and_the_log_warns_once_before)
+{
+    keep_log();
+    esi_quota_use(peer_name, 79999);
+    EXPECT(esi_quota_left(peer_name) == 20001 && times_logged("has made") == 0);
+    esi_quota_use(peer_name, 1);
+    EXPECT(times_logged("peer@127.0.0.1 has made 80000 of the 100000 atoms") == 1);
+    esi_quota_use(peer_name, 19999);
+    EXPECT(esi_quota_left(peer_name) == 1 && times_logged("has made") == 1);
+    esi_quota_use(peer_name, 2);
+    es_admit_node(other_name);
+    EXPECT(esi_quota_left(peer_name) == 0 && esi_quota_left(other_name) == 100000);
+    es_admit_node(peer_name);
+    EXPECT(esi_quota_left(peer_name) == 100000);
+}
+
+SHORT_STORY(all_nodes_together_may_make_half_of_the_atoms)
+{
+    esi_quota_use(peer_name, esi_atom_limit() / 2 - 10);
+    esi_quota_use(other_name, 3);
+    EXPECT(esi_quota_left(absent_name) == 7);
+    esi_quota_use(other_name, 8);
+    EXPECT(esi_quota_left(absent_name) == 0);
+    es_admit_node(peer_name);
+    EXPECT(esi_quota_left(absent_name) == 100000 && esi_quota_left(other_name) == 100000 - 11);
+    es_admit_node(other_name);
+}
+
+/* ---- fragments ---- */
+
+static struct esi_whole whole;
+
+static const char *add_part(struct esi_parts *parts, uint64_t left, bool is_first, const char *text,
+                            struct esi_atom_list *list)
+{
+    return esi_parts_add(parts, 1, left, is_first ? TERM(red) : es_none(), (const uint8_t *)text,
+                         strlen(text), list, &whole);
+}
+
+SHORT_STORY(fragments_count_down_by_one)
+{
+    struct esi_parts *parts = esi_parts_new();
+    EXPECT(!add_part(parts, 3, true, "a", NULL) && es_is_none(whole.control));
+    EXPECT(add_part(parts, 2, true, "x", NULL) && add_part(parts, 3, false, "x", NULL) &&
+           add_part(parts, 1, false, "x", NULL));
+    EXPECT(!esi_parts_place(parts, 1, 1, 1) && !esi_parts_place(parts, 1, 3, 1) &&
+           !esi_parts_place(parts, 2, 2, 1));
+    EXPECT(!add_part(parts, 2, false, "longer than promised", NULL) && es_is_none(whole.control));
+    if (!EXPECT(!add_part(parts, 1, false, "z", NULL) && es_is(whole.control, red)))
+        return;
+    EXPECT(esi_shared_size(whole.payload) == 22 && parts->bytes == 0);
+    EXPECT(memcmp(esi_shared_bytes(whole.payload), "alonger than promisedz", 22) == 0);
+    esi_shared_unref(whole.payload);
+}
+
+SHORT_STORY(a_connection_may_have_1_gib_of_unfinished_messages)
+{
+    struct esi_parts *parts = esi_parts_new();
+    EXPECT(!add_part(parts, UINT64_C(1) << 40, true, "a", NULL) && parts->bytes < 1000);
+    parts->bytes = (1 << 30) - 2;
+    const uint64_t next = (UINT64_C(1) << 40) - 1;
+    EXPECT(!esi_parts_place(parts, 1, next, 3) && add_part(parts, next, false, "abc", NULL));
+    EXPECT(esi_parts_place(parts, 1, next, 2) && !add_part(parts, next, false, "ab", NULL));
+}
+
+SHORT_STORY(a_whole_message_has_the_atoms_of_its_first_fragment)
+{
+    struct esi_parts *parts = esi_parts_new();
+    struct esi_atom_list *list = es_alloc(sizeof *list);
+    list->atoms[0] = red;
+    list->atoms[1] = green;
+    list->count = 2;
+    EXPECT(!add_part(parts, 2, true, "a", list));
+    list->atoms[0] = list->atoms[1] = hello;
+    list->count = 1;
+    if (!EXPECT(!add_part(parts, 1, false, "b", list)))
+        return;
+    EXPECT(list->count == 2 && es_atom_equal(list->atoms[0], red) && es_atom_equal(list->atoms[1], green));
+    esi_shared_unref(whole.payload);
+}
+
+int main(void)
+{
+    be_quiet();
+    choose_mapper_port();
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_lost_node_takes_only_its_own_members_from_each_group),
+        cmocka_unit_test(a_group_exists_as_long_as_it_has_members),
+        cmocka_unit_test(the_local_members_are_those_of_this_node_alone),
+        cmocka_unit_test(long_keys_that_differ_at_their_end_are_two_keys),
+        cmocka_unit_test(a_lock_is_free_when_its_last_holder_has_released_it),
+        cmocka_unit_test(a_holder_that_ends_releases_only_its_own_share),
+        cmocka_unit_test(a_name_that_gets_another_process_forgets_the_one_before),
+        cmocka_unit_test(a_process_with_two_names_loses_both_when_it_ends),
+        cmocka_unit_test(references_that_differ_in_one_word_are_different_monitors),
+        cmocka_unit_test(a_table_that_is_empty_again_has_no_memory),
+        cmocka_unit_test(a_route_belongs_to_the_carrier_that_claimed_it_first),
+        cmocka_unit_test(a_new_route_has_nothing_of_the_one_before),
+        cmocka_unit_test(each_of_a_hundred_nodes_has_its_own_route),
+        cmocka_unit_test(a_node_is_calling_until_its_handshake_is_over_or_its_process_ends),
+        cmocka_unit_test(an_isolated_child_reaches_neither_the_runtime_nor_other_nodes_and_forges_no_signal),
+        cmocka_unit_test(a_node_may_make_100000_atoms_and_the_log_warns_once_before),
+        cmocka_unit_test(all_nodes_together_may_make_half_of_the_atoms),
+        cmocka_unit_test(fragments_count_down_by_one),
+        cmocka_unit_test(a_connection_may_have_1_gib_of_unfinished_messages),
+        cmocka_unit_test(a_whole_message_has_the_atoms_of_its_first_fragment),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
