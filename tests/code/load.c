@@ -84,6 +84,34 @@ REAL_RELEASE_STORY(the_node_runs_a_copy_and_refuses_the_same_version_with_other_
            UPGRADE("3") == ES_EEXIST);
 }
 
+/* ---- the record ---- */
+
+static void starts_without_its_good_version(void)
+{
+    FILE *record = fopen(path_in(".", "record"), "w");
+    EXPECT(record && fputs("engset-release 1\ngood 2\ngood 3\n", record) >= 0 && fclose(record) == 0);
+    EXPECT(truncate(path_in("3", "shop.so"), 1000) == 0 && opens() && RUNS("2"));
+}
+
+static void the_node_starts_in_the_good_version_before_one_that_cannot_be_loaded(void **state)
+{
+    (void)state;
+    folder_make();
+    play_real(starts_without_its_good_version);
+    remove_all(folder);
+}
+
+REAL_RELEASE_STORY(a_promotion_or_rollback_that_fails_changes_no_verdict, "")
+{
+    EXPECT(UPGRADE("2") == ES_OK && DO(PROMOTE, .version = "3") == ES_EINVAL && SAYS("upgrade first"));
+    EXPECT(remove(path_in(".", "record")) == 0 && mkdir(path_in(".", "record"), 0755) == 0);
+    EXPECT(DO(PROMOTE) != ES_OK && SAYS("the record cannot be written"));
+    shop_switches()->conversion = FAILS;
+    EXPECT(ANSWERS(till, ES_TUPLE(add, 13), 13) && DO(ROLLBACK) == ES_EINVAL);
+    EXPECT(DO(STATUS) == ES_OK && SAYS("the known good version is 1") && SAYS("on trial") &&
+           !SAYS("refused"));
+}
+
 /* ---- the module ---- */
 
 REAL_RELEASE_STORY(a_module_that_cannot_be_loaded_is_refused_with_the_cause, "REL-16")
@@ -97,6 +125,8 @@ REAL_RELEASE_STORY(a_module_that_cannot_be_loaded_is_refused_with_the_cause, "RE
         {"shop_2.so", "says that it is version 2"},
         {"odd_lacks.so", "needs ES_CONVERT(till_server"},
         {"odd_one_way.so", "no way back"},
+        {"odd_size.so", "expects 4 bytes in version 1"},
+        {"odd_fields.so", "needs ES_CONVERT(range_server"},
     };
     for (size_t i = 0; i < sizeof modules / sizeof *modules; i++) {
         put_odd(modules[i][0]);
@@ -108,6 +138,13 @@ REAL_RELEASE_STORY(a_module_that_cannot_be_loaded_is_refused_with_the_cause, "RE
         story_expect(SAYS(modules[i][1]), said, __FILE__, __LINE__);
         EXPECT(DO(PURGE) == ES_OK && is_untouched());
     }
+}
+
+REAL_RELEASE_STORY(a_machine_in_a_state_that_the_new_version_lacks_stops_the_upgrade, "")
+{
+    put_odd("odd_states.so");
+    EXPECT(ANSWERS(gate, open_, ES_ANY) && UPGRADE("9") == ES_EINVAL && SAYS("wide") && RUNS("1"));
+    EXPECT(ANSWERS(gate, total, ES_TUPLE(1, true)));
 }
 
 static void tries_constructor(void)
@@ -142,6 +179,10 @@ REAL_RELEASE_STORY(a_library_that_a_module_brings_along_is_checked_and_loaded_fr
            SAYS("libodd.so"));
     EXPECT(chmod(path_in("9", "libodd.so"), 0644) == 0 && DO(LOAD, .version = "9") == ES_OK &&
            is_mapped("9"));
+    remove_all(path_in("3", ""));
+    put_longer("3", "libodd.so", "odd_foreign.so", 1);
+    put("3", "shop.so", "shop_3.so");
+    EXPECT(DO(LOAD, .version = "3") == ES_EINVAL && SAYS("another library libodd.so is loaded"));
     EXPECT(DO(PURGE, .version = "9") == ES_OK && !is_mapped("9"));
     put_odd("odd_library.so");
     put("9", "libodd.so", "odd_foreign.so");
@@ -194,6 +235,9 @@ RELEASE_STORY(a_return_address_on_a_stack_holds_the_version, "REL-03")
     es_send_exit(model, es_am_kill);
     EXPECT(ANSWERS(pid, edition, ES_ANY) && UPGRADE("2") == ES_OK && DO(PROMOTE) == ES_OK);
     EXPECT(DO(PURGE) == ES_EBUSY && SAYS("has 1 holders") && ANSWERS(pid, edition, ES_TUPLE(1, 2, ES_NIL)));
+    es_send(pid, slow);
+    EXPECT(SOON(es_process_info(pid, &info) && info.state == ES_STATE_HIBERNATED));
+    EXPECT(DO(PURGE) == ES_EBUSY && SAYS("runs its code"));
     es_send(pid, change);
     EXPECT(SOON(!is_mapped("1")) && ANSWERS(pid, edition, ES_TUPLE(2, 2, ES_ANY)));
 }
@@ -207,6 +251,25 @@ RELEASE_STORY(a_destructor_a_log_handler_and_a_pointer_hold_the_version, "REL-03
     EXPECT(DO(PURGE, .kill = true) == ES_OK && shop_switches()->destructors == 1 && !is_mapped("1"));
     es_log(ES_LOG_ERROR, "no handler of version 1 gets this");
     EXPECT(SOON(ANSWERS(till, edition, 2)) && SOON(ANSWERS(clerk, edition, 2)));
+}
+
+RELEASE_STORY(a_state_a_contract_and_a_child_specification_hold_the_version, "REL-03")
+{
+    const es_pid top = es_whereis(root);
+    EXPECT(ANSWERS(porter, pointer, ES_ANY) && ANSWERS(till, ES_TUPLE(start, talk), true));
+    EXPECT(ANSWERS(till, ES_TUPLE(start, guest), true) && UPGRADE("2") == ES_OK && DO(PROMOTE) == ES_OK);
+    EXPECT(DO(PURGE) == ES_EBUSY && SAYS("porter <") && SAYS("one of its contracts") && SAYS("root <"));
+    EXPECT(DO(PURGE, .kill = true) == ES_EBUSY && SAYS("that were not ended") && es_is_alive(top));
+    EXPECT(es_delete_child(root, guest) == ES_OK && SOON(DO(PURGE) == ES_OK) && !is_mapped("1"));
+}
+
+SIMULATED_RELEASE_STORY(a_version_on_the_way_back_stays_until_the_trial_is_over, "")
+{
+    EXPECT(UPGRADE("3") == ES_OK);
+    es_sleep(5000);
+    EXPECT(is_mapped("2") && DO(PROMOTE) == ES_OK);
+    es_sleep(5000);
+    EXPECT(!is_mapped("2"));
 }
 
 REAL_RELEASE_STORY(a_thread_that_still_runs_its_function_holds_the_version, "REL-03")
@@ -308,12 +371,17 @@ int main(int argc, char **argv)
         cmocka_unit_test(files_that_others_may_write_are_refused_and_the_hash_is_logged),
         cmocka_unit_test(such_files_are_taken_if_the_node_is_told_so),
         cmocka_unit_test(the_node_runs_a_copy_and_refuses_the_same_version_with_other_contents),
+        cmocka_unit_test(the_node_starts_in_the_good_version_before_one_that_cannot_be_loaded),
+        cmocka_unit_test(a_promotion_or_rollback_that_fails_changes_no_verdict),
         cmocka_unit_test(a_module_that_cannot_be_loaded_is_refused_with_the_cause),
+        cmocka_unit_test(a_machine_in_a_state_that_the_new_version_lacks_stops_the_upgrade),
         cmocka_unit_test(a_constructor_that_crashes_exits_or_loops_harms_only_the_probe),
         cmocka_unit_test(a_library_that_a_module_brings_along_is_checked_and_loaded_from_its_copy),
         cmocka_unit_test(the_soft_purge_says_no_and_the_hard_one_ends_exactly_the_holders),
         cmocka_unit_test(a_return_address_on_a_stack_holds_the_version),
         cmocka_unit_test(a_destructor_a_log_handler_and_a_pointer_hold_the_version),
+        cmocka_unit_test(a_state_a_contract_and_a_child_specification_hold_the_version),
+        cmocka_unit_test(a_version_on_the_way_back_stays_until_the_trial_is_over),
         cmocka_unit_test(a_thread_that_still_runs_its_function_holds_the_version),
         cmocka_unit_test(timers_messages_handlers_and_restarts_do_not_use_what_was_unloaded),
         cmocka_unit_test(upgrades_back_and_forth_leave_no_memory_mapping_or_process),

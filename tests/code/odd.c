@@ -23,17 +23,19 @@ int of_the_library(void);
 int (*volatile odd_uses)(void) = of_the_library;
 #endif
 
-#if defined(ODD_lacks) || defined(ODD_one_way)
+#if defined(ODD_lacks) || defined(ODD_one_way) || defined(ODD_size)
 typedef struct {
     char other[200];
 } till_state;
 ES_SERVER(till_server, till_state, .init = NULL);
 #endif
 
-#if defined(ODD_one_way)
+#if defined(ODD_one_way) || defined(ODD_size)
 typedef struct {
     int32_t total;
+#if defined(ODD_one_way)
     char *memory;
+#endif
 } till_v1;
 
 static es_err till_up(till_state *new, const till_v1 *old, es_term extra)
@@ -42,6 +44,34 @@ static es_err till_up(till_state *new, const till_v1 *old, es_term extra)
     return ES_OK;
 }
 ES_CONVERT(till_server, "1", till_v1, till_up);
+#endif
+
+#if defined(ODD_fields)
+typedef struct {
+    int32_t high, low;
+} range;
+ES_STRUCT(range, high, low);
+ES_SERVER(range_server, range, .state = ES_STATE(range));
+#endif
+
+#if defined(ODD_states)
+typedef struct {
+    es_term mark;
+    const char *text;
+} marked;
+
+static es_step shut(marked *self, const es_event *event)
+{
+    (void)self, (void)event;
+    return es_keep_state();
+}
+
+static es_step gate_init(marked *self, es_term args)
+{
+    (void)self, (void)args;
+    return es_next_state(shut);
+}
+ES_STATEM(gate_machine, marked, .init = gate_init, .states = ES_STATES(shut));
 #endif
 
 #if defined(ODD_foreign)

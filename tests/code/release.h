@@ -24,8 +24,8 @@ static inline const char *path_in(const char *version, const char *name)
     return path;
 }
 
-/* Copies a module of the build to a version, and adds it to the list there. */
-static inline void put(const char *version, const char *name, const char *built)
+/* Copies a module of the build to a version, with `more` zeros at its end, and adds it to the list there. */
+static inline void put_longer(const char *version, const char *name, const char *built, size_t more)
 {
     static char bytes[8 << 20];
     char from[512], hash[ESI_HASH_DIGITS + 1];
@@ -35,11 +35,17 @@ static inline void put(const char *version, const char *name, const char *built)
          *sums = fopen(path_in(version, "SHA256SUMS"), "a");
     if (!in || !out || !sums)
         abort();
-    const size_t size = fread(bytes, 1, sizeof bytes, in);
+    const size_t size = fread(bytes, 1, sizeof bytes - more, in) + more;
+    memset(bytes + size - more, 0, more);
     esi_sha256(bytes, size, hash);
     if (fwrite(bytes, 1, size, out) != size || fprintf(sums, "%s  %s\n", hash, name) < 0 || fclose(in) ||
         fclose(out) || fclose(sums))
         abort();
+}
+
+static inline void put(const char *version, const char *name, const char *built)
+{
+    put_longer(version, name, built, 0);
 }
 
 static inline int remove_entry(const char *path, const struct stat *about, int kind, struct FTW *place)

@@ -47,6 +47,8 @@ static void loop(es_term count)
         es_receive {
             es_case_call(from, edition)
                 es_reply_to(from, ES_TUPLE(shop_edition(), es_current(shop_edition)(), count));
+            es_case(slow)
+                es_hibernate();
             es_case(change)
                 es_become(es_current(loop), ES_TUPLE(count));
         }
@@ -152,8 +154,21 @@ static es_answer serve_receipt(es_term request, es_from from)
 
 /* ---- what all servers answer ---- */
 
+static es_err start_nothing(es_term args, es_started *out)
+{
+    (void)args, (void)out;
+    return ES_EIGNORE;
+}
+
 static es_answer start_one(es_term what, es_pid to)
 {
+    static const es_child_spec spec = {.id = "guest", .start = start_nothing};
+    static receipt_client_Empty *client;
+    static receipt_server_Empty *server;
+    if (es_is(what, talk))
+        receipt_new(&client, &server);
+    if (es_is(what, guest))
+        return es_reply((bool)(es_add_child(root, &spec, &to, NULL) == ES_EIGNORE));
     if (es_is(what, looper))
         return es_reply(es_spawn(loop, 5));
     if (es_is(what, reactor))
@@ -325,12 +340,15 @@ ES_CONVERT_BACK(till_server, "2", till_v2, till_down);
 
 typedef struct {
     es_term mark; /* what code_change was told */
+    const char *text;
 } marked;
 
 static es_answer clerk_call(marked *self, es_term request, es_from from)
 {
     if (es_is(request, total))
         return es_reply(self->mark.w ? self->mark : es_nil());
+    if (es_is(request, pointer))
+        return es_reply(self->text = "a text of this version");
     return common_call(request, from);
 }
 
@@ -354,6 +372,14 @@ static es_answer porter_info(marked *self, es_term message)
 }
 ES_SERVER(porter_server, marked, .call = clerk_call, .info = porter_info);
 ES_POOL(staff_pool, .worker = &porter_server, .size = 2);
+
+/* ---- a server whose state is described; odd.c has other fields ---- */
+
+typedef struct {
+    int32_t low, high;
+} range;
+ES_STRUCT(range, low, high);
+ES_SERVER(range_server, range, .state = ES_STATE(range));
 
 /* ---- a state machine, whose states change their places ---- */
 

@@ -61,6 +61,24 @@ SIMULATED_RELEASE_STORY(kills_do_not_count_and_crashes_are_compared_with_those_o
     EXPECT(SOON(RUNS("1")));
 }
 
+SIMULATED_RELEASE_STORY(orderly_ends_and_kills_refuse_no_version_even_if_a_supervisor_gives_up, "")
+{
+    const es_pid top = es_whereis(root);
+    es_pid pid = ES_NO_PID;
+    EXPECT(UPGRADE("3") == ES_OK);
+    for (int i = 0; i < 15; i++) {
+        es_literal reasons = ES_TUPLE(es_am_normal, es_am_shutdown, ES_TUPLE(es_am_shutdown, fine));
+        EXPECT(es_start_child(tills, 0, &pid, NULL) == ES_OK &&
+               !ANSWERS(pid, ES_TUPLE(crash, es_tuple_get(es_lend(reasons), (size_t)i % 3)), ES_ANY));
+    }
+    for (int i = 0; i < 3; i++) { /* version 3 allows two restarts */
+        EXPECT(SOON(ANSWERS(clerk, edition, 3)));
+        es_send_exit(pid = es_whereis(clerk), es_am_kill);
+        wait_for_end(pid);
+    }
+    EXPECT(SOON(!es_is_alive(top)) && DO(STATUS) == ES_OK && !SAYS("refused") && RUNS("3"));
+}
+
 static void is_promoted_by_itself(void)
 {
     release.trial_ms = 1000;
@@ -178,6 +196,23 @@ RELEASE_STORY(the_proxy_ends_with_its_last_client, "REL-13")
            !got_within(ES_TUPLE(es_am_DOWN, ref, ES_ANY, ES_ANY, ES_ANY), 500));
     es_demonitor(ref, 0);
     EXPECT(SOON(!es_process_info(proxy, &info)) && ANSWERS(till, edition, 2));
+}
+
+SIMULATED_RELEASE_STORY(a_monitor_holds_the_old_process_and_a_link_or_a_call_holds_the_proxy, "")
+{
+    const es_ref ref = es_monitor(es_whereis(till));
+    begin_proxy((es_release_proxy){.steps = half, .step_calls = 1});
+    const es_pid proxy = es_whereis(till);
+    for (int i = 0; i < 300; i++)
+        EXPECT(visit() > 0);
+    EXPECT(es_link(proxy) == ES_OK && RUNS("1") && SAYS("1 old conversations finish"));
+    es_demonitor(ref, 0);
+    EXPECT(got(ES_TUPLE(told, (int)ES_OK)));
+    es_sleep(1000);
+    EXPECT(ANSWERS(proxy, edition, 2));
+    es_unlink(proxy);
+    es_sleep(1000);
+    EXPECT(ANSWERS(proxy, edition, 2));
 }
 
 static void is_refused_by_the_proxy(_Atomic int *fault, const char *why)
@@ -562,9 +597,11 @@ int main(int argc, char **argv)
         cmocka_unit_test(the_node_goes_back_before_a_supervisor_gives_up),
         cmocka_unit_test(a_state_that_cannot_go_back_costs_only_its_process),
         cmocka_unit_test(kills_do_not_count_and_crashes_are_compared_with_those_of_the_old_version),
+        cmocka_unit_test(orderly_ends_and_kills_refuse_no_version_even_if_a_supervisor_gives_up),
         cmocka_unit_test(a_version_is_known_good_after_its_time_and_its_load),
         cmocka_unit_test(old_conversations_finish_on_the_old_version_and_new_ones_start_on_the_new),
         cmocka_unit_test(the_proxy_ends_with_its_last_client),
+        cmocka_unit_test(a_monitor_holds_the_old_process_and_a_link_or_a_call_holds_the_proxy),
         cmocka_unit_test(the_proxy_goes_back_for_crashes),
         cmocka_unit_test(the_proxy_goes_back_for_errors),
         cmocka_unit_test(the_proxy_goes_back_for_slow_answers),

@@ -1,5 +1,6 @@
 /* tests/code/upgrade.c - processes change over from one version to another: all of them, or none. */
 #include "release.h"
+#include "code/layout.h"
 #include "dist/export.h"
 
 static es_pid started(es_atom what)
@@ -240,6 +241,55 @@ RELEASE_STORY(a_struct_of_another_layout_is_converted_by_its_fields_or_refused, 
     EXPECT(got(ES_TUPLE(1, ES_TUPLE(1, 2, "text"))) && ANSWERS(porter, total, es_am_undefined));
 }
 
+#define CONVERT(To, to, From, from) \
+    esi_layout_convert(ES_STATE(To), memset(to, 0, sizeof(To)), ES_STATE(From), from)
+
+typedef struct {
+    int64_t number;
+    char text[8];
+} wide;
+ES_STRUCT(wide, number, text);
+
+typedef struct {
+    int32_t number;
+    char text[4];
+} narrow;
+ES_STRUCT(narrow, number, text);
+
+typedef struct {
+    uint64_t number;
+} natural;
+ES_STRUCT(natural, number);
+
+typedef struct {
+    double number;
+} real;
+ES_STRUCT(real, number);
+
+static void a_field_keeps_its_value_or_is_refused(void **state)
+{
+    wide w;
+    narrow n;
+    (void)state;
+    assert_true(CONVERT(wide, &w, narrow, &((narrow){-7, "abc"})) && w.number == -7 &&
+                strcmp(w.text, "abc") == 0);
+    assert_true(CONVERT(narrow, &n, wide, &w) && n.number == -7 && strcmp(n.text, "abc") == 0);
+    assert_false(CONVERT(narrow, &n, wide, &((wide){INT64_C(1) << 31, ""})));
+    assert_false(CONVERT(narrow, &n, wide, &((wide){0, "abcd"})));
+    assert_false(CONVERT(natural, &(natural){0}, wide, &w));
+    assert_false(CONVERT(wide, &w, natural, &(natural){UINT64_MAX}));
+    assert_false(CONVERT(real, &(real){0}, wide, &((wide){1, ""})));
+}
+
+SIMULATED_RELEASE_STORY(a_command_that_its_client_does_not_confirm_is_not_carried_out, "")
+{
+    const es_ref tag = es_make_ref();
+    es_send(named("engset_release"),
+            ES_TUPLE(named("command"), es_self(), tag,
+                     ES_MAP(named("verb"), named("upgrade"), named("version"), "2")));
+    EXPECT(got(ES_TUPLE(tag, ES_TUPLE(named("done"), (int)ES_EAUTH, ES_ANY))) && RUNS("1"));
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
@@ -260,6 +310,8 @@ int main(int argc, char **argv)
         cmocka_unit_test(the_upgrade_fails_cleanly_when_the_parent_of_a_held_process_ends),
         cmocka_unit_test(a_suspended_process_is_named_when_the_time_is_over),
         cmocka_unit_test(a_struct_of_another_layout_is_converted_by_its_fields_or_refused),
+        cmocka_unit_test(a_field_keeps_its_value_or_is_refused),
+        cmocka_unit_test(a_command_that_its_client_does_not_confirm_is_not_carried_out),
     };
     be_quiet();
     if (argc > 1)
