@@ -14,12 +14,26 @@
 #include "base/uninterrupted.h"
 #include "proc/node/hooks.h"
 
-static struct esi_closed_hook *hooks; /* complete before main() */
+static struct esi_closed_list *lists; /* complete before main() */
 
-void esi_closed_tell(struct esi_closed_hook *hook)
+void esi_closed_keep_clean(struct esi_closed_list *list)
 {
-    hook->next = hooks;
-    hooks = hook;
+    list->next = lists;
+    lists = list;
+}
+
+/* The links have the type of their entries, so they are read and written as bytes. */
+static void list_forget(const struct esi_closed_list *list, uintptr_t start, uintptr_t end)
+{
+    uint32_t before = esi_uninterrupted_lock(list->lock);
+    char *link = list->first, *entry;
+    while (memcpy((void *)&entry, link, sizeof entry), entry) {
+        if ((uintptr_t)entry >= start && (uintptr_t)entry < end)
+            memcpy(link, entry + list->link_offset, sizeof(void *));
+        else
+            link = entry + list->link_offset;
+    }
+    esi_uninterrupted_unlock(list->lock, before);
 }
 
 /* A module that is being closed. */
@@ -176,8 +190,8 @@ void esi_closes(const void *place)
     /* The process stays on its thread, which holds the loader's lock. */
     uint32_t before = esi_uninterrupted_begin();
     if (dl_iterate_phdr(find_module, &module) && closed_note(&module)) {
-        for (struct esi_closed_hook *hook = hooks; hook; hook = hook->next)
-            hook->forget(module.start, module.end);
+        for (const struct esi_closed_list *list = lists; list; list = list->next)
+            list_forget(list, module.start, module.end);
         users = users_of(&module);
         if (users)
             say_used(&module, users);

@@ -6,7 +6,9 @@
 #ifndef BEHAVIOUR_CLOSED_H
 #define BEHAVIOUR_CLOSED_H
 
+#include <pthread.h>
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 /* Grows each time a module is closed. Call from: any thread. */
@@ -16,15 +18,16 @@ uint32_t esi_closed_stamp(void);
  * Call from: any thread. */
 bool esi_closed_since(const void *data, uint32_t stamp);
 
-/* For a module that keeps a list of such data. forget() removes the entries from `start` to below `end`,
- * while they are still mapped. It runs in any thread, which may hold the loader's lock: it must not wait for
- * a process. */
-struct esi_closed_hook {
-    void (*forget)(uintptr_t start, uintptr_t end);
-    struct esi_closed_hook *next;
+/* A singly linked list of such data. The entries of a module that is closed are taken out, while they are still
+ * mapped. That happens in any thread, which may hold the loader's lock. */
+struct esi_closed_list {
+    pthread_mutex_t *lock; /* guards the links; taken by esi_uninterrupted_lock() */
+    void *first;           /* the address of the pointer to the first entry */
+    size_t link_offset;    /* in an entry, of the pointer to the next one */
+    struct esi_closed_list *next;
 };
 
-/* Registers a hook. Call from a constructor of the library. */
-void esi_closed_tell(struct esi_closed_hook *hook);
+/* Registers a list. Call from a constructor of the library. */
+void esi_closed_keep_clean(struct esi_closed_list *list);
 
 #endif

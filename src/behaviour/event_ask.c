@@ -38,23 +38,10 @@ void esi_event_announce(es_event_handler *handler)
     esi_uninterrupted_unlock(&lock, before);
 }
 
-/* Removes the handlers of a module that is being closed. */
-static void event_ask_forget(uintptr_t start, uintptr_t end)
-{
-    uint32_t before = esi_uninterrupted_lock(&lock);
-    for (es_event_handler **link = &known; *link;) {
-        if ((uintptr_t)*link >= start && (uintptr_t)*link < end)
-            *link = (*link)->next;
-        else
-            link = &(*link)->next;
-    }
-    esi_uninterrupted_unlock(&lock, before);
-}
-
 __attribute__((constructor(150))) static void event_ask_register(void)
 {
-    static struct esi_closed_hook hook = {.forget = event_ask_forget};
-    esi_closed_tell(&hook);
+    static struct esi_closed_list list = {&lock, (void *)&known, offsetof(es_event_handler, next), NULL};
+    esi_closed_keep_clean(&list);
 }
 
 const es_event_handler *esi_event_known(const char *name)

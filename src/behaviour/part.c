@@ -53,20 +53,8 @@ const es_behaviour *esi_behaviour_begins(const es_behaviour *behaviour)
     return behaviour;
 }
 
-static void part_forget(uintptr_t start, uintptr_t end)
-{
-    uint32_t before = esi_uninterrupted_lock(&lock);
-    for (struct esi_part **part = &parts; *part;) {
-        if (part_is_within(*part, start, end))
-            *part = (*part)->next;
-        else
-            part = &(*part)->next;
-    }
-    esi_uninterrupted_unlock(&lock, before);
-}
-
 __attribute__((constructor(150))) static void part_register(void)
 {
-    static struct esi_closed_hook hook = {.forget = part_forget};
-    esi_closed_tell(&hook);
+    static struct esi_closed_list list = {&lock, (void *)&parts, offsetof(struct esi_part, next), NULL};
+    esi_closed_keep_clean(&list);
 }

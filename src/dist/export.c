@@ -24,22 +24,10 @@ void esi_export_add(struct esi_exported *exported)
     esi_uninterrupted_unlock(&lock, before);
 }
 
-static void export_forget(uintptr_t start, uintptr_t end)
-{
-    uint32_t before = esi_uninterrupted_lock(&lock);
-    for (struct esi_exported **link = &exports; *link;) {
-        if ((uintptr_t)*link >= start && (uintptr_t)*link < end)
-            *link = (*link)->next;
-        else
-            link = &(*link)->next;
-    }
-    esi_uninterrupted_unlock(&lock, before);
-}
-
 __attribute__((constructor(150))) static void export_register(void)
 {
-    static struct esi_closed_hook hook = {.forget = export_forget};
-    esi_closed_tell(&hook);
+    static struct esi_closed_list list = {&lock, (void *)&exports, offsetof(struct esi_exported, next), NULL};
+    esi_closed_keep_clean(&list);
 }
 
 /* `function` with w 0: any function of the module. */

@@ -48,23 +48,11 @@ const es_application *esi_application_within(uintptr_t start, uintptr_t end, con
     return found;
 }
 
-/* Removes the applications of a module that is being closed. */
-static void application_list_forget(uintptr_t start, uintptr_t end)
-{
-    uint32_t before = esi_uninterrupted_lock(&lock);
-    for (struct esi_application_link **link = &known; *link;) {
-        if ((uintptr_t)*link >= start && (uintptr_t)*link < end)
-            *link = (*link)->next;
-        else
-            link = &(*link)->next;
-    }
-    esi_uninterrupted_unlock(&lock, before);
-}
-
 __attribute__((constructor(150))) static void application_list_register(void)
 {
-    static struct esi_closed_hook hook = {.forget = application_list_forget};
-    esi_closed_tell(&hook);
+    static struct esi_closed_list list = {&lock, (void *)&known, offsetof(struct esi_application_link, next),
+                                          NULL};
+    esi_closed_keep_clean(&list);
 }
 
 enum { STOP_MS = 30000 };
