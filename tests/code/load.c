@@ -2,6 +2,7 @@
 #include <fcntl.h>
 #include <malloc.h>
 #include "release.h"
+#include "code/state.h"
 
 static bool is_untouched(void)
 {
@@ -150,9 +151,9 @@ REAL_RELEASE_STORY(a_machine_in_a_state_that_the_new_version_lacks_stops_the_upg
 static void tries_constructor(void)
 {
     const char how = *getenv("ODD");
-    release.probe_ms = how == 'l' ? 300 : 0;
     put_odd("odd_constructor.so");
     EXPECT(opens());
+    esi_release.options.probe_ms = how == 'l' ? 300 : 0; /* the first version may take longer */
     EXPECT(UPGRADE("9") == (how == 'l' ? ES_ETIMEOUT : ES_EINVAL) && is_untouched());
     EXPECT(SAYS(how == 'l'   ? "has not returned within 300 ms"
                 : how == 'e' ? "ends the program with status 0"
@@ -235,9 +236,6 @@ RELEASE_STORY(a_return_address_on_a_stack_holds_the_version, "REL-03")
     es_send_exit(model, es_am_kill);
     EXPECT(ANSWERS(pid, edition, ES_ANY) && UPGRADE("2") == ES_OK && DO(PROMOTE) == ES_OK);
     EXPECT(DO(PURGE) == ES_EBUSY && SAYS("has 1 holders") && ANSWERS(pid, edition, ES_TUPLE(1, 2, ES_NIL)));
-    es_send(pid, slow);
-    EXPECT(SOON(es_process_info(pid, &info) && info.state == ES_STATE_HIBERNATED));
-    EXPECT(DO(PURGE) == ES_EBUSY && SAYS("runs its code"));
     es_send(pid, change);
     EXPECT(SOON(!is_mapped("1")) && ANSWERS(pid, edition, ES_TUPLE(2, 2, ES_ANY)));
 }

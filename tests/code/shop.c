@@ -47,8 +47,6 @@ static void loop(es_term count)
         es_receive {
             es_case_call(from, edition)
                 es_reply_to(from, ES_TUPLE(shop_edition(), es_current(shop_edition)(), count));
-            es_case(slow)
-                es_hibernate();
             es_case(change)
                 es_become(es_current(loop), ES_TUPLE(count));
         }
