@@ -36,8 +36,9 @@ typedef struct es_join_options {
      * 1,048,576. */
     int64_t busy_bytes;
     /* Other nodes can send messages, call servers, link and monitor, and nothing else: they get `notsup` for
-     * each function and process that they want to start here, their es_send_exit() has no effect, and servers
-     * and supervisors refuse requests of OTP's modules sys and supervisor that would change something. */
+     * each function and process that they want to start here, their es_send_exit() and group_leader/2 have no
+     * effect, and servers and supervisors refuse requests of OTP's modules sys and supervisor that would
+     * change something. */
     bool messages_only;
 } es_join_options;
 
@@ -146,7 +147,8 @@ ES_API es_err esi_spawn_link_at(es_atom node, es_atom module, es_atom function, 
                                 es_pid *out);
 
 /* Writes text to the group leader of the calling process: to the shell, or the other process, that has called
- * this function from another node; in all other processes to stdout. Waits until it is written.
+ * this function from another node, or to the one that another node has set by group_leader/2; in all other
+ * processes to stdout. Waits until it is written.
  *   ES_ECLOSED  the group leader has ended, or its node is lost
  *   ES_EOS      it could not write
  *   ES_ENOMEM

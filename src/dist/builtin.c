@@ -7,7 +7,6 @@
 #include <engset/node.h>
 #include <engset/process.h>
 #include <engset/spawn.h>
-#include <engset/sys.h>
 #include <stdio.h>
 #include <unistd.h>
 #include "dist/export.h"
@@ -17,7 +16,7 @@
 
 ES_ATOMS(registered_name, initial_call, status, message_queue_len, links, trap_exit, group_leader,
          reductions_, memory_, nofile, total, otp_release, process_count, process_limit, atom_count,
-         schedulers, version_, engset);
+         schedulers, version_, engset, this_, known, preloaded);
 
 void esi_builtin_is_wanted(void)
 {
@@ -37,19 +36,54 @@ static es_term node_name(es_term arguments)
 }
 ES_EXPORT(erlang, node, 0, node_name);
 
+/* Adds the nodes that `list` writes. */
+static void build_listed(es_builder *b, size_t (*list)(es_atom *out, size_t most))
+{
+    size_t most = list(NULL, 0) + 16;
+    es_atom *nodes = es_alloc(most * sizeof *nodes);
+    size_t count = list(nodes, most);
+    for (size_t i = 0; i < count && i < most; i++)
+        es_build(b, nodes[i]);
+    es_free(nodes);
+}
+
+enum { THIS = 1, VISIBLE = 2, HIDDEN = 4 };
+
+static unsigned nodes_of_kind(es_term kind)
+{
+    if (es_is(kind, this_))
+        return THIS;
+    if (es_is(kind, es_am_visible))
+        return VISIBLE;
+    if (es_is(kind, es_am_hidden))
+        return HIDDEN;
+    if (es_is(kind, es_am_connected))
+        return VISIBLE | HIDDEN;
+    if (!es_is(kind, known))
+        es_exit(es_am_badarg);
+    return THIS | VISIBLE | HIDDEN;
+}
+
+/* [], [Kind] or [[Kind]] */
 static es_term connected_nodes(es_term arguments)
 {
-    es_atom nodes[1024];
+    es_term wish = first_of(arguments);
+    unsigned kinds = es_is_none(wish) ? VISIBLE : es_list_length(wish) < 0 ? nodes_of_kind(wish) : 0;
+    for (es_term kind; es_get_cons(wish, &kind, &wish);)
+        kinds |= nodes_of_kind(kind);
     es_builder *b = es_builder_new();
-    (void)arguments;
-    size_t count = es_nodes(nodes, 1024);
     es_build_list(b);
-    for (size_t i = 0; i < count && i < 1024; i++)
-        es_build(b, nodes[i]);
+    if (kinds & THIS)
+        es_build(b, es_node_name());
+    if (kinds & VISIBLE)
+        build_listed(b, es_nodes);
+    if (kinds & HIDDEN)
+        build_listed(b, es_hidden_nodes);
     es_build_end(b);
     return es_builder_finish(b);
 }
 ES_EXPORT(erlang, nodes, 0, connected_nodes);
+ES_EXPORT(erlang, nodes, 1, connected_nodes);
 
 static es_term pid_of_name(es_term arguments)
 {
@@ -165,6 +199,7 @@ static es_term collect_garbage(es_term arguments)
     (void)arguments;
     return es_from_atom(es_am_true);
 }
+ES_EXPORT(erlang, garbage_collect, 0, collect_garbage);
 ES_EXPORT(erlang, garbage_collect, 1, collect_garbage);
 
 /* ---- the node ---- */
@@ -225,6 +260,16 @@ static es_term ensure_loaded(es_term arguments)
 }
 ES_EXPORT(code, ensure_loaded, 1, ensure_loaded);
 
+static es_term is_loaded(es_term arguments)
+{
+    es_atom module;
+    if (!es_get_atom(first_of(arguments), &module))
+        es_exit(es_am_badarg);
+    return esi_export_exists(module, (es_atom){0}, 0) ? es_keep(ES_TUPLE(es_am_file, preloaded))
+                                                      : es_from_atom(es_am_false);
+}
+ES_EXPORT(code, is_loaded, 1, is_loaded);
+
 static es_term function_exported(es_term arguments)
 {
     es_atom module, function;
@@ -263,17 +308,6 @@ static es_term translate_initial_call(es_term arguments)
     return es_builder_finish(b);
 }
 ES_EXPORT(proc_lib, translate_initial_call, 1, translate_initial_call);
-
-/* [Pid, TimeoutMs] */
-static es_term status_of(es_term arguments)
-{
-    es_term status = es_none();
-    es_pid pid;
-    if (!es_get_pid(first_of(arguments), &pid) || es_sys_get_status(pid, &status) != ES_OK)
-        es_exit(es_am_timeout);
-    return status;
-}
-ES_EXPORT(sys, get_status, 2, status_of);
 
 static es_term os_pid(es_term arguments)
 {

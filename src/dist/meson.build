@@ -59,7 +59,9 @@ module_sources = files(
   'tools/appmon.c',
   'tools/dashboard.c',
   'tools/facts.c',
+  'tools/inspect.c',
   'tools/observer.c',
+  'tools/statistics.c',
   'watch.c',
   'write.c',
 )

@@ -12,6 +12,7 @@
 #include "dist/atom_list.h"
 #include "dist/attach.h"
 #include "dist/handshake.h"
+#include "dist/io/leader.h"
 #include "dist/isolated/isolated.h"
 #include "dist/protocol.h"
 #include "dist/spawn.h"
@@ -168,7 +169,7 @@ static const char *act_between(struct esi_peer *peer, int64_t number, es_term co
     if (number == ESI_CONTROL_LINK)
         return what_is(esi_attach_link(peer->carrier, from, to.id));
     if (number == ESI_CONTROL_EXIT || number == ESI_CONTROL_EXIT2)
-        reason = es_keep(es_tuple_get(control, 3));
+        reason = es_keep(es_tuple_get(control, es_tuple_size(control) - 1)); /* behind a token */
     else
         fault = read_payload(peer, payload, &reason);
     bool is_of_link = number == ESI_CONTROL_EXIT || number == ESI_CONTROL_PAYLOAD_EXIT;
@@ -327,8 +328,9 @@ static const char *act_on_spawned(const struct esi_peer *peer, es_term control)
     es_ref ref;
     es_pid to, pid;
     int64_t flags;
-    es_term result;
-    if (!es_match(control, ES_TUPLE(ES_ANY, &ref, &to, &flags, &result)))
+    es_term result = es_tuple_get(control, 4);
+    if (!es_get_ref(es_tuple_get(control, 1), &ref) || !es_get_pid(es_tuple_get(control, 2), &to) ||
+        !es_get_int64(es_tuple_get(control, 3), &flags))
         return invalid;
     if (to.node)
         return NULL; /* of an earlier life of this node */
@@ -339,14 +341,24 @@ static const char *act_on_spawned(const struct esi_peer *peer, es_term control)
     return what_is(error);
 }
 
-/* A signal that is traced (seq_trace) has another number, and a token behind its other elements. Returns the
- * number of the same signal without a token. */
+/* {7, Leader, To}: group_leader/2. */
+static const char *act_on_leader(const struct esi_peer *peer, es_term control)
+{
+    es_pid leader, to;
+    if (!es_match(control, ES_TUPLE(ES_ANY, &leader, &to)))
+        return invalid;
+    return to.node || esi_far_only_messages || peer->child ? NULL : what_is(esi_leader_give(to, leader));
+}
+
+/* A signal that is traced (seq_trace) has another number, and a token behind its other elements, but before
+ * an exit reason. Returns the number of the same signal without a token. */
 static int64_t without_token(int64_t number, size_t *size)
 {
     static const uint8_t plain[] = {
         [12] = ESI_CONTROL_SEND,         [16] = ESI_CONTROL_REG_SEND,      [23] = ESI_CONTROL_SEND_SENDER,
         [25] = ESI_CONTROL_PAYLOAD_EXIT, [27] = ESI_CONTROL_PAYLOAD_EXIT2, [30] = ESI_CONTROL_SPAWN_REQUEST,
-        [34] = ESI_CONTROL_ALIAS_SEND};
+        [34] = ESI_CONTROL_ALIAS_SEND,   [13] = ESI_CONTROL_EXIT,          [18] = ESI_CONTROL_EXIT2,
+        [32] = ESI_CONTROL_SPAWN_REPLY};
     if (number < 0 || number >= (int64_t)sizeof plain || !plain[number])
         return number;
     *size -= 1;
@@ -398,7 +410,7 @@ static const char *act(struct esi_peer *peer, es_term control, struct payload pa
     case ESI_CONTROL_SPAWN_REPLY:
         return size == 5 && !peer->child ? act_on_spawned(peer, control) : invalid;
     case ESI_CONTROL_GROUP_LEADER:
-        return size == 3 ? NULL : invalid; /* a local process keeps its own */
+        return act_on_leader(peer, control);
     default:
         return invalid;
     }
@@ -411,7 +423,7 @@ static const char *read_control(struct esi_peer *peer, const uint8_t *bytes, siz
     struct esi_decoder decoder = decoder_of(peer);
     const struct esi_alias names = {.node = peer->child ? peer->child->node : (es_atom){0},
                                     .maker = peer->child ? peer->child->maker : 0};
-    struct esi_offheap *none = NULL;
+    struct esi_offheap *chain = NULL;
     size_t words;
     if (peer->child)
         decoder.alias = &names; /* the signals are those of the child itself */
@@ -422,11 +434,13 @@ static const char *read_control(struct esi_peer *peer, const uint8_t *bytes, siz
         peer->word_room = words + 64;
         peer->words = es_alloc(peer->word_room * sizeof *peer->words);
     }
-    es_err error = esi_decode(&decoder, bytes, peer->words, &none, out);
+    es_drop(peer->long_control);
+    peer->long_control = es_none();
+    es_err error = esi_decode(&decoder, bytes, peer->words, &chain, out);
     peer->new_atoms = decoder.new_atoms;
-    if (error == ES_OK && none) { /* no control message has long binaries */
-        esi_offheap_release(none);
-        return invalid;
+    if (error == ES_OK && chain) { /* a token or an exit reason has a long binary */
+        *out = peer->long_control = es_keep(*out);
+        esi_offheap_release(chain);
     }
     return what_is(error);
 }

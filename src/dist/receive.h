@@ -21,6 +21,7 @@ struct esi_peer {
     const struct esi_alias *child; /* NULL: a node. Otherwise an isolated child, which may be hostile */
     uint64_t *words;               /* memory for one control message, of the process that reads */
     size_t word_room;
+    es_term long_control; /* a copy of that message, if it has long binaries; that process owns it */
     /* The last head of a frame, up to its payload, if it had no new atoms, with its control message in `words`.
      * A process that sends many messages to another one begins all their frames with the same bytes. */
     uint8_t head[ESI_HEAD_MOST];

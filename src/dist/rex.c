@@ -8,13 +8,14 @@
 #include <engset/spawn.h>
 #include "behaviour/retry.h"
 #include "dist/export.h"
+#include "dist/io/leader.h"
 #include "dist/rex.h"
 #include "proc/node/hooks.h"
 #include "term/atom.h"
 #include "term/compare.h"
 
 ES_ATOMS(call, block_call, cast, features_request, features_reply, erpc, badrpc, rex, execute_call, answer,
-         return_, erlang, spawn, system_info, otp_release, user, notsup);
+         return_, erlang, spawn, system_info, otp_release, user, notsup, sbcast, nonexisting_name);
 
 enum { SPAWN_MS = 5000 };
 
@@ -25,8 +26,23 @@ struct job {
     es_term from;
 };
 
-static void start(struct job **jobs, es_term from, es_atom module, es_atom function, es_term arguments)
+/* {What, Leader}. A leader that is no pid, such as `user`, means stdout. */
+static void runs(es_term about)
 {
+    es_pid leader;
+    if (es_get_pid(es_tuple_get(about, 1), &leader))
+        esi_leader_set(leader);
+    esi_export_main(es_tuple_get(about, 0));
+}
+
+/* `request` is {call | block_call, Module, Function, Arguments, Leader}. */
+static void start(struct job **jobs, es_term from, es_term request)
+{
+    es_term arguments, leader;
+    es_atom module, function;
+    if (!es_match(request, ES_TUPLE(call, &module, &function, &arguments, &leader)) &&
+        !es_match(request, ES_TUPLE(block_call, &module, &function, &arguments, &leader)))
+        return;
     if (!esi_caller_may_change(from)) {
         ESI_RETRY(es_reply_to(from, ES_TUPLE(badrpc, notsup)));
         return;
@@ -34,7 +50,7 @@ static void start(struct job **jobs, es_term from, es_atom module, es_atom funct
     struct job *job = es_alloc(sizeof *job);
     *job = (struct job){.next = *jobs, .from = es_keep(from)};
     es_literal what = ES_TUPLE(erpc, execute_call, ES_LIST(answer, module, function, arguments));
-    if (es_pid_is_none(es_spawn_monitor(&job->monitor, esi_export_main, what))) {
+    if (es_pid_is_none(es_spawn_monitor(&job->monitor, runs, ES_TUPLE(what, leader)))) {
         ESI_RETRY(es_reply_to(from, ES_TUPLE(badrpc, es_am_system_limit)));
         es_drop(job->from);
         es_free(job);
@@ -63,27 +79,44 @@ static void finish(struct job **jobs, es_ref monitor, es_term reason)
     es_free(job);
 }
 
+/* Sends `message` to a registered process. False: there is none, and `asker` is told so. */
+static bool pass_on(es_pid asker, es_atom name, es_literal message)
+{
+    es_pid pid = es_whereis(name);
+    if (es_pid_is_none(pid))
+        ESI_RETRY(es_send(asker, ES_TUPLE(rex, esi_node_name(), ES_TUPLE(nonexisting_name, name))));
+    else
+        ESI_RETRY(es_send(pid, message));
+    return !es_pid_is_none(pid);
+}
+
 void esi_rex_main(es_term unused)
 {
     struct job *jobs = NULL;
-    es_term from, arguments, reason;
-    es_atom module, function;
+    es_term from, request, arguments, leader, reason, message;
+    es_atom module, function, name;
     es_pid asker;
     es_ref monitor;
     (void)unused;
     for (;;)
         es_receive {
-            es_case_call(from, ES_TUPLE(call, &module, &function, &arguments, ES_ANY))
-                start(&jobs, from, module, function, arguments);
-            es_case_call(from, ES_TUPLE(block_call, &module, &function, &arguments, ES_ANY))
-                start(&jobs, from, module, function, arguments);
+            es_case_call(from, &request)
+                start(&jobs, from, request);
             es_case(ES_TUPLE(es_am_DOWN, &monitor, ES_ANY, ES_ANY, &reason))
                 finish(&jobs, monitor, reason);
-            es_case_when(ES_TUPLE(es_am_gen_cast, ES_TUPLE(cast, &module, &function, &arguments, ES_ANY)),
+            es_case_when(ES_TUPLE(es_am_gen_cast, ES_TUPLE(cast, &module, &function, &arguments, &leader)),
                          !esi_far_only_messages)
-                es_spawn(esi_export_main, ES_TUPLE(module, function, arguments));
+                es_spawn(runs, ES_TUPLE(ES_TUPLE(module, function, arguments), leader));
+            es_case(ES_TUPLE(&asker, ES_TUPLE(sbcast, &name, &message))) {
+                if (pass_on(asker, name, ES_T(message)))
+                    ESI_RETRY(es_send(asker, ES_TUPLE(rex, esi_node_name(), esi_node_name())));
+            }
+            es_case(ES_TUPLE(&asker, ES_TUPLE(es_am_send, &name, &message)))
+                pass_on(asker, name, ES_TUPLE(asker, message));
             es_case(ES_TUPLE(&asker, features_request))
                 es_send(asker, ES_TUPLE(features_reply, esi_node_name(), ES_LIST(erpc)));
+            es_case(ES_TUPLE(&asker, &request)) /* of erl_interface, which expects {rex, Value} */
+                start(&jobs, es_lend(ES_TUPLE(asker, rex)), request);
             es_case(ES_ANY) {
             }
         }

@@ -6,6 +6,8 @@
 
 void esi_carry_is_wanted(void);
 void esi_builtin_is_wanted(void);
+void esi_inspect_is_wanted(void);
+void esi_statistics_is_wanted(void);
 void esi_observer_is_wanted(void);
 void esi_appmon_is_wanted(void);
 void esi_dashboard_is_wanted(void);

@@ -61,8 +61,8 @@ static void add_odd_term(es_builder *b, const struct parts *p)
 /* A tuple that begins with the number of a control message. */
 static es_term odd_control(const struct parts *p)
 {
-    static const uint8_t numbers[] = {1,  2,  3,  6,  7,  8,  12, 16, 19, 20, 21, 22,
-                                      24, 26, 28, 29, 30, 31, 33, 34, 35, 36, 37};
+    static const uint8_t numbers[] = {1,  2,  3,  6,  7,  8,  12, 13, 16, 18, 19, 20, 21,
+                                      22, 24, 26, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37};
     const uint64_t number = below(8) ? numbers[below(sizeof numbers)] : below(60), size = 2 + below(5);
     es_builder *b = es_builder_new();
     es_build_tuple(b);

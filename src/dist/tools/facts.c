@@ -8,6 +8,7 @@
 #include <unistd.h>
 #include "backtrace/symbol.h"
 #include "base/uninterrupted.h"
+#include "dist/io/leader.h"
 #include "platform/clock.h"
 
 ES_ATOMS(running, runnable, waiting, suspended, exiting, engset, normal_, high_, low_, max_, priority_);
@@ -66,6 +67,12 @@ static es_atom state_of(const es_info *info)
     return *states[info->state];
 }
 
+static es_pid leader_of(const es_info *info)
+{
+    es_pid far = esi_leader_of(info->pid);
+    return es_pid_is_none(far) ? info->group_leader : far;
+}
+
 /* The numbers of a process. */
 static bool build_number(es_builder *b, const es_info *info, es_atom key)
 {
@@ -107,7 +114,7 @@ bool esi_build_item(es_builder *b, const es_info *info, es_atom key)
     else if (es_atom_equal(key, trap_exit))
         es_build(b, info->traps_exit);
     else if (es_atom_equal(key, group_leader))
-        es_build(b, info->group_leader);
+        es_build(b, leader_of(info));
     else if (es_atom_equal(key, parent))
         es_build(b, info->parent);
     else if (es_atom_equal(key, label))
