@@ -1,16 +1,30 @@
 %% soak.erl - an Erlang node of scripts/cluster-soak: see soak_node.c.
 -module(soak).
--export([start/1, hold/0, report/0]).
+-export([start/1, hold/0, report/0, cut/1, answers/0]).
 
 start([Friend]) ->
-    ets:new(soak, [named_table, public]),
-    ets:insert(soak, [{good, 0}, {bad, 0}]),
-    spawn(fun() -> begins(list_to_atom(Friend)) end).
+    spawn(fun() ->
+              ets:new(soak, [named_table, public]), % ends with its process
+              ets:insert(soak, [{good, 0}, {bad, 0}]),
+              begins(list_to_atom(Friend))
+          end).
 
-hold() -> receive never -> ok end.
+%% Ends by itself, since the connection may be lost before the link is made.
+hold() -> timer:sleep(40000).
+
+cut(Node) -> erlang:disconnect_node(Node).
+
+%% The hidden node that asks the others: prints the result of each {Node, Module, Function, Arguments} of its input.
+answers() ->
+    case io:read('') of
+        {ok, {Node, Module, Function, Arguments}} ->
+            io:format("~w~n", [rpc:call(Node, Module, Function, Arguments, 60000)]),
+            answers();
+        _ -> halt()
+    end.
 
 report() ->
-    [ets:lookup_element(soak, good, 2), ets:lookup_element(soak, bad, 2), erlang:system_info(process_count), 0].
+    [ets:lookup_element(soak, good, 2), ets:lookup_element(soak, bad, 2), erlang:system_info(process_count)].
 
 begins(Friend) ->
     case nodes() of

@@ -4,43 +4,47 @@
  *
  * Each pair is a process here and one on another node. The other one is killed after some time, or its node is lost
  * before. Then the process here must get one DOWN and one EXIT, and no more. soak.erl does the same. */
-#include <dirent.h>
 #include <engset.h>
 #include <stdio.h>
 #include <string.h>
 
 ES_ATOMS(soak, hold, report, killed, friend_, hello);
 
-enum { PAIR_EACH_MS = 20, LIFE_MOST_MS = 3000, PATIENCE_MS = 30000, QUIET_MS = 500, NODES_MOST = 16 };
+enum { PAIR_EACH_MS = 20, LIFE_MOST_MS = 3000, PATIENCE_MS = 30000, HOLD_MS = 40000, QUIET_MS = 500 };
+enum { NODES_MOST = 16 };
 
 static _Atomic(int64_t) good, bad;
 
+/* Ends by itself, since the connection may be lost before the link is made. */
 static es_term hold_here(es_term arguments)
 {
     (void)arguments;
-    es_sleep(ES_INFINITY);
+    es_sleep(HOLD_MS);
     return es_none();
 }
 ES_EXPORT(soak, hold, 0, hold_here);
 
-static int64_t descriptors(void)
+/* [Node]: ends the connection, and returns whether there was one. */
+static es_term cut(es_term arguments)
 {
-    int64_t count = 0;
-    DIR *folder = opendir("/proc/self/fd");
-    while (folder && readdir(folder))
-        count++;
-    if (folder)
-        closedir(folder);
-    return count;
+    es_atom node, nodes[NODES_MOST];
+    const size_t count = es_nodes(nodes, NODES_MOST);
+    if (!es_match(arguments, ES_LIST(&node)))
+        es_exit(es_am_badarg);
+    for (size_t i = 0; i < count && i < NODES_MOST; i++)
+        if (es_atom_equal(nodes[i], node) && es_disconnect_node(node) == ES_OK)
+            return es_from_atom(es_am_true);
+    return es_from_atom(es_am_false);
 }
+ES_EXPORT(soak, cut, 1, cut);
 
-/* [Good, Bad, Processes, Descriptors] */
+/* [Good, Bad, Processes] */
 static es_term tell(es_term arguments)
 {
     es_node_info info;
     (void)arguments;
     es_node_info_get(&info);
-    return es_keep(ES_LIST((int64_t)good, (int64_t)bad, info.processes, descriptors()));
+    return es_keep(ES_LIST((int64_t)good, (int64_t)bad, info.processes));
 }
 ES_EXPORT(soak, report, 0, tell);
 
