@@ -33,6 +33,7 @@ enum {
     OUT_BYTES = 65536,      /* are written at once */
     SIGNALS_MOST = 1000000, /* with more that wait the connection ends */
     TICKS = 4,              /* as in OTP: in the time after which a silent node is down */
+    LOOK_MS = 100,          /* how often a write that does not go on looks at what waits */
     NS_PER_MS = 1000000,
 };
 
@@ -142,20 +143,28 @@ static void let_go(struct writer *w)
     }
 }
 
+static void say_if_busy(struct writer *w)
+{
+    const int64_t bytes = esi_route_wait(es_self().id, 0),
+                  messages = (int64_t)esi_room_count(esi_process_slot(es_self().id)->queued);
+    const bool has_bytes = bytes > esi_busy_bytes();
+    if ((!has_bytes && messages < ESI_CARRIER_ROOM) || es_now_ns() - w->said_ns < SAY_AGAIN_NS)
+        return;
+    w->said_ns = es_now_ns();
+    es_log(ES_LOG_WARNING, "%lld %s wait for the connection to %s, and processes that send there wait, too",
+           (long long)(has_bytes ? bytes : messages), has_bytes ? "bytes" : "messages",
+           es_atom_text(w->node));
+}
+
 static void wants_to_go_on(struct writer *w, es_term from)
 {
     struct waiter *waiter = es_alloc(sizeof *waiter);
     *waiter = (struct waiter){w->waiters, es_keep(from)};
     w->waiters = waiter;
-    int64_t bytes = esi_route_wait(es_self().id, 0);
-    if (bytes <= esi_busy_bytes()) {
+    if (esi_route_wait(es_self().id, 0) <= esi_busy_bytes())
         let_go(w);
-    } else if (es_now_ns() - w->said_ns >= SAY_AGAIN_NS) {
-        w->said_ns = es_now_ns();
-        es_log(ES_LOG_WARNING,
-               "%lld bytes wait for the connection to %s, and processes that send there wait, too",
-               (long long)bytes, es_atom_text(w->node));
-    }
+    else
+        say_if_busy(w);
 }
 
 static void written(struct writer *w)
@@ -165,23 +174,34 @@ static void written(struct writer *w)
         let_go(w);
 }
 
+/* While the other node does not read, the carrier takes no message. So it looks here at what gathers. */
+static bool write_pieces(struct writer *w, const struct iovec *pieces, size_t count)
+{
+    size_t done = 0;
+    int64_t now_ns = es_now_ns();
+    const int64_t deadline_ns = now_ns + esi_tick_ms() * NS_PER_MS;
+    for (;;) {
+        es_err error =
+            esi_stream_write_pieces(w->fd, pieces, count, &done, now_ns + (int64_t)LOOK_MS * NS_PER_MS);
+        if (error != ES_ETIMEOUT)
+            return error == ES_OK;
+        now_ns = es_now_ns();
+        if (now_ns >= deadline_ns || esi_route_has_failed(es_self().id))
+            return false;
+        say_if_busy(w);
+    }
+}
+
 /* Writes what is ready. A long message adds its next fragment to it. */
 static bool write_out(struct writer *w)
 {
-    if (esi_route_has_failed(es_self().id)) {
-        es_log(ES_LOG_WARNING,
-               "the connection to %s ends: there is no memory, or 1,000,000 signals wait for it",
-               es_atom_text(w->node));
-        return false;
-    }
-    if (w->is_cut)
+    if (w->is_cut || esi_route_has_failed(es_self().id))
         return false;
     esi_outgoing_continue(&w->out);
     struct iovec pieces[ESI_OUTGOING_PIECES];
     size_t count = esi_outgoing_pieces(&w->out, pieces);
     w->has_written = true;
-    int64_t deadline_ns = es_now_ns() + esi_tick_ms() * NS_PER_MS;
-    w->is_cut = count > 0 && esi_stream_write_pieces(w->fd, pieces, count, deadline_ns) < 0;
+    w->is_cut = count > 0 && !write_pieces(w, pieces, count);
     written(w);
     return !w->is_cut;
 }
@@ -269,6 +289,10 @@ void esi_write_signals(int fd, es_atom node, uint64_t flags, const struct esi_al
     do /* the last signals, if this node ends the connection */
         is_up = write_out(&w);
     while (is_up && (w.out.used || w.out.longs));
+    if (esi_route_has_failed(es_self().id))
+        es_log(ES_LOG_WARNING,
+               "the connection to %s ends: there is no memory, or 1,000,000 signals wait for it",
+               es_atom_text(node));
     if (is_up && !is_lost && esi_self()->encrypt && es_shutdown(fd, SHUT_WR) == ES_OK)
         wait_until_encrypted();
 }

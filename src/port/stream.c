@@ -333,11 +333,12 @@ int64_t es_write(int fd, const void *data, size_t size, int64_t deadline_ns)
     return result;
 }
 
-int64_t esi_stream_write_pieces(int fd, const struct iovec *of, size_t count, int64_t deadline_ns)
+es_err esi_stream_write_pieces(int fd, const struct iovec *of, size_t count, size_t *done,
+                               int64_t deadline_ns)
 {
     struct esi_process *self;
     struct esi_descriptor *d;
-    struct pieces pieces = {of, count, 0, 0};
+    struct pieces pieces = {of, count, *done, 0};
     for (size_t i = 0; i < count; i++)
         pieces.size += of[i].iov_len;
     es_err error = esi_stream_enter("write", fd, &self, &d);
@@ -345,7 +346,8 @@ int64_t esi_stream_write_pieces(int fd, const struct iovec *of, size_t count, in
         return error;
     error = stream_write_all(self, d, &pieces, deadline_ns);
     esi_leave();
-    return error == ES_OK ? (int64_t)pieces.size : error;
+    *done = pieces.done;
+    return error;
 }
 
 /* ---------------------------------------------------------------- other calls */

@@ -89,9 +89,11 @@ es_err esi_stream_refused(struct esi_process *self, const char *call, struct esi
 int64_t esi_stream_write(struct esi_process *self, struct esi_descriptor *d, const void *header,
                          size_t header_size, const void *data, size_t size, int64_t deadline_ns);
 
-/* As es_write(), for `count` pieces one after the other, of which the last has bytes. Returns their size. */
+/* As es_write(), for `count` pieces one after the other, of which the last has bytes. Begins behind the first
+ * `*done` bytes and adds what it writes, so that a second call can go on after ES_ETIMEOUT. */
 enum { ESI_PIECES_MOST = 18 };
-int64_t esi_stream_write_pieces(int fd, const struct iovec *pieces, size_t count, int64_t deadline_ns);
+es_err esi_stream_write_pieces(int fd, const struct iovec *pieces, size_t count, size_t *done,
+                               int64_t deadline_ns);
 
 /* Faults if the caller of a public function may not write to all of `buffer`. Call outside the runtime. */
 void esi_stream_touch(void *buffer, size_t size);
