@@ -4,6 +4,7 @@
 
 #include <engset/match.h>
 #include <engset/memory.h>
+#include <engset/node.h>
 #include <engset/port.h>
 #include <engset/process.h>
 #include <engset/receive.h>
@@ -43,14 +44,22 @@ static struct entry *entry_of(const struct esi_epmd_node *node)
     return NULL;
 }
 
+/* Differs from those of an earlier mapper of this host, which may have ended a moment ago. The clock alone
+ * begins again with the machine, and the random numbers alone repeat in a simulated one. */
+static uint32_t first_creation(void)
+{
+    return 4 + (uint32_t)((es_random() + (uint64_t)es_now_ns() / NS_PER_MS) % (1U << 30));
+}
+
 /* Returns the creation of the node; 0: the name is taken. */
 static uint32_t enter(struct entry *entry)
 {
+    const uint32_t first = first_creation();
     uint32_t before = esi_uninterrupted_lock(&lock), creation = 0;
     if (!entry_of(&entry->node)) {
         esi_list_push_back(&names, &entry->in_names);
         if (last_creation < 4) /* 0 to 3 have a meaning of their own */
-            last_creation = (uint32_t)(es_now_ns() / (1000 * (int64_t)NS_PER_MS)) | 4;
+            last_creation = first;
         creation = ++last_creation;
     }
     esi_uninterrupted_unlock(&lock, before);

@@ -1,5 +1,5 @@
 module_tests = ['cluster', 'global', 'nodes', 'order', 'plan', 'run']
-module_tests += ['machines', 'options']
+module_tests += ['machines', 'options', 'restarts']
 
 # Programs for `engset test`, each with many seeds.
 scenario_run = find_program('scenarios/run.py')
