@@ -15,7 +15,9 @@
 
 ES_ATOMS(ask, told, server, net_kernel_);
 
-enum { MACHINES = 3, PAIRS = 64 };
+enum { MACHINES = 3, MACHINES_MOST = 5, PAIRS = 64 };
+
+static int machines; /* of this run */
 
 /* What the machines have in common. */
 struct world {
@@ -35,10 +37,16 @@ static bool nothing_is_wrong(void *shared)
     return !w->wrong;
 }
 
+static int run_on(int count, void (*first)(void *), es_simulation how)
+{
+    machines = count;
+    how.holds = nothing_is_wrong;
+    return es_simulate_cluster(count, first, sizeof(struct world), &how);
+}
+
 static int run(void (*first)(void *), es_simulation how)
 {
-    how.holds = nothing_is_wrong;
-    return es_simulate_cluster(MACHINES, first, sizeof(struct world), &how);
+    return run_on(MACHINES, first, how);
 }
 
 /* ---- messages, calls and monitors ---- */
@@ -76,7 +84,7 @@ static void calls_each_server(void *shared)
     if (es_simulated_machine() > 0)
         keeps_a_server();
     for (int i = 0; i < 100; i++) {
-        int machine = 1 + i % (MACHINES - 1);
+        int machine = 1 + i % (machines - 1);
         int64_t number;
         es_term answer = es_none();
         while (es_try_call(ES_AT(server, node_of(machine)), ES_TUPLE(ask, i), 2000, &answer) != ES_OK) {
@@ -108,13 +116,14 @@ static void test_calls_reach_other_nodes_over_a_network_that_fails(void **state)
 {
     (void)state;
     for (uint64_t seed = 1; seed <= (uint64_t)rounds(2000); seed++)
-        assert_int_equal(run(calls_each_server,
-                             (es_simulation){.seed = seed,
-                                             .faults = ES_FAULTS_ORDER | ES_FAULT_PARTITION | ES_FAULT_CUT |
-                                                       ES_FAULT_SHORT_IO | ES_FAULT_DELAY | ES_FAULT_REFUSE,
-                                             .faults_from_ms = 100,
-                                             .faults_ms = 60000}),
-                         0);
+        assert_int_equal(
+            run_on(MACHINES_MOST, calls_each_server,
+                   (es_simulation){.seed = seed,
+                                   .faults = ES_FAULTS_ORDER | ES_FAULT_PARTITION | ES_FAULT_CUT |
+                                             ES_FAULT_SHORT_IO | ES_FAULT_DELAY | ES_FAULT_REFUSE,
+                                   .faults_from_ms = 100,
+                                   .faults_ms = 60000}),
+            0);
 }
 
 /* ---- two nodes that call each other ---- */
@@ -271,7 +280,7 @@ static void links(es_term about)
     es_atom test = {0}, function = {0};
     if (es_atom_make("test", 4, &test) != ES_OK || es_atom_make("other_end", 9, &function) != ES_OK)
         abort();
-    if (es_spawn_at(node_of(1 + (int)pair % (MACHINES - 1)), test, function, ES_LIST(pair, there_ms),
+    if (es_spawn_at(node_of(1 + (int)pair % (machines - 1)), test, function, ES_LIST(pair, there_ms),
                     &other) != ES_OK ||
         es_link(other) != ES_OK)
         return;
@@ -312,11 +321,11 @@ static void test_both_ends_of_a_link_end(void **state)
 {
     (void)state;
     for (uint64_t seed = 1; seed <= (uint64_t)rounds(2000); seed++)
-        assert_int_equal(run(links_to_other_nodes,
-                             (es_simulation){.seed = seed,
-                                             .faults = ES_FAULTS_ORDER | ES_FAULT_PARTITION | ES_FAULT_CUT,
-                                             .faults_from_ms = 1000,
-                                             .faults_ms = 20000}),
+        assert_int_equal(run_on(MACHINES_MOST, links_to_other_nodes,
+                                (es_simulation){.seed = seed,
+                                                .faults = ES_FAULTS_ORDER | ES_FAULT_PARTITION | ES_FAULT_CUT,
+                                                .faults_from_ms = 1000,
+                                                .faults_ms = 20000}),
                          0);
 }
 
