@@ -29,7 +29,7 @@ if openssl.found()
   tls_node = executable('tls_node', 'tls_node.c', dependencies: engset_tls_dep)
   erlang_programs += {'tls tls_test': [tls_node, 'c1@127.0.0.1']}
 endif
-module_tests += ['embedded', 'overload']
+module_tests += ['embedded', 'isolated_life', 'overload']
 # For scripts/cluster-soak.
 executable('soak_node', 'soak_node.c', dependencies: engset_dep)
 

@@ -1,0 +1,96 @@
+/* isolated_life.c - proves that the timers of an isolated child work, and that its OS process leaves no
+ * zombie. */
+#include <engset.h>
+#include <engset/cluster.h>
+#include <signal.h>
+#include "quiet.h"
+#include "story.h"
+
+ES_ATOMS(worker_, os_pid, timers, cancelled, first, second, third, quit, leave, get_killed, terminated);
+
+/* ---- the child ---- */
+
+static void passes_on(es_term to)
+{
+    if (got(ES_T(third)))
+        es_send(to, third);
+}
+
+/* Timers for the child's pid, for its name, and for a process that it has spawned. */
+static es_answer try_timers(es_pid asker)
+{
+    es_ref never = es_send_after(STORY_PATIENCE_MS, es_self(), cancelled);
+    es_ref ref = es_start_timer(1, es_self(), first);
+    if (es_cancel_timer(never) < 0 || !got(ES_TUPLE(es_am_timeout, ref, first)))
+        return es_reply(first);
+    es_send_after(1, worker_, second);
+    if (!got(ES_T(second)) || got_within(ES_ANY, 1))
+        return es_reply(second);
+    es_send_after(1, es_spawn(passes_on, asker), third);
+    return es_reply(es_am_ok);
+}
+
+static es_answer worker_call(int *self, es_term request, es_from from)
+{
+    es_pid asker;
+    (void)self, (void)from;
+    if (es_match(request, ES_TUPLE(timers, &asker)))
+        return try_timers(asker);
+    if (es_is(request, leave))
+        _exit(3);
+    if (es_is(request, get_killed))
+        (void)raise(SIGKILL);
+    return es_is(request, os_pid) ? es_reply(getpid()) : es_stop(quit);
+}
+ES_SERVER(worker, int, .call = worker_call);
+ES_SUPERVISOR(root, ES_CHILDREN({.id = "worker",
+                                 ES_START(worker, .name = "worker"),
+                                 .restart = ES_TEMPORARY,
+                                 .isolated = true}));
+
+/* ---- the node ---- */
+
+REAL_STORY(the_timers_of_an_isolated_child_fire, 1, "")
+{
+    es_term answer = es_none();
+    es_start_link(&root, es_nil());
+    EXPECT(es_try_call(worker_, ES_TUPLE(timers, es_self()), ES_INFINITY, &answer) == ES_OK);
+    EXPECT(es_is(answer, es_am_ok) && got(ES_T(third)));
+}
+
+/* Does such an OS process run, or is it a zombie? */
+static bool exists(int64_t number)
+{
+    return number > 0 && kill((pid_t)number, 0) == 0;
+}
+
+REAL_STORY(an_isolated_child_leaves_no_zombie_however_it_ends, 1, "")
+{
+    const es_atom ends[] = {quit, leave, get_killed, terminated};
+    for (size_t i = 0; i < sizeof ends / sizeof *ends; i++) {
+        int64_t number = 0;
+        es_term why = es_none();
+        const es_pid top = es_start_link(&root, es_nil()), pid = es_whereis(worker_);
+        es_ask(pid, os_pid, STORY_PATIENCE_MS, &number);
+        EXPECT(exists(number));
+        if (es_atom_equal(ends[i], terminated))
+            EXPECT(es_terminate_child(top, worker_) == ES_OK);
+        else
+            EXPECT(es_try_call(pid, ends[i], STORY_PATIENCE_MS, &why) == ES_ECLOSED);
+        wait_for_end(pid);
+        /* No event tells that an OS process has been waited for. */
+        for (int tries = 0; tries < STORY_PATIENCE_MS && exists(number); tries++)
+            es_sleep(1);
+        EXPECT(!exists(number));
+    }
+}
+
+int main(void)
+{
+    be_quiet();
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_timers_of_an_isolated_child_fire),
+        cmocka_unit_test(an_isolated_child_leaves_no_zombie_however_it_ends),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
