@@ -11,6 +11,7 @@
 #include <string.h>
 #include <sys/resource.h>
 #include <unistd.h>
+#include "platform/program.h"
 #include "supervise/application.h"
 
 enum { PROBE_MS = 5000, NS_PER_MS = 1000000, SAID_BYTES = 512 };
@@ -107,14 +108,12 @@ static es_err probe_judge(int status, const char *said)
 
 es_err esi_probe(const es_release_options *release, const char *version, const char *hash)
 {
-    char pid[16] = "", program[32], wish[PATH_MAX + 160], said[2 * SAID_BYTES + 1];
+    char program[ESI_PROGRAM_PATH_BYTES], wish[PATH_MAX + 160], said[2 * SAID_BYTES + 1];
     const int64_t limit_ms = release->probe_ms > 0 ? release->probe_ms : PROBE_MS;
     es_child child;
     int status = 0;
-    /* In a PID namespace without a /proc of its own, getpid() names another program there. */
-    if (readlink("/proc/self", pid, sizeof pid - 1) <= 0)
+    if (!esi_program_path(program))
         return es_fail(ES_EOS, "/proc/self cannot be read: mount /proc");
-    snprintf(program, sizeof program, "/proc/%s/exe", pid);
     snprintf(wish, sizeof wish, "ES_PROBE=%s/%s/%s", hash, version, release->folder);
     es_err error = es_child_start(&(es_child_options){.program = program,
                                                       .name = "engset-probe",

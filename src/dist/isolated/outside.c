@@ -27,6 +27,7 @@
 #include "dist/wanted.h"
 #include "dist/write.h"
 #include "platform/module_address.h"
+#include "platform/program.h"
 #include "proc/process/process.h"
 #include "term/atom.h"
 
@@ -90,7 +91,7 @@ static void log_lines(es_term output)
 static es_err start_program(struct outside *o)
 {
     int ends[2];
-    char program[64];
+    char program[ESI_PROGRAM_PATH_BYTES];
     /* The others are for the node alone. */
     const char *const environment[] = {o->limits.confined ? ESI_ISOLATED "=confined" : ESI_ISOLATED "=open",
                                        "ENGSET_NODE", "ENGSET_READY_FILE", "NOTIFY_SOCKET", NULL};
@@ -101,6 +102,8 @@ static es_err start_program(struct outside *o)
         limits[count++] = (es_child_limit){RLIMIT_DATA, memory, memory};
     if (cpu)
         limits[count++] = (es_child_limit){RLIMIT_CPU, cpu, cpu + 1};
+    if (!esi_program_path(program))
+        return es_fail(ES_EOS, "/proc/self cannot be read: mount /proc");
     es_err error = es_stream_pair(ends);
     if (error != ES_OK)
         return error;
@@ -108,7 +111,6 @@ static es_err start_program(struct outside *o)
      * child has nothing to do. The system may allow less. */
     (void)setsockopt(ends[0], SOL_SOCKET, SO_SNDBUF, &(int){SOCKET_BYTES}, sizeof(int));
     (void)fcntl(ends[1], F_SETFL, 0); /* es_child_start() wants a descriptor that blocks */
-    snprintf(program, sizeof program, "/proc/%d/exe", (int)getpid());
     error = es_child_start(&(es_child_options){.program = program,
                                                .name = program_invocation_name,
                                                .environment = environment,
