@@ -152,6 +152,13 @@ SWEEP(es_read_timer, TAKES_NOTHING)
     es_cancel_timer(timer);
 }
 
+SWEEP(es_timer_count, TAKES_NOTHING)
+{
+    es_ref timer = es_send_after(3600000, es_self(), tick);
+    EXPECT(TRY(es_timer_count()) == 1);
+    es_cancel_timer(timer);
+}
+
 SWEEP(esi_link_is_wanted, TAKES_NOTHING)
 {
     TRY_VOID(esi_link_is_wanted());
