@@ -40,18 +40,22 @@ typedef struct es_join_options {
      * effect, and servers and supervisors refuse requests of OTP's modules sys and supervisor that would
      * change something. */
     bool messages_only;
+    /* The cluster has no port mapper: this node calls all others at this port, and registers nowhere. Set
+     * .port to the same number, or others cannot call this node. 0: port mappers tell the ports. Source:
+     * erl -start_epmd false -erl_epmd_port N. */
+    int peer_port;
 } es_join_options;
 
 /* Makes this node a member of a cluster, under the name "name@host", and waits until it can be reached.
  * `options` may be NULL. The node listens at the address of `host`. If no port mapper (epmd) runs on this
- * machine, the node is one itself.
+ * machine, the node is one itself, unless .peer_port is set.
  *
  * If ENGSET_NODE is set in the environment, the program joins by itself when the node starts, and this call
  * only waits for that. ENGSET_NODE is the name, or `stdin`: then the first line of the standard input is
  * "name@host cookie", and the program gets SIGTERM when its standard input closes.
  *
  *   ES_EINVAL   the name has another form; `host` can be reached from other machines: see
- *               .insecure_cleartext; or ERL_EPMD_PORT in the environment is not a port
+ *               .insecure_cleartext; or .port, .peer_port or ERL_EPMD_PORT in the environment is not a port
  *   ES_EEXIST   the node has joined already
  *   ES_ETAKEN   another node has the name
  *   ES_EAUTH    the cookie file is not safe
@@ -127,7 +131,7 @@ ES_API es_err es_disconnect_node(es_atom node);
 
 /* Admits a node again that is refused since it has made too many new atoms here, which are never freed:
  * 100,000 over all its connections, or with all other nodes half of those that this node may have. Any
- * thread. */
+ * thread. An operator does the same by `engset admit`. */
 ES_API void es_admit_node(es_atom node);
 
 /* ------------------------ functions for other nodes */

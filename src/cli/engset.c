@@ -13,6 +13,7 @@ static const struct {
     int (*run)(int argc, char **argv);
     const char *what;
 } verbs[] = {
+    {"admit", esi_verb_of_node, "let a node take a peer again that has made too many atoms"},
     {"certs", esi_verb_certs, "make the certificates of nodes with encrypted connections"},
     {"contract", esi_verb_contract, "write the C files of a contract between two processes"},
     {"load", esi_verb_of_node, "check a version of a node's release folder, and load it"},

@@ -2,6 +2,7 @@
 #include <engset/build.h>
 #include <engset/cluster.h>
 #include <engset/link.h>
+#include <engset/logger.h>
 #include <engset/match.h>
 #include <engset/memory.h>
 #include <engset/node.h>
@@ -10,13 +11,15 @@
 #include <stdio.h>
 #include <unistd.h>
 #include "dist/export.h"
+#include "dist/quota.h"
+#include "dist/route.h"
 #include "dist/tools/facts.h"
 #include "dist/wanted.h"
 #include "term/atom.h"
 
 ES_ATOMS(registered_name, initial_call, status, message_queue_len, links, trap_exit, group_leader,
          reductions_, memory_, nofile, total, otp_release, process_count, process_limit, atom_count,
-         schedulers, version_, engset, this_, known, preloaded);
+         schedulers, version_, engset, this_, known, preloaded, not_refused, admit_node);
 
 void esi_builtin_is_wanted(void)
 {
@@ -247,6 +250,25 @@ static es_term system_info(es_term arguments)
     return es_builder_finish(b);
 }
 ES_EXPORT(erlang, system_info, 1, system_info);
+
+/* [Node], an atom or its text, which makes no atom. A node that is connected could be the caller itself. */
+static es_term admit_refused(es_term arguments)
+{
+    es_atom node = {0};
+    es_bin text;
+    if (es_get_bin(first_of(arguments), &text))
+        (void)!es_atom_find((const char *)text.data, text.size, &node);
+    else if (!es_get_atom(first_of(arguments), &node))
+        es_exit(es_am_badarg);
+    if (!node.w || !esi_quota_is_spent(node))
+        return es_keep(ES_TUPLE(es_am_error, not_refused));
+    if (esi_route_is_up(node))
+        return es_keep(ES_TUPLE(es_am_error, es_am_connected));
+    es_admit_node(node);
+    es_log(ES_LOG_NOTICE, "%s is admitted again, at the request of another node", es_atom_text(node));
+    return es_from_atom(es_am_ok);
+}
+ES_EXPORT(engset, admit_node, 1, admit_refused);
 
 /* ---- modules: those of which this program exports a function ---- */
 

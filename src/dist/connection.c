@@ -11,6 +11,7 @@
 #include <string.h>
 #include "dist/address.h"
 #include "dist/callers.h"
+#include "dist/dynamic.h"
 #include "dist/epmd.h"
 #include "dist/node_events.h"
 #include "dist/quota.h"
@@ -23,7 +24,8 @@
 
 ES_ATOMS(go, take, none);
 
-static const char too_many_atoms[] = "it has made too many atoms; es_admit_node() admits it again";
+static const char too_many_atoms[] =
+    "it has made too many atoms; engset admit, or es_admit_node(), admits it again";
 static const char gone[] = "the other node does not answer, or has another cookie";
 
 enum { SETUP_MS = 7000, /* as in OTP: for each step */ NS_PER_MS = 1000000 };
@@ -75,8 +77,15 @@ static void admit(struct connection *c)
 {
     struct esi_handshake *h = &c->handshake;
     enum esi_handshake_status status = ESI_HANDSHAKE_NOT_ALLOWED;
+    if (h->wants_name && !esi_dynamic_name_choose(h->peer_name)) {
+        esi_handshake_admit(h, status);
+        h->why = "it asks for a name, and none is free";
+        return;
+    }
+    if (h->wants_name)
+        h->peer_creation = esi_creation_new();
     /* A name makes an atom only when the cookie is known. Before that it is looked up. */
-    if (es_atom_find(h->peer_name, strlen(h->peer_name), &c->node) != ES_OK ||
+    if (h->wants_name || es_atom_find(h->peer_name, strlen(h->peer_name), &c->node) != ES_OK ||
         es_pid_is_none(esi_route_find(c->node)))
         status = ESI_HANDSHAKE_OK;
     else if (esi_route_is_up(c->node))
@@ -159,7 +168,7 @@ static int64_t reach(const char *node)
     snprintf(name, sizeof name, "%.*s", (int)(host - 1 - node), node);
     if (error != ES_OK)
         return error;
-    int64_t port = esi_epmd_find(address, name, deadline_ns);
+    int64_t port = esi_self()->peer_port ? esi_self()->peer_port : esi_epmd_find(address, name, deadline_ns);
     if (port < 0)
         return port;
     esi_address_set_port(&address, (uint16_t)port);
@@ -224,9 +233,9 @@ static void caller(es_term node)
     if (fd < 0 && !*detail)
         snprintf(detail, sizeof detail, "%s", es_strerror((es_err)fd));
     c.fd = (int)fd;
-    const char *why = fd < 0                        ? detail
-                      : esi_quota_left(c.node) == 0 ? too_many_atoms
-                                                    : shake_hands(&c, es_atom_text(c.node));
+    const char *why = fd < 0                       ? detail
+                      : esi_quota_is_spent(c.node) ? too_many_atoms
+                                                   : shake_hands(&c, es_atom_text(c.node));
     if (why && fd >= 0)
         es_close(c.fd);
     if (!why || take_over(&c, c.handshake.is_refused_as_busy ? SETUP_MS : 0)) {
@@ -325,7 +334,7 @@ static void called(es_term unused)
     const char *why = shake_hands(&c, NULL);
     if (!why && es_atom_make(c.handshake.peer_name, strlen(c.handshake.peer_name), &c.node) != ES_OK)
         why = "the table of atoms is full";
-    if (!why && esi_quota_left(c.node) == 0)
+    if (!why && esi_quota_is_spent(c.node))
         why = too_many_atoms;
     if (!why)
         use(&c);

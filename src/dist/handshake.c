@@ -163,24 +163,58 @@ static void take_ack(struct esi_handshake *h, const uint8_t *message, size_t siz
 
 /* ---- the called node ---- */
 
+/* As take_name(), for a node that sends only its host. */
+static bool take_host(struct esi_handshake *h, const uint8_t *at, size_t size)
+{
+    static const char start[] = ESI_NODE_UNNAMED "@";
+    char name[ESI_NODE_NAME_MOST + 1];
+    size_t before = sizeof start - 1, length = size < 2 ? 0 : number_at(at, 2);
+    if (size < 2 || length > size - 2 || before + length > ESI_NODE_NAME_MOST)
+        return false;
+    memcpy(name, start, before);
+    memcpy(name + before, at + 2, length);
+    name[before + length] = '\0';
+    if (!esi_node_name_is_valid(name, before + length))
+        return false;
+    memcpy(h->peer_name, name, before + length + 1);
+    return true;
+}
+
+/* Names the first flag of ESI_NODE_DEMANDED that is not in `flags`. */
+static const char *what_is_lacking(uint64_t flags)
+{
+#define LACKS(name) "the calling node lacks the flag " name ", which OTP 25 and later have"
+    static const char *const texts[] = {
+        [2] = LACKS("EXTENDED_REFERENCES"), [4] = LACKS("FUN_TAGS"),       [7] = LACKS("NEW_FUN_TAGS"),
+        [8] = LACKS("EXTENDED_PIDS_PORTS"), [9] = LACKS("EXPORT_PTR_TAG"), [10] = LACKS("BIT_BINARIES"),
+        [11] = LACKS("NEW_FLOATS"),         [16] = LACKS("UTF8_ATOMS"),    [17] = LACKS("MAP_TAG"),
+        [18] = LACKS("BIG_CREATION"),       [24] = LACKS("HANDSHAKE_23")};
+#undef LACKS
+    return texts[__builtin_ctzll(ESI_NODE_DEMANDED & ~flags)];
+}
+
 static void take_caller(struct esi_handshake *h, const uint8_t *message, size_t size)
 {
-    if (size < 13 || !take_name(h, message + 13, size - 13)) {
+    h->wants_name = size >= 13 && (number_at(message + 1, 8) & ESI_NODE_NAME_ME);
+    if (size < 13 || !(h->wants_name ? take_host : take_name)(h, message + 13, size - 13)) {
         handshake_fail(h, "the calling node's name is malformed");
         return;
     }
     h->peer_flags = number_at(message + 1, 8);
     h->peer_creation = (uint32_t)number_at(message + 9, 4);
     h->state = ESI_HANDSHAKE_ASKS;
-    if (!has_demanded(h->peer_flags))
+    if (!has_demanded(h->peer_flags)) {
         esi_handshake_admit(h, ESI_HANDSHAKE_NOT_ALLOWED);
+        h->why = what_is_lacking(h->peer_flags);
+    }
 }
 
 static void send_challenge(struct esi_handshake *h)
 {
     size_t length = strlen(h->own_name);
     put_head(h, 'N', 1 + 8 + 4 + 4 + 2 + length);
-    put_number(h, h->own_flags, 8);
+    /* Erlang takes the given name only if its request comes back. */
+    put_number(h, h->own_flags | (h->wants_name ? ESI_NODE_NAME_ME : 0), 8);
     put_number(h, h->own_challenge, 4);
     put_number(h, h->own_creation, 4);
     put_number(h, length, 2);
@@ -188,12 +222,27 @@ static void send_challenge(struct esi_handshake *h)
     h->state = ESI_HANDSHAKE_REPLY;
 }
 
+static void send_given_name(struct esi_handshake *h)
+{
+    static const char text[] = "named:";
+    size_t length = strlen(h->peer_name);
+    put_head(h, 's', 1 + strlen(text) + 2 + length + 4);
+    put(h, text, strlen(text));
+    put_number(h, length, 2);
+    put(h, h->peer_name, length);
+    put_number(h, h->peer_creation, 4);
+}
+
 void esi_handshake_admit(struct esi_handshake *h, enum esi_handshake_status status)
 {
     static const char *const texts[] = {"ok", "ok_simultaneous", "nok", "not_allowed", "alive"};
     h->out_size = 0;
-    put_head(h, 's', 1 + strlen(texts[status]));
-    put(h, texts[status], strlen(texts[status]));
+    if (status == ESI_HANDSHAKE_OK && h->wants_name) {
+        send_given_name(h);
+    } else {
+        put_head(h, 's', 1 + strlen(texts[status]));
+        put(h, texts[status], strlen(texts[status]));
+    }
     if (status == ESI_HANDSHAKE_OK || status == ESI_HANDSHAKE_OK_SIMULTANEOUS)
         send_challenge(h);
     else if (status == ESI_HANDSHAKE_IS_ALIVE)

@@ -14,14 +14,20 @@
 enum { ESI_NODE_NAME_MOST = 255, ESI_HANDSHAKE_MOST = 2 + 1 + 8 + 4 + 4 + 2 + ESI_NODE_NAME_MOST };
 
 /* The abilities of a node, as flags. A connection has those that both sides have. */
-#define ESI_NODE_PUBLISHED   UINT64_C(1)            /* visible to others in nodes() */
-#define ESI_NODE_DEMANDED    UINT64_C(0x1070f94)    /* OTP 25 demands each of these */
-#define ESI_NODE_ALL_OF_25   UINT64_C(0x4000000)    /* the same in one flag */
-#define ESI_NODE_ATOM_CACHE  UINT64_C(0x2000)       /* frames have a list of atoms: dist/atom_list.h */
-#define ESI_NODE_FRAGMENTS   UINT64_C(0x800000)     /* long messages come in parts */
-#define ESI_NODE_ALTERNATIVE UINT64_C(0x2000000000) /* ESI_CONTROL_ALTERNATIVE; OTP 28 */
+#define ESI_NODE_PUBLISHED    UINT64_C(1)            /* visible to others in nodes() */
+#define ESI_NODE_DEMANDED     UINT64_C(0x1070f94)    /* OTP 25 demands each of these */
+#define ESI_NODE_ALL_OF_25    UINT64_C(0x4000000)    /* the same in one flag */
+#define ESI_NODE_ATOM_CACHE   UINT64_C(0x2000)       /* frames have a list of atoms: dist/atom_list.h */
+#define ESI_NODE_SEND_SENDER  UINT64_C(0x80000)      /* ESI_CONTROL_SEND_SENDER */
+#define ESI_NODE_EXIT_PAYLOAD UINT64_C(0x400000)     /* an exit reason follows its control message */
+#define ESI_NODE_FRAGMENTS    UINT64_C(0x800000)     /* long messages come in parts */
+#define ESI_NODE_NAME_ME      UINT64_C(0x200000000)  /* no ability: the calling node asks for a name */
+#define ESI_NODE_ALTERNATIVE  UINT64_C(0x2000000000) /* ESI_CONTROL_ALTERNATIVE; OTP 28 */
 /* This node's: those above, monitors, exit reasons of any size, spawn requests, aliases, long pids. */
 #define ESI_NODE_OURS UINT64_C(0x2d07df3fbc)
+
+/* Stands before the @ in the name of a node that asks for one, until it has got one of the same length. */
+#define ESI_NODE_UNNAMED "dyn_00000000_0000"
 
 enum esi_handshake_state {
     ESI_HANDSHAKE_STATUS, /* the caller waits for these three */
@@ -58,6 +64,9 @@ struct esi_handshake {
     enum esi_handshake_state state;
     const char *why;
     bool is_refused_as_busy; /* the two nodes have called each other, and the other call goes on */
+    /* The calling node has sent only its host. Before esi_handshake_admit() the called node replaces
+     * ESI_NODE_UNNAMED in peer_name, and sets peer_creation. */
+    bool wants_name;
     char peer_name[ESI_NODE_NAME_MOST + 1];
     uint64_t peer_flags;
     uint32_t peer_creation, peer_challenge;

@@ -11,6 +11,7 @@ module_sources = files(
   'discover/discover.c',
   'discover/sources.c',
   'discover/srv.c',
+  'dynamic.c',
   'epmd.c',
   'epmd_bytes.c',
   'export.c',

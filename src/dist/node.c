@@ -118,7 +118,8 @@ static es_err wait_for_names(void)
 /* Starts those that do not exist. False: one is still missing. */
 static bool start_missing(void)
 {
-    if (es_pid_is_none(registrar))
+    const bool has_mapper = !esi_self()->peer_port;
+    if (has_mapper && es_pid_is_none(registrar))
         start_registrar(esi_self()->name);
     if (es_pid_is_none(rex))
         rex = es_spawn_opt(ES_WITH(.name = "rex", .link = true), esi_rex_main, es_am_ok);
@@ -128,7 +129,7 @@ static bool start_missing(void)
         user = es_spawn_opt(ES_WITH(.name = "user", .link = true), esi_user_main, es_am_ok);
     if (es_pid_is_none(acceptor))
         acceptor = es_spawn_link(accepts, listener);
-    return !es_pid_is_none(registrar) && !es_pid_is_none(rex) && !es_pid_is_none(names) &&
+    return !(has_mapper && es_pid_is_none(registrar)) && !es_pid_is_none(rex) && !es_pid_is_none(names) &&
            !es_pid_is_none(user) && !es_pid_is_none(acceptor);
 }
 
@@ -150,6 +151,10 @@ static es_err register_at(const char *name)
     es_err error = ES_ETIMEOUT;
     int64_t code;
     es_bin why;
+    if (esi_self()->peer_port) {
+        esi_self()->creation = esi_creation_new();
+        return ES_OK;
+    }
     start_registrar(name);
     if (es_pid_is_none(registrar))
         return es_last_error();
@@ -182,6 +187,7 @@ static void wait_for_the_last_membership(void)
 static es_err become_member(const char *name, uint16_t port)
 {
     es_atom node;
+    registrar = ES_NO_PID;
     int64_t fd = listen_at(name, &port);
     listener = (int)fd;
     own_port = port;
@@ -296,7 +302,7 @@ static es_err join_as(es_term wish)
     esi_self_renew();
     if (!es_match(wish, ES_TUPLE(&text, &port, &esi_self()->tick_ms, &esi_self()->allows_cleartext,
                                  &esi_self()->is_hidden, &esi_self()->busy_bytes, &esi_self()->only_messages,
-                                 &encrypt)))
+                                 &encrypt, &esi_self()->peer_port)))
         return ES_EINVAL;
     memcpy(name, text.data, text.size);
     esi_self()->encrypt =
@@ -382,7 +388,9 @@ es_err esi_join_encrypted(const char *name, const es_join_options *options, esi_
             ES_EINVAL,
             "join: \"%s\" is not a name of the form name@host, where name has letters, digits, - and _",
             name);
-    if (esi_epmd_port() == 0)
+    if (o->port < 0 || o->port > UINT16_MAX || o->peer_port < 0 || o->peer_port > UINT16_MAX)
+        return es_fail(ES_EINVAL, "join: .port and .peer_port must be from 0 to 65535");
+    if (!o->peer_port && esi_epmd_port() == 0)
         return es_fail(ES_EINVAL, "join: ERL_EPMD_PORT=%s is not a port", getenv("ERL_EPMD_PORT"));
     if (o->cookie)
         snprintf(cookie, sizeof cookie, "%s", o->cookie);
@@ -400,7 +408,7 @@ es_err esi_join_encrypted(const char *name, const es_join_options *options, esi_
     int64_t ticktime_ms = o->ticktime_ms ? o->ticktime_ms : ESI_TICK_MS;
     es_literal wish = ES_TUPLE(name, o->port, ticktime_ms, o->insecure_cleartext, o->hidden,
                                o->busy_bytes ? o->busy_bytes : ESI_BUSY_BYTES, o->messages_only,
-                               (uint64_t)(uintptr_t)encrypt);
+                               (uint64_t)(uintptr_t)encrypt, o->peer_port);
     error = es_try_call(kernel, ES_TUPLE(join, wish), ES_INFINITY, &answer);
     if (error == ES_ECLOSED && es_match(answer, ES_TUPLE(es_am_shutdown, &error, &why)))
         es_fail((es_err)error, "join: %s: %.*s", name, (int)why.size, (const char *)why.data);

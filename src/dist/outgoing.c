@@ -13,6 +13,8 @@
 #include "term/encode.h"
 #include "term/external.h"
 
+ES_ATOM(nothing, "");
+
 enum {
     FIRST_BYTES = 4096,
     KEPT_BYTES = 1 << 20, /* a larger buffer goes with its message */
@@ -47,6 +49,10 @@ void esi_outgoing_init(struct esi_outgoing *out, uint64_t flags, const struct es
                                  .has_fragments = flags & ESI_NODE_FRAGMENTS,
                                  .has_alternative = flags & ESI_NODE_ALTERNATIVE,
                                  .alias = alias};
+    if (flags & (ESI_NODE_DEMANDED | ESI_NODE_ALL_OF_25)) { /* of a handshake: an isolated child has none */
+        out->lacks_sender = !(flags & ESI_NODE_SEND_SENDER);
+        out->lacks_exit_payload = !(flags & ESI_NODE_EXIT_PAYLOAD);
+    }
     out->longs_end = &out->longs;
     out->late_end = &out->late;
     out->bytes = es_alloc(out->room = FIRST_BYTES);
@@ -134,6 +140,22 @@ static bool put_term(struct esi_outgoing *out, es_term term, size_t most)
     return is_whole;
 }
 
+static int64_t number_of(es_term control)
+{
+    int64_t number = 0;
+    es_get_int64(es_tuple_get(control, 0), &number);
+    return number;
+}
+
+/* The sender is left out only here, since the order of signals needs it. */
+static void put_control(struct esi_outgoing *out, es_term control)
+{
+    if (out->lacks_sender && number_of(control) == ESI_CONTROL_SEND_SENDER)
+        put_term(out, es_lend(ES_TUPLE(ESI_CONTROL_SEND, nothing, es_tuple_get(control, 2))), SIZE_MAX);
+    else
+        put_term(out, control, SIZE_MAX);
+}
+
 /* ---- frames ---- */
 
 static bool has_header(const struct esi_outgoing *out)
@@ -186,7 +208,7 @@ static void put_plain(struct esi_outgoing *out, es_term control, es_term payload
     out->used += LENGTH_BYTES;
     put_u8(out, ESI_PASS_THROUGH);
     put_u8(out, ESI_EXTERNAL_VERSION);
-    put_term(out, control, SIZE_MAX);
+    put_control(out, control);
     if (!es_is_none(payload)) {
         put_u8(out, ESI_EXTERNAL_VERSION);
         put_term(out, payload, SIZE_MAX);
@@ -202,7 +224,7 @@ static bool put_frame(struct esi_outgoing *out, es_term control, es_term payload
         return true;
     }
     size_t start = frame_begin(out);
-    put_term(out, control, SIZE_MAX);
+    put_control(out, control);
     if (!es_is_none(payload) && !put_term(out, payload, out->has_fragments ? ESI_FRAGMENT_BYTES : SIZE_MAX)) {
         out->used = start;
         if (out->cache)
@@ -238,13 +260,6 @@ static void put_frames(struct esi_outgoing *out, es_term frames)
 }
 
 /* ---- the order of signals ---- */
-
-static int64_t number_of(es_term control)
-{
-    int64_t number = 0;
-    es_get_int64(es_tuple_get(control, 0), &number);
-    return number;
-}
 
 /* The process whose signals must keep their order with this one; ES_NO_PID: unknown. So it is for an isolated
  * child, which has an alias: messages of several processes go there in one frame. */
@@ -404,7 +419,7 @@ static void long_continue(struct esi_outgoing *out, struct esi_long *l)
         out->longs_end = &out->longs;
     if (!l->has_begun) {
         size_t start = frame_begin(out), first = out->lent_count;
-        put_term(out, l->control, SIZE_MAX);
+        put_control(out, l->control);
         size_t lent = put_fragment(out, &l->encoder), before = out->used;
         frame_end(out, start, ESI_FRAME_FIRST, l->sequence, l->left, lent);
         for (size_t i = first; i < out->lent_count; i++)
@@ -452,9 +467,16 @@ static void outgoing_add(struct esi_outgoing *out, es_term control, es_term payl
 
 void esi_outgoing_add(struct esi_outgoing *out, es_term control, es_term payload, int64_t weight)
 {
-    es_term from = es_tuple_get(control, 2), to = es_tuple_get(control, 3);
-    if (!out->has_alternative && number_of(control) == ESI_CONTROL_ALTERNATIVE)
-        outgoing_add(out, es_lend(ES_TUPLE(ESI_CONTROL_ALIAS_SEND, from, to)), payload, weight);
+    const int64_t number = number_of(control);
+    es_term a = es_tuple_get(control, 1), b = es_tuple_get(control, 2), c = es_tuple_get(control, 3);
+    if (!out->has_alternative && number == ESI_CONTROL_ALTERNATIVE)
+        outgoing_add(out, es_lend(ES_TUPLE(ESI_CONTROL_ALIAS_SEND, b, c)), payload, weight);
+    else if (out->lacks_exit_payload && number == ESI_CONTROL_PAYLOAD_EXIT)
+        outgoing_add(out, es_lend(ES_TUPLE(ESI_CONTROL_EXIT, a, b, payload)), es_none(), weight);
+    else if (out->lacks_exit_payload && number == ESI_CONTROL_PAYLOAD_EXIT2)
+        outgoing_add(out, es_lend(ES_TUPLE(ESI_CONTROL_EXIT2, a, b, payload)), es_none(), weight);
+    else if (out->lacks_exit_payload && number == ESI_CONTROL_PAYLOAD_MONITOR_EXIT)
+        outgoing_add(out, es_lend(ES_TUPLE(ESI_CONTROL_MONITOR_EXIT, a, b, c, payload)), es_none(), weight);
     else
         outgoing_add(out, control, payload, weight);
 }

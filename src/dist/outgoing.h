@@ -28,6 +28,7 @@ struct esi_outgoing {
     } lents[ESI_OUTGOING_LENTS];
     size_t lent_count;
     bool has_atom_cache, has_fragments, has_alternative; /* what both nodes can do */
+    bool lacks_sender, lacks_exit_payload; /* the other node reads only the older forms, as erl_interface */
     struct esi_atom_cache *cache;
     const struct esi_alias *alias;       /* NULL, or that of an isolated child */
     struct esi_long *longs, **longs_end; /* the next fragment is of the first */

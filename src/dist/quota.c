@@ -42,10 +42,20 @@ uint32_t esi_quota_left(es_atom node)
     return left;
 }
 
+bool esi_quota_is_spent(es_atom node)
+{
+    uint32_t before = esi_uninterrupted_lock(&lock);
+    const struct user *user = user_of(node);
+    bool has_made = user && user->used > 0;
+    esi_uninterrupted_unlock(&lock, before);
+    return has_made && esi_quota_left(node) == 0;
+}
+
 void esi_quota_use(es_atom node, uint32_t count)
 {
     enum { MOST = ESI_ATOMS_A_NODE / 5 * 4 };
-    uint32_t before = esi_uninterrupted_lock(&lock), used = 0;
+    const uint32_t all = esi_atom_limit() / 2, most_of_all = all / 5 * 4;
+    uint32_t before = esi_uninterrupted_lock(&lock), used = 0, total = 0;
     struct user *user = user_of(node);
     if (!user && (user = esi_alloc(sizeof *user))) { /* without memory these do not count */
         *user = (struct user){.next = users, .node = node};
@@ -53,12 +63,16 @@ void esi_quota_use(es_atom node, uint32_t count)
     }
     if (user) {
         used = user->used += count;
-        used_by_all += count;
+        total = used_by_all += count;
     }
     esi_uninterrupted_unlock(&lock, before);
     if (used >= MOST && used - count < MOST)
         es_log(ES_LOG_WARNING, "%s has made %u of the %d atoms that a node may make here", es_atom_text(node),
                used, ESI_ATOMS_A_NODE);
+    if (total >= most_of_all && total - count < most_of_all)
+        es_log(ES_LOG_WARNING,
+               "all nodes together have made %u of the %u atoms that they may make here; %s has made %u",
+               total, all, es_atom_text(node), used);
 }
 
 void es_admit_node(es_atom node)

@@ -13,7 +13,10 @@ enum { ESI_ATOMS_A_NODE = 100000 };
 /* Returns how many atoms `node` may still make. */
 uint32_t esi_quota_left(es_atom node);
 
-/* `node` has made `count` atoms. Logs when it has made most of its number. */
+/* Is `node` refused? One that has made no atom is not, so that an operator can connect. */
+bool esi_quota_is_spent(es_atom node);
+
+/* `node` has made `count` atoms. Logs when it has made most of its number, or all nodes most of theirs. */
 void esi_quota_use(es_atom node, uint32_t count);
 
 #endif

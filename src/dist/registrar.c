@@ -42,8 +42,11 @@ static bool start_mapper(void)
     if (fd < 0)
         return false;
     mapper = es_spawn_link(esi_mapper_main, fd);
-    if (!es_pid_is_none(mapper) && es_fd_give((int)fd, mapper) == ES_OK)
+    if (!es_pid_is_none(mapper) && es_fd_give((int)fd, mapper) == ES_OK) {
+        es_log(ES_LOG_INFO, "no port mapper runs at port %d: this node is the port mapper of its host",
+               esi_epmd_port());
         return true;
+    }
     es_close((int)fd);
     return false;
 }

@@ -58,3 +58,12 @@ void esi_secret_bytes(void *out, size_t size)
     if (self)
         esi_leave();
 }
+
+uint32_t esi_creation_new(void)
+{
+    enum { LEAST = 4 }; /* 0 to 3 are those of old nodes */
+    uint32_t creation = 0;
+    while (creation < LEAST)
+        esi_secret_bytes(&creation, sizeof creation);
+    return creation;
+}

@@ -23,6 +23,7 @@ struct esi_self {
     bool is_hidden;
     bool only_messages; /* of other nodes */
     bool is_wide;       /* it listens at more than the loopback address */
+    int peer_port;      /* where all other nodes listen; 0: the port mapper tells it */
     int64_t busy_bytes; /* if more waits for a connection, senders wait, too */
     int64_t tick_ms;    /* a peer that is silent for this time is down */
 };
@@ -42,6 +43,9 @@ void esi_self_renew(void);
 
 /* Is this node in a cluster? If not, signals to other nodes have no effect. */
 extern _Atomic(bool) esi_is_member;
+
+/* Returns a random number for a life of a node that no port mapper numbers. As esi_secret_bytes(). */
+uint32_t esi_creation_new(void);
 
 /* Fills `out` with bytes that nobody can guess. Any thread, outside the runtime. */
 void esi_secret_bytes(void *out, size_t size);

@@ -39,7 +39,7 @@ class InFolder(unittest.TestCase):
 class Command(InFolder):
     def test_each_verb_is_listed_and_has_its_help(self) -> None:
         verbs = re.findall(r'^  (\w+) ', self.engset(0, 'help')[0], re.M)
-        self.assertEqual(verbs, 'certs contract load promote purge rollback run status test upgrade'.split())
+        self.assertEqual(verbs, 'admit certs contract load promote purge rollback run status test upgrade'.split())
         for verb in verbs:
             self.assertTrue(self.engset(0, verb, '--help')[0].startswith(f'Use:  engset {verb} '), verb)
 
@@ -68,17 +68,17 @@ class Node(InFolder):
 
     def test_each_verb_has_its_number_of_operands(self) -> None:
         for verb, least, most in (('status', 1, 1), ('load', 2, 2), ('upgrade', 2, 2), ('promote', 1, 2), ('rollback', 1, 1),
-                                  ('purge', 1, 2), ('run', 1, 1)):
+                                  ('purge', 1, 2), ('run', 1, 1), ('admit', 2, 2)):
             self.refuses(verb + ' a' * (least - 1), f'{verb} needs ')
             self.refuses(verb + ' a' * most + ' more', "'more' is one argument too many")
 
     def test_each_verb_has_its_own_options(self) -> None:
         change = ' dry-run extra timeout'
-        for verb, own in (('status', ''), ('load', ''), ('promote', ''), ('purge', ' kill'), ('rollback', change),
+        for verb, own in (('status', ''), ('load', ''), ('promote', ''), ('purge', ' kill'), ('rollback', change), ('admit', ''),
                           ('upgrade', change + ' again restart proxy steps step-seconds step-calls key random idle-seconds'),
                           ('run', ' version operator trial-seconds trial-reductions insecure-files set config')):
             listed = re.findall(r'^  --(\S+)', self.engset(0, verb, '--help')[0], re.M)
-            self.assertEqual(listed, ('name cookie-file certs insecure-cleartext' + own).split())
+            self.assertEqual(listed, ('name cookie-file certs insecure-cleartext' + ('' if verb == 'run' else ' port') + own).split())
         self.refuses('rollback --again', 'rollback has no option --again')
         self.refuses('status --name', '--name needs a value: NAME')
 

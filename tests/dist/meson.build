@@ -1,6 +1,6 @@
 module_tests = ['discover', 'exported', 'flood', 'flow', 'global', 'handshake', 'io', 'isolated', 'memory', 'odd', 'peer', 'secrets']
 module_tests += ['bytes', 'groups', 'isolated_signals', 'meeting', 'member', 'names', 'service', 'signals', 'tables', 'tools']
-module_tests += ['served']
+module_tests += ['admission', 'served']
 module_thread_tests = ['flow', 'peer']
 
 static_link = executable('static_link', 'static_link.c', link_with: libengset.get_static_lib(), dependencies: threads,
@@ -30,6 +30,7 @@ if openssl.found()
   erlang_programs += {'tls tls_test': [tls_node, 'c1@127.0.0.1']}
 endif
 module_tests += ['embedded', 'isolated_life', 'overload']
+fixed_node = executable('fixed_node', 'fixed_node.c', dependencies: engset_dep)
 # For scripts/cluster-soak.
 executable('soak_node', 'soak_node.c', dependencies: engset_dep)
 
@@ -50,6 +51,9 @@ foreach release, erlang : erlang_releases
       depends: contract_modules,
       suite: 'dist', env: test_env, timeout: 900)
   endforeach
+  test('dist/fixed_port/' + release, import('python').find_installation(),
+    args: [files('fixed_port.py'), fixed_node, engset_command, erlang],
+    depends: engset_node, suite: 'dist', env: test_env, timeout: 900)
   test('dist/beam_client/' + release, import('python').find_installation(),
     args: [files('beam_client.py'), meson.project_source_root(), erlang_node_static, erlang],
     suite: 'dist', env: test_env, timeout: 900)

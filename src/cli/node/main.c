@@ -2,13 +2,16 @@
 #include <engset.h>
 #include <limits.h>
 #include <stdio.h>
+#include <string.h>
 #include "cli/node/options.h"
 #include "cli/verb.h"
 #ifdef ESI_HAS_TLS
 #include <engset/tls.h>
 #endif
 
-enum { LEAVE_MS = 1000 };
+ES_ATOMS(engset, admit_node, not_refused);
+
+enum { LEAVE_MS = 1000, ADMIT_MS = 20000 };
 
 static struct esi_wish wish;
 static int status = ESI_FAILED;
@@ -49,12 +52,35 @@ static void say(const char *line, void *unused)
     print_line(stdout, "", line);
 }
 
+static es_err admit(void)
+{
+    es_atom node;
+    es_term answer = es_none();
+    char text[200] = "no answer";
+    es_err error = es_atom_make(wish.node, strlen(wish.node), &node);
+    if (error != ES_OK)
+        return error;
+    error = es_rpc(node, engset, admit_node, ES_LIST(wish.admitted), ADMIT_MS, &answer);
+    if (error == ES_OK && es_is(answer, es_am_ok)) {
+        print_line(stdout, wish.admitted, " is admitted again");
+        return ES_OK;
+    }
+    if (es_match(answer, ES_TUPLE(es_am_error, not_refused)))
+        return es_fail(ES_EINVAL, "%s does not refuse %s", wish.node, wish.admitted);
+    if (es_match(answer, ES_TUPLE(es_am_error, es_am_connected)))
+        return es_fail(ES_EBUSY, "%s is still connected to %s", wish.admitted, wish.node);
+    if (!es_is_none(answer))
+        es_print(text, sizeof text, answer);
+    return es_fail(ES_ECLOSED, "%s has not admitted %s: %s", wish.node, wish.admitted, text);
+}
+
 static void give_command(void *unused)
 {
     (void)unused;
     wish.join.hidden = true;
     wish.command.say = say;
-    if (node_join(wish.name, &wish.join) == ES_OK && es_release_do(&wish.command) == ES_OK)
+    if (node_join(wish.name, &wish.join) == ES_OK &&
+        (wish.admitted ? admit() : es_release_do(&wish.command)) == ES_OK)
         status = ESI_DONE;
     else
         print_line(stderr, "error: ", es_last_detail());

@@ -10,7 +10,7 @@
 #include <unistd.h>
 #include "cli/verb.h"
 
-enum { RUN = ES_RELEASE_PURGE + 1, VERBS };
+enum { RUN = ES_RELEASE_PURGE + 1, ADMIT, VERBS };
 #define OF(verb) (1u << (verb))
 #define CHANGES  (OF(ES_RELEASE_UPGRADE) | OF(ES_RELEASE_ROLLBACK))
 #define UPGRADE  OF(ES_RELEASE_UPGRADE)
@@ -47,6 +47,10 @@ static const struct {
          "  cc -o release/1/app.so app.c $(pkg-config --cflags --libs engset-module)\n"
          "  (cd release/1 && sha256sum app.so > SHA256SUMS)",
          1, 1},
+    [ADMIT] = {"admit", "NODE PEER",
+               "Lets NODE take connections of PEER again, which it refuses since PEER has sent too many new\n"
+               "atoms. The atoms stay, and PEER may send as many again.",
+               2, 2},
 };
 
 enum option {
@@ -54,6 +58,7 @@ enum option {
     COOKIE_FILE,
     CERTS,
     CLEARTEXT,
+    PORT,
     VERSION,
     OPERATOR,
     TRIAL,
@@ -86,6 +91,7 @@ static const struct {
     [COOKIE_FILE] = {"--cookie-file", "FILE", ALL, "the cluster's cookie (~/.erlang.cookie)"},
     [CERTS] = {"--certs", "FOLDER", ALL, "encrypts, with the files that engset certs has made for NAME"},
     [CLEARTEXT] = {"--insecure-cleartext", NULL, ALL, "lets other hosts connect without encryption"},
+    [PORT] = {"--port", "N", ALL & ~OF(RUN), "where NODE listens, if it has no port mapper"},
     [VERSION] = {"--version", "VERSION", OF(RUN),
                  "the version for the very first start, if there are several"},
     [OPERATOR] = {"--operator", "NODE", OF(RUN),
@@ -194,6 +200,7 @@ static void take_option(enum option option, const char *value, struct esi_wish *
     case COOKIE_FILE:      w->join.cookie_file = value; break;
     case CERTS:            w->certs = value; break;
     case CLEARTEXT:        w->join.insecure_cleartext = true; break;
+    case PORT:             w->join.peer_port = scaled(option, value, 1) < INT_MAX ? (int)scaled(option, value, 1) : INT_MAX; break;
     case VERSION:          w->release.version = value; break;
     case OPERATOR:         add_operator(value, w); break;
     case TRIAL:            w->release.trial_ms = strcmp(value, "never") == 0 ? ES_INFINITY : scaled(option, value, 1000); break;
@@ -290,6 +297,10 @@ void esi_wish_read(int argc, char **argv, struct esi_wish *w)
     w->command.verb = (es_release_verb)verb;
     w->command.node = w->is_run ? NULL : whole_name(operands[0], w->node);
     w->command.version = operands[1];
+    if (verb == ADMIT && operands[1]) {
+        static char peer[ESI_NODE_TEXT];
+        w->admitted = whole_name(operands[1], peer);
+    }
     if (!*w->name)
         choose_name(w);
 }

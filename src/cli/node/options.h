@@ -1,4 +1,5 @@
-/* cli/node/options.h - the command line of the verbs run, load, upgrade, status, promote, rollback and purge. */
+/* cli/node/options.h - the command line of the verbs run, load, upgrade, status, promote, rollback, purge
+ * and admit. */
 #ifndef CLI_NODE_OPTIONS_H
 #define CLI_NODE_OPTIONS_H
 
@@ -8,6 +9,7 @@ enum { ESI_NODE_TEXT = 256, ESI_LIST_MOST = 64 };
 
 struct esi_wish {
     bool is_run;
+    const char *admitted;       /* of admit: the refused node */
     es_release_options release; /* of run */
     es_args settings;           /* of run: --set and --config, behind the program's name */
     es_release_command command; /* of the others */

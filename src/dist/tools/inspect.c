@@ -1,4 +1,4 @@
-/* inspect.c - the functions of Erlang's modules sys and supervisor that only read, for other nodes to call. */
+/* inspect.c - the functions of the modules sys and supervisor that only read, for other nodes to call. */
 #include <engset/call.h>
 #include <engset/cluster.h>
 #include <engset/match.h>
