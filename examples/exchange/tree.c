@@ -144,20 +144,19 @@ static es_answer open_office(es_supervisor_spec *spec, es_term args)
     ES_START(supervisor), .type = ES_CHILD_SUPERVISOR, \
                           .backoff = {.first_ms = 5, .max_ms = 500, .reset_ms = 1000}
 
-/* What grows with the calls needs much memory to start. While there is none, it must not use up the root's
- * restarts. For the same reason the directory is no child of `front`: it takes a second to start with 50,000
- * calls. */
-#define A_TABLE(server, name_) \
+/* While there is no memory, a start fails again and again: that must not use up the root's restarts. The
+ * directory is no child of `front`, since it takes a second to start with 25,000 calls. */
+#define A_SERVER(server, name_) \
     ES_START(server, .name = (name_)), .backoff = {.first_ms = 1, .max_ms = 500, .reset_ms = 1000}
 
 ES_SUPERVISOR(exchange_root, .intensity = OFTEN, .period_s = WITHIN_S, .init = open_office,
-              ES_CHILDREN({.id = "keeper", A_TABLE(keeper_server, "keeper")},
-                          {.id = "journal", ES_START(journal_server, .name = "journal")},
-                          {.id = "records", ES_START(records_server, .name = "records")},
-                          {.id = "board", ES_START(board_server, .name = "board")},
+              ES_CHILDREN({.id = "keeper", A_SERVER(keeper_server, "keeper")},
+                          {.id = "journal", A_SERVER(journal_server, "journal")},
+                          {.id = "records", A_SERVER(records_server, "records")},
+                          {.id = "board", A_SERVER(board_server, "board")},
                           {.id = "farewells", A_SUPERVISOR(farewells_supervisor), .name = "farewells"},
                           {.id = "calls", A_SUPERVISOR(calls_supervisor)},
-                          {.id = "directory", A_TABLE(directory_server, "directory")},
+                          {.id = "directory", A_SERVER(directory_server, "directory")},
                           {.id = "front", A_SUPERVISOR(front_supervisor)}));
 
 /* ---- its end ---- */

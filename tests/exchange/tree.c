@@ -10,7 +10,7 @@
 #include "story.h"
 
 ES_ATOMS(port, uas_port, quiet, find, fetch, crash, farewells, keeper, journal, board, registrar, directory,
-         router, listener, noted, shut);
+         router, listener, noted, shut, records);
 ES_ATOM(log_, "log");
 ES_ATOM(named_exchange, "exchange");
 
@@ -332,6 +332,28 @@ REAL_STORY(the_front_and_the_board_start_while_the_keeper_does_not_answer, 1, ""
     close_exchange();
 }
 
+/* A start fails as long as the test has the child's name, as it does while there is no memory. */
+REAL_STORY(the_root_outlasts_a_child_that_cannot_start_for_a_moment, 1, "")
+{
+    const es_atom names[] = {keeper, journal, records, board, directory};
+    open_exchange();
+    const es_pid root = es_whereis(named_exchange);
+    for (size_t i = 0; i < sizeof names / sizeof *names && EXPECT(es_is_alive(root)); i++) {
+        es_child_counts counts = {0};
+        EXPECT(es_suspend(root) == ES_OK);
+        kill_and_await(es_whereis(names[i]));
+        while (es_register(names[i], es_self()) != ES_OK)
+            es_sleep(1);
+        EXPECT(es_resume(root) == ES_OK);
+        es_sleep(30);
+        EXPECT(es_unregister(names[i]) == ES_OK);
+        while (es_count_children(root, &counts) == ES_OK && counts.active < counts.specs)
+            es_sleep(1);
+    }
+    if (EXPECT(es_is_alive(root)))
+        close_exchange();
+}
+
 /* ------------------------------------------------------------ overload */
 
 /* A REGISTER and many INVITEs have waited for the router for a second. */
@@ -373,6 +395,7 @@ int main(void)
         cmocka_unit_test(no_line_is_lost_with_the_journal),
         cmocka_unit_test(a_process_that_is_killed_comes_back_and_calls_go_on),
         cmocka_unit_test(the_front_and_the_board_start_while_the_keeper_does_not_answer),
+        cmocka_unit_test(the_root_outlasts_a_child_that_cannot_start_for_a_moment),
         cmocka_unit_test(an_exchange_that_is_behind_drops_new_calls_and_nothing_else),
     };
     int failed = fd < 0 ? 1 : cmocka_run_group_tests(tests, NULL, NULL);
