@@ -143,11 +143,13 @@ class Soak:
     def inject(self) -> None:
         run, supervisor_ms, connection_ms = self.run, min(2000, round(self.seconds * 100)), min(10000, round(self.seconds * 250))
         run.faults_begin = time.time()
+        self.stage.watch_nodes()
         self.stage.ask(f'{{faults, {self.options.crashes}, {supervisor_ms}, {connection_ms}}}')
         threads = [self.in_thread(self.kill_nodes), self.in_thread(self.press_nodes)]
         threads += [self.in_thread(self.change_versions, node) for node in self.stage.nodes]
         while time.time() < run.faults_begin + self.seconds or any(thread.is_alive() for thread in threads):
             self.wait(0.2)
+            self.stage.watch_nodes()
             run.up.append(self.telephones.up)
             if self.failures:
                 raise self.failures[0]
@@ -209,7 +211,8 @@ class Soak:
         unrelated = self.judge_calls()
         stage.end_callers()
         (stage.folder / 'hurt').write_text(''.join(f'{call_id} {cause}\n' for call_id, cause in run.hurt.items()))
-        checks = {'all three nodes are connected again':
+        checks = {'no node has ended by itself': not any(node.own_ends for node in stage.nodes),
+                  'all three nodes are connected again':
                   self.holds('they are', lambda: all(stage.figures(node).known_nodes == 2 for node in stage.nodes)),
                   'the nodes have no more descriptors than at first':
                   self.holds('they have', lambda: all(stage.figures(node).descriptors <= idle.descriptors

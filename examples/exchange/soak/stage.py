@@ -117,7 +117,8 @@ class Node:
     port: int
     lives: list[Life] = field(default_factory=list)
     pressed: list[tuple[str, float, float]] = field(default_factory=list)  # what was short, from when, until when
-    lock: threading.Lock = field(default_factory=threading.Lock)  # held for a kill, or for pressure
+    own_ends: int = 0  # how often it has ended without a kill
+    lock: threading.RLock = field(default_factory=threading.RLock)  # held for a kill, or for pressure
 
     @property
     def process(self) -> subprocess.Popen[bytes]:
@@ -233,9 +234,8 @@ class Stage:
     def kill(self, node: Node) -> None:
         """Kills the node by SIGKILL, and starts it again at once."""
         with node.lock:
-            self.check()
             life = node.lives[-1]
-            del self.needed[node.name]
+            node.own_ends += life.process.poll() is not None
             life.killed_at = time.time()
             life.process.kill()
             life.process.wait()
@@ -244,16 +244,27 @@ class Stage:
             for sign, call_id in re.findall(r'^\w+ ([+-]) dialog (\S+).*\n', store, re.MULTILINE):
                 (life.saved.add if sign == '+' else life.saved.discard)(call_id)
             self.figures(node)
+            del self.needed[node.name]
+
+    def watch_nodes(self) -> None:
+        """Starts the nodes again that have ended by themselves. From the first call on, such an end does not end the run."""
+        for node in self.nodes:
+            if node.lock.acquire(blocking=False):
+                self.needed.pop(node.name, None)
+                if node.process.poll() is not None:
+                    self.kill(node)
+                node.lock.release()
 
     def press(self, node: Node, what: str, seconds: float) -> None:
         """For that time the node gets no more `memory` from the kernel, or no new `descriptors`."""
         kind, low = (resource.RLIMIT_DATA, 1) if what == 'memory' else (resource.RLIMIT_NOFILE, 3)
         with node.lock:
+            if node.process.poll() is not None:
+                return
             begun = time.time()
             before = resource.prlimit(node.process.pid, kind)
             resource.prlimit(node.process.pid, kind, (low, before[1]))
             time.sleep(seconds)
-            self.check()
             resource.prlimit(node.process.pid, kind, before)
             node.pressed.append((what, begun, time.time()))
 
