@@ -51,8 +51,8 @@ endforeach
 exchange_soak_node = executable('exchange_soak_node', 'soak/node.c', 'victims.c', 'common.c', 'bugs.c',
   dependencies: [engset_dep, engset_tls_dep, exchange_protocol])
 
-# Telephones call through it while processes crash and are killed, and while memory is short. Alone, since times are judged,
-# too; and first, so that nothing waits for the tests beside it.
+# Telephones call through it while processes crash and are killed, and while memory is short. Alone, since the faults come by
+# the clock, and each kind must have come; and first, so that nothing waits for the tests beside it.
 exchange_sipp = find_program('sipp', required: false)
 if exchange_sipp.found() and not example_is_sanitized and is_variable('exchange_pressed')
   is_long = get_option('rounds') == 1

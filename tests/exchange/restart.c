@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
+#include "bugs.h"
 #include "exchange.h"
 #include "passwords.h"
 #include "registrar.h"
@@ -18,7 +19,7 @@
 #include "store.h"
 #include "story.h"
 
-ES_ATOMS(port, quiet, folder, directory, old_calls, find, node, neighbours);
+ES_ATOMS(port, quiet, folder, directory, old_calls, find, node, neighbours, crash);
 ES_ATOM(log_, "log");
 
 static char office[] = "/tmp/exchange-restart-XXXXXX";
@@ -30,13 +31,18 @@ static const char *path_of(const char *name)
     return path;
 }
 
-static void open_exchange(void)
+static void open_exchange_in(const char *in_folder, const char *journal)
 {
     EXPECT(es_application_set_env("exchange", port, 0) == ES_OK);
     EXPECT(es_application_set_env("exchange", quiet, true) == ES_OK);
-    EXPECT(es_application_set_env("exchange", log_, path_of("journal")) == ES_OK);
-    EXPECT(es_application_set_env("exchange", folder, office) == ES_OK);
+    EXPECT(es_application_set_env("exchange", log_, journal) == ES_OK);
+    EXPECT(es_application_set_env("exchange", folder, in_folder) == ES_OK);
     EXPECT(es_application_start("exchange", ES_START_TEMPORARY, ES_INFINITY, NULL) == ES_OK);
+}
+
+static void open_exchange(void)
+{
+    open_exchange_in(office, path_of("journal"));
 }
 
 static void close_exchange(void)
@@ -231,11 +237,9 @@ static void hangs_up(struct phone *a, struct phone *b, int number, const char *t
     answers(b, "200 OK");
 }
 
-/* Anna calls bob. Returns the content of the disk during the call, and in `to` the To of her requests. */
-static es_term store_during_a_call(struct phone *a, struct phone *b, char to[static 400])
+/* Anna calls bob. `to` gets the To of her requests. */
+static void connects(struct phone *a, struct phone *b, char to[static 400])
 {
-    es_term store = es_none();
-    es_bin bytes = es_bytes("", 0);
     registers(b, "bob", 3600, "");
     EXPECT(hears(b, "SIP/2.0 200 "));
     calls(a, "anna", 1, "");
@@ -247,6 +251,14 @@ static es_term store_during_a_call(struct phone *a, struct phone *b, char to[sta
     heard(a, "To:", to);
     says_in_call(a, "ACK", 1, to);
     EXPECT(hears(b, "ACK "));
+}
+
+/* As connects(). Returns the content of the disk during the call. */
+static es_term store_during_a_call(struct phone *a, struct phone *b, char to[static 400])
+{
+    es_term store = es_none();
+    es_bin bytes = es_bytes("", 0);
+    connects(a, b, to);
     while (!memmem(bytes.data, bytes.size, " in 1", 5) || !memmem(bytes.data, bytes.size, " out 1", 6)) {
         es_drop(store);
         es_sleep(1);
@@ -320,6 +332,30 @@ REAL_STORY(restarted_processes_neither_copy_nor_write_the_dialogs_that_are_up, 1
     EXPECT(es_file_read_all(path_of("store"), &after) == ES_OK && es_get_bin(after, &bytes_after));
     EXPECT(!memmem((const char *)bytes_after.data + bytes.size, bytes_after.size - bytes.size, "dialog", 6));
     hangs_up(&a, &b, 2, to);
+    close_exchange();
+}
+
+/* The clock is simulated, so the time does not depend on the machine. */
+SIMULATED_STORY(both_telephones_of_a_crashed_call_are_released_within_a_second, "")
+{
+    char to[400];
+    es_pid all[3];
+    open_exchange_in("", "/dev/null");
+    for (int victim = 0; victim < 3; victim++) {
+        struct phone a = new_phone(), b = new_phone();
+        connects(&a, &b, to);
+        es_sleep(1000); /* the caller's ACK has arrived */
+        EXPECT(es_members(exchange_calls, all, 1) == 1 && es_members(exchange_legs, all + 1, 2) == 2);
+        const int64_t crashed_ms = exchange_now_ms();
+        es_send(all[victim], ES_TUPLE(crash, (int)BUG_ABORT));
+        EXPECT(hears(&a, "BYE ") && hears(&b, "BYE ") && exchange_now_ms() - crashed_ms < 1000);
+        answers(&a, "200 OK");
+        answers(&b, "200 OK");
+        es_sleep(1000 + leg_times_standard.t4_ms); /* they linger for that time */
+        EXPECT(es_members(exchange_legs, NULL, 0) == 0);
+        registers(&b, "bob", 0, "");
+        EXPECT(hears(&b, "SIP/2.0 200 "));
+    }
     close_exchange();
 }
 
@@ -485,6 +521,7 @@ int main(void)
         cmocka_unit_test(a_full_disk_stops_no_telephone_and_what_was_not_written_is_written_later),
         cmocka_unit_test(a_call_of_before_a_restart_ends_for_both_when_one_hangs_up),
         cmocka_unit_test(restarted_processes_neither_copy_nor_write_the_dialogs_that_are_up),
+        cmocka_unit_test(both_telephones_of_a_crashed_call_are_released_within_a_second),
         cmocka_unit_test(a_call_that_crashed_while_there_was_no_directory_ends_for_both_when_one_hangs_up),
         cmocka_unit_test(a_transferred_call_outlives_a_restart_unless_it_is_older_than_a_call_may_be),
         cmocka_unit_test(the_goodbye_of_an_old_call_is_not_repeated_when_it_is_answered),

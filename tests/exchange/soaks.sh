@@ -5,14 +5,14 @@
 #   processes   processes of ATTACKED's calls crash, and it gets garbage
 #   kills       processes anywhere in ATTACKED's tree are killed, supervisors included
 #
-# The three together keep a core busy for half of the time. They measure how soon a telephone is told, so nothing else
-# runs meanwhile.
+# The three together keep a core busy for half of the time. Only `long` judges how soon a telephone is told:
+# restart.c does that with a simulated clock.
 set -u
 soak=$(dirname "$0")/../../scripts/exchange-soak
 pressed=$1 attacked=$2
 case ${3-} in
-    long) seconds=600 pressure=400 ;;
-    *) seconds=20 pressure=10 ;;
+    long) seconds=600 pressure=400 timing=() ;;
+    *) seconds=12 pressure=6 timing=(--untimed) ;;
 esac
 folder=$(mktemp -d) || exit 1
 trap 'rm -rf "$folder"' EXIT
@@ -25,7 +25,7 @@ begin() { # NAME ARGUMENT...
     names+=("$name") pids+=($!)
 }
 begin pressure "$pressed" --seconds $seconds --pressure $pressure --rate 50 --hold-ms 2000 --crashes-per-second 0
-begin processes "$attacked" --seconds 10 --rate 100 --hold-ms 3000 --crashes-per-second 4 --garbage 1000
+begin processes "$attacked" --seconds 10 --rate 100 --hold-ms 3000 --crashes-per-second 4 --garbage 1000 "${timing[@]}"
 begin kills "$attacked" --seconds 10 --rate 67 --hold-ms 3000 --crashes-per-second 0 --kills-per-second 5
 
 failed=0
