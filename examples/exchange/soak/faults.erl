@@ -55,8 +55,9 @@ figures(Node) ->
     {Calls, Legs, Processes, Timers, erpc:call(Node, erlang, system_info, [atom_count], ?ASK_MS),
      length(erpc:call(Node, erlang, nodes, [], ?ASK_MS))}.
 
+%% A node lists all its calls to choose victims, and no call begins or ends meanwhile. So it chooses many at once.
 inject([One, Two] = Nodes, Crashes, SupervisorMs, ConnectionMs) ->
-    [in_turn(500, [{Node, crash, [Crashes div 2, 1000]} || Node <- Nodes]),
+    [in_turn(SupervisorMs, [{Node, crash, [max(1, Crashes * SupervisorMs div 1000), 2 * SupervisorMs]} || Node <- Nodes]),
      in_turn(SupervisorMs, [{Node, kill, [Kind]} || Kind <- [partition, front, farewells], Node <- Nodes]),
      in_turn(ConnectionMs, [{One, cut, [Two]}, {One, cut, [node()]}, {Two, cut, [node()]}])].
 

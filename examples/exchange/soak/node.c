@@ -12,7 +12,7 @@
 
 ES_ATOMS(killed, cut, joined, partition, front, listener, erlang, node, hangup, wall_us);
 
-enum { VICTIMS_MAX = 64, JOIN_MS = 1000, JOIN_TRIES = 1000, HANGUPS_A_PAUSE = 10 };
+enum { VICTIMS_MAX = 256, JOIN_MS = 1000, JOIN_TRIES = 1000, HANGUPS_A_PAUSE = 10 };
 
 /* Makes this program load libengset-tls: a module's copy does not find that library in a build folder. */
 __attribute__((used)) static __typeof__(es_tls_node_join) *const needs_tls = es_tls_node_join;
@@ -30,7 +30,9 @@ static es_term soak_crash(es_term arguments)
     for (int i = 0; i < count; i++) {
         const int64_t left_ms = begun_ms + i * within_ms / count - exchange_now_ms();
         es_sleep(left_ms > 0 ? left_ms : 0);
-        victim_crash(victims[i], &bag);
+        es_info info;
+        if (es_process_info(victims[i], &info))
+            victim_crash(victims[i], &bag);
     }
     return es_none();
 }
