@@ -40,8 +40,9 @@ void exchange_join(es_atom group)
 es_pid *exchange_members(es_atom group, int64_t *count)
 {
     enum { SLACK = 64 }; /* more may join before we look again */
-    for (;;) {
-        int64_t room = es_members(group, NULL, 0) + SLACK;
+    es_node_info node;   /* to count the members would take as long as to list them */
+    es_node_info_get(&node);
+    for (int64_t room = node.processes + SLACK;; room = *count + SLACK) {
         es_pid *pids = es_alloc((size_t)room * sizeof *pids);
         *count = es_members(group, pids, room);
         if (*count <= room)
