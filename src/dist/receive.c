@@ -15,9 +15,9 @@
 #include "dist/io/leader.h"
 #include "dist/isolated/isolated.h"
 #include "dist/protocol.h"
+#include "dist/restricted.h"
 #include "dist/spawn.h"
 #include "dist/write.h"
-#include "proc/mailbox/block.h"
 #include "proc/mailbox/block.h"
 #include "proc/mailbox/send.h"
 #include "proc/node/hooks.h"
@@ -77,7 +77,7 @@ static const char *deliver(struct esi_peer *peer, uint64_t to, uint64_t alias, b
     error = block ? esi_decode(&decoder, payload.bytes, block->words + before, &block->offheap, &block->term)
                   : ES_ENOMEM;
     peer->new_atoms = decoder.new_atoms;
-    if (error == ES_OK) {
+    if (error == ES_OK && !esi_is_restricted(block->term)) {
         block->tag = esi_term_tag(block->term);
         if (alias)
             esi_send_to_alias(to, alias, block, has_priority);

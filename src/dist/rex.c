@@ -10,6 +10,7 @@
 #include "dist/export.h"
 #include "dist/io/leader.h"
 #include "dist/rex.h"
+#include "dist/restricted.h"
 #include "proc/node/hooks.h"
 #include "term/atom.h"
 #include "term/compare.h"
@@ -43,7 +44,7 @@ static void start(struct job **jobs, es_term from, es_term request)
     if (!es_match(request, ES_TUPLE(call, &module, &function, &arguments, &leader)) &&
         !es_match(request, ES_TUPLE(block_call, &module, &function, &arguments, &leader)))
         return;
-    if (!esi_caller_may_change(from)) {
+    if (esi_far_only_messages) {
         ESI_RETRY(es_reply_to(from, ES_TUPLE(badrpc, notsup)));
         return;
     }
@@ -85,7 +86,7 @@ static bool pass_on(es_pid asker, es_atom name, es_literal message)
     es_pid pid = es_whereis(name);
     if (es_pid_is_none(pid))
         ESI_RETRY(es_send(asker, ES_TUPLE(rex, esi_node_name(), ES_TUPLE(nonexisting_name, name))));
-    else
+    else if (!esi_is_restricted(es_lend(message)))
         ESI_RETRY(es_send(pid, message));
     return !es_pid_is_none(pid);
 }

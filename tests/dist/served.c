@@ -111,6 +111,31 @@ STORY(a_node_for_messages_keeps_its_leaders_and_runs_no_function, "SEC-08")
     EXPECT(es_node_leave(1000) == ES_OK);
 }
 
+STORY(a_node_for_messages_drops_what_pretends_to_come_from_itself, "SEC-08")
+{
+    const es_pid self = es_self();
+    const es_literal forged[] = {ES_TUPLE(es_am_system, ES_TUPLE(self, 1), es_am_suspend),
+                                 ES_TUPLE(es_am_system, ES_TUPLE(hello, 1), es_am_suspend),
+                                 ES_TUPLE(es_am_gen_call, ES_TUPLE(self, 1), stop),
+                                 ES_TUPLE(es_am_EXIT, self, stop)};
+    const es_literal honest = ES_TUPLE(es_am_gen_call, ES_TUPLE(pid_there(), 1), hello);
+    EXPECT(es_register(box, self) == ES_OK);
+    EXPECT(es_node_join("node@127.0.0.1", &(es_join_options){.cookie = "secret", .messages_only = true}) ==
+           ES_OK);
+    int fd = meet("peer@127.0.0.1", "secret");
+    for (size_t i = 0; i < sizeof forged / sizeof forged[0]; i++) {
+        write_control(fd, ES_TUPLE(6, pid_there(), hello, box), forged[i]);
+        tell_rex(fd, ES_TUPLE(sbcast, box, forged[i]));
+    }
+    tell_rex(fd, ES_TUPLE(sbcast, box, honest)); /* it comes after all others */
+    es_term first;
+    es_receive
+        es_case(&first)
+            EXPECT(es_match(first, honest));
+    es_close(fd);
+    EXPECT(es_node_leave(1000) == ES_OK);
+}
+
 /* ---- rex ---- */
 
 STORY(rex_passes_messages_on_and_prints_to_its_caller, "")
@@ -195,6 +220,7 @@ int main(void)
         cmocka_unit_test(an_exit_signal_with_a_token_has_its_reason),
         cmocka_unit_test(another_node_sets_the_group_leader_of_a_process),
         cmocka_unit_test(a_node_for_messages_keeps_its_leaders_and_runs_no_function),
+        cmocka_unit_test(a_node_for_messages_drops_what_pretends_to_come_from_itself),
         cmocka_unit_test(rex_passes_messages_on_and_prints_to_its_caller),
         cmocka_unit_test(nodes_clocks_and_modules_are_told),
         cmocka_unit_test(servers_and_supervisors_are_read_but_not_changed),

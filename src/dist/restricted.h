@@ -1,0 +1,24 @@
+/* dist/restricted.h - which messages a node for messages only refuses: es_join_options.messages_only. */
+#ifndef DIST_RESTRICTED_H
+#define DIST_RESTRICTED_H
+
+#include <engset/match.h>
+#include "proc/node/hooks.h"
+
+/* Is `message`, which comes from another node, dropped? Supervisors, `sys` and rex decide by the caller that a
+ * request names, so it may not name a process of this node. Nor may a message pretend to be an exit signal. */
+static inline bool esi_is_restricted(es_term message)
+{
+    es_pid caller;
+    /* relaxed: it is set before the node has a connection. */
+    if (__builtin_expect(!atomic_load_explicit(&esi_far_only_messages, memory_order_relaxed), 1))
+        return false;
+    es_term first = es_tuple_get(message, 0);
+    if (es_tuple_size(message) != 3)
+        return false;
+    if (!es_is(first, es_am_system) && !es_is(first, es_am_gen_call))
+        return es_is(first, es_am_EXIT);
+    return !es_get_pid(es_tuple_get(es_tuple_get(message, 1), 0), &caller) || !caller.node;
+}
+
+#endif
