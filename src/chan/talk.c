@@ -137,6 +137,11 @@ void esi_talk_new(const struct es_contract *contract, void **client, void **serv
     esi_leave_here();
 }
 
+void *esi_given(void *moved)
+{
+    return moved;
+}
+
 /* Why the message cannot go to another node; NULL: it can. */
 static const char *bound_here(const struct es_contract_message *type, void *message)
 {

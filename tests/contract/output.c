@@ -212,6 +212,7 @@ static void test_the_compiler_is_told_what_each_function_takes(void **state)
     has("t_server_A_on_TIMEOUT *on_TIMEOUT) ESI_TAKES(1) __attribute__((nonnull(3, 4, 5, 6)));");
     has("t_client_A_close(t_client_A *s) ESI_TAKES(1);");
     has("t_client_A_ENDS_ __attribute__((malloc(t_client_A_close, 1), malloc(es_chan_give, 2), "
+        "malloc(esi_given, 1), "
         "malloc(t_client_A_send_Ask, 1), malloc(t_client_A_send_Bye, 1)))");
     has("malloc(t_client_B_take_, 1)");
     has("t_client_A_send_Ask t_client_B_ENDS_;");

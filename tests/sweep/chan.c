@@ -279,6 +279,11 @@ SWEEP(es_peer_reason, 0)
     es_drop(TRY(es_peer_reason()));
 }
 
+SWEEP(esi_given, TAKES_NOTHING)
+{
+    EXPECT(TRY(esi_given(NULL)) == NULL);
+}
+
 SWEEP(esi_talk_knows, TAKES_NOTHING)
 {
     void *server, *client = new_talk(&server);

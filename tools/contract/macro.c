@@ -36,6 +36,11 @@ void esi_macro_put_variable(struct esi_macro *macro, const char *name, const cha
 void esi_macro_put_case(struct esi_macro *macro, const char *number, const char *name, const char *next)
 {
     ESI_MACRO_LINE(macro, "    case %s:", number);
+    esi_macro_put_jump(macro, name, next);
+}
+
+void esi_macro_put_jump(struct esi_macro *macro, const char *name, const char *next)
+{
     if (next)
         ESI_MACRO_LINE(macro, "        es_next_%s = %s_next_(es_next);", name, next);
     ESI_MACRO_LINE(macro, "        goto es_on_%s%s;", name, next ? "_and_next" : "");

@@ -26,4 +26,7 @@ void esi_macro_put_variable(struct esi_macro *macro, const char *name, const cha
 /* Goes to a handler in the case `number`. */
 void esi_macro_put_case(struct esi_macro *macro, const char *number, const char *name, const char *next);
 
+/* The same without the label of the case. */
+void esi_macro_put_jump(struct esi_macro *macro, const char *name, const char *next);
+
 #endif

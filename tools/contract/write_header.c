@@ -238,6 +238,79 @@ static void put_recv_macro(FILE *to, const struct esi_contract *contract, int si
     fputs("    {\n\n", to);
 }
 
+/* gcc follows one argument of a function: that is the first object of a message. Returns its number, or that of
+ * the fields if there is none. */
+static unsigned first_object(const struct esi_message *message)
+{
+    unsigned i = 0;
+    while (i < message->field_count && message->fields[i].type.kind != ESI_TYPE_OBJECT)
+        i++;
+    return i;
+}
+
+/* A macro passes each other moved pointer through esi_given(). An inline function cannot do that: without
+ * optimization gcc does not trace its parameter back to the caller's variable. */
+static bool is_given_by_macro(const struct esi_message *message, unsigned field)
+{
+    return esi_is_moved_pointer(&message->fields[field].type) && field != first_object(message);
+}
+
+/* The sizeof checks the type. The call is no macro of the library: gcc says nothing about one in a system header. */
+static void put_gift(struct esi_macro *macro, const char *type, const char *argument)
+{
+    esi_macro_end_line(macro);
+    esi_macro_put(macro, "        ((void)sizeof((%s *){%s}), esi_given(%s))", type, argument, argument);
+}
+
+enum arguments { AS_PARAMETERS, AS_VALUES, AS_GIFTS };
+
+/* The arguments of a message in a macro, each behind a comma. As few as possible have a name, since a compound
+ * literal in such a place needs parentheses. */
+static void put_arguments(struct esi_macro *macro, const struct esi_message *message, enum arguments how)
+{
+    unsigned named = message->field_count;
+    while (named && !is_given_by_macro(message, named - 1))
+        named--;
+    for (unsigned i = 0; i < named; i++) {
+        char name[16];
+        snprintf(name, sizeof name, "es_%u", i);
+        esi_macro_put(macro, ", ");
+        if (how == AS_GIFTS && is_given_by_macro(message, i))
+            put_gift(macro, esi_c_type(&message->fields[i].type).text, name);
+        else
+            esi_macro_put(macro, "%s", name);
+    }
+    if (named < message->field_count)
+        esi_macro_put(macro, ", %s", how == AS_PARAMETERS ? "..." : "__VA_ARGS__");
+}
+
+/* The middle of a macro whose message moves pointers: they are given away only on the way to SENT. */
+static void put_try_to_move(struct esi_macro *macro, const char *here, const struct esi_message *message,
+                            const char *next)
+{
+    ESI_MACRO_LINE(macro, "    void *es_next = %s_take_(s);", here);
+    ESI_MACRO_LINE(macro, "    switch ((int)%s_may_%s_(es_next)) {", here, message->name.text);
+    ESI_MACRO_LINE(macro, "    case 1:");
+    esi_macro_put(macro, "        (void)%s_try_%s_(es_next, &es_next", here, message->name.text);
+    put_arguments(macro, message, AS_GIFTS);
+    ESI_MACRO_LINE(macro, ");");
+    esi_macro_put_jump(macro, "SENT", next);
+    ESI_MACRO_LINE(macro, "    default:");
+    esi_macro_put(macro, "        esi_not_sent(0");
+    put_arguments(macro, message, AS_VALUES);
+    ESI_MACRO_LINE(macro, ");");
+}
+
+static void put_try(struct esi_macro *macro, const char *here, const struct esi_message *message,
+                    const char *next)
+{
+    ESI_MACRO_LINE(macro, "    void *es_next = NULL;");
+    ESI_MACRO_LINE(macro, "    switch (%s_try_%s_(%s_take_(s), &es_next%s)) {", here, message->name.text,
+                   here, message->field_count ? ", __VA_ARGS__" : "");
+    esi_macro_put_case(macro, "1", "SENT", next);
+    ESI_MACRO_LINE(macro, "    default:");
+}
+
 static void put_send_macro(FILE *to, const struct esi_contract *contract, int side, unsigned state,
                            const struct esi_side_step *step)
 {
@@ -247,18 +320,25 @@ static void put_send_macro(FILE *to, const struct esi_contract *contract, int si
     if (step->next != ESI_END)
         next = esi_c_state(contract, side, step->next);
     esi_c_try_head(to, contract, side, state, step);
+    if (first_object(message) < message->field_count)
+        fprintf(to, " ESI_TAKES(%u)", first_object(message) + 3);
     fputs(";\n", to);
-    ESI_MACRO_LINE(&macro, "#define %s_SEND_%s(s%s)", here.text, message->name.text,
-                   message->field_count ? ", ..." : "");
+    if (esi_moves_pointer(message))
+        fprintf(to, "bool %s_may_%s_(const void *taken);\n", here.text, message->name.text);
+    if (first_object(message) < message->field_count)
+        fprintf(to, "ESI_TAKES_OBJECT(%s_try_%s_, %u)\n", here.text, message->name.text,
+                first_object(message) + 3);
+    esi_macro_put(&macro, "#define %s_SEND_%s(s", here.text, message->name.text);
+    put_arguments(&macro, message, AS_PARAMETERS);
+    ESI_MACRO_LINE(&macro, ")");
     ESI_MACRO_LINE(&macro, "    ESI_RECV(es_on_SENT%s, es_on_NOT_SUPPORTED_and_next)",
                    next.text[0] ? "_and_next" : "");
     esi_macro_put_variable(&macro, "SENT", next.text[0] ? next.text : NULL);
     esi_macro_put_variable(&macro, "NOT_SUPPORTED", here.text);
-    ESI_MACRO_LINE(&macro, "    void *es_next = NULL;");
-    ESI_MACRO_LINE(&macro, "    switch (%s_try_%s_(%s_take_(s), &es_next%s)) {", here.text,
-                   message->name.text, here.text, message->field_count ? ", __VA_ARGS__" : "");
-    esi_macro_put_case(&macro, "1", "SENT", next.text[0] ? next.text : NULL);
-    ESI_MACRO_LINE(&macro, "    default:");
+    if (esi_moves_pointer(message))
+        put_try_to_move(&macro, here.text, message, next.text[0] ? next.text : NULL);
+    else
+        put_try(&macro, here.text, message, next.text[0] ? next.text : NULL);
     ESI_MACRO_LINE(&macro, "        es_next_NOT_SUPPORTED = %s_next_(es_next);", here.text);
     ESI_MACRO_LINE(&macro, "        goto es_on_NOT_SUPPORTED_and_next;");
     ESI_MACRO_LINE(&macro, "    }");
@@ -295,14 +375,16 @@ static void put_macros(FILE *to, const struct esi_contract *contract, int side, 
 /* ------------------------ what gcc checks */
 
 /* The functions after which a state is invalid. gcc follows one argument of a function only, so those that
- * take a second pointer are left out: it would report that as a leak. */
+ * take a second pointer are left out: see put_givers(). */
 static void put_enders(FILE *to, const struct esi_contract *contract, int side, unsigned state)
 {
     struct esi_c_name here = esi_c_state(contract, side, state);
     const struct esi_side_state *seen = &contract->sides[side][state];
     struct esi_macro macro = {.to = to};
     ESI_MACRO_LINE(&macro, "#define %s_ENDS_", here.text);
-    esi_macro_put(&macro, "    __attribute__((malloc(%s_close, 1), malloc(es_chan_give, 2)", here.text);
+    esi_macro_put(&macro,
+                  "    __attribute__((malloc(%s_close, 1), malloc(es_chan_give, 2), malloc(esi_given, 1)",
+                  here.text);
     if (has_take(contract, seen)) {
         ESI_MACRO_LINE(&macro, ",");
         esi_macro_put(&macro, "                   malloc(%s_take_, 1)", here.text);
@@ -334,6 +416,30 @@ static void put_makers(FILE *to, const struct esi_contract *contract, int side, 
             continue;
         snprintf(suffix, sizeof suffix, "_send_%s", message_name(contract, &seen->steps[i]));
         put_maker(to, here.text, suffix, esi_c_state(contract, side, seen->steps[i].next).text);
+    }
+}
+
+/* A send that moves pointers takes its first object itself. A macro of its name gives the state and the rest. */
+static void put_givers(FILE *to, const struct esi_contract *contract, int side, unsigned state)
+{
+    struct esi_c_name here = esi_c_state(contract, side, state);
+    const struct esi_side_state *seen = &contract->sides[side][state];
+    for (unsigned i = 0; i < seen->step_count; i++) {
+        const struct esi_message *message = contract->messages[seen->steps[i].message];
+        const char *name = message->name.text;
+        struct esi_macro macro = {.to = to};
+        if (!seen->steps[i].is_sent || esi_may_be_refused(contract, &seen->steps[i]) ||
+            !esi_moves_pointer(message))
+            continue;
+        if (first_object(message) < message->field_count)
+            fprintf(to, "ESI_TAKES_OBJECT(%s_send_%s, %u)\n", here.text, name, first_object(message) + 2);
+        esi_macro_put(&macro, "#define %s_send_%s(es_s", here.text, name);
+        put_arguments(&macro, message, AS_PARAMETERS);
+        ESI_MACRO_LINE(&macro, ")");
+        esi_macro_put(&macro, "    %s_send_%s(", here.text, name);
+        put_gift(&macro, here.text, "es_s");
+        put_arguments(&macro, message, AS_GIFTS);
+        fputs(")\n", to);
     }
 }
 
@@ -403,6 +509,7 @@ static void put_contract(FILE *to, const struct esi_contract *contract)
     for_each_state(to, contract, put_makers);
     put_maker(to, name, "_connect", esi_c_state(contract, ESI_SIDE_CLIENT, 0).text);
     put_maker(to, name, "_accept", esi_c_state(contract, ESI_SIDE_SERVER, 0).text);
+    for_each_state(to, contract, put_givers);
     fputs("#endif\n\n", to);
 }
 

@@ -32,6 +32,8 @@ static void put_declarations(FILE *to, const struct esi_contract *interface,
     esi_request_head(to, interface, request);
     fputs(request->is_call ? " ES_CHECKED" : "", to);
     fputs(esi_object_of(request) ? " ESI_TAKES(2);\n" : ";\n", to);
+    if (esi_object_of(request))
+        fprintf(to, "ESI_TAKES_OBJECT(%s_%s, 2)\n", name, own);
     if (request->is_call || request->field_count)
         fprintf(to, "#define %s_%s(to, ...) (%s_%s)(esi_lend(ESI_TO(to)), __VA_ARGS__)\n", name, own, name,
                 own);

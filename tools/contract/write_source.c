@@ -206,6 +206,13 @@ static void put_send_function(FILE *to, const struct esi_contract *contract, int
     const struct esi_message *message = contract->messages[step->message];
     const char *name = message->name.text;
     bool may_be_refused = esi_may_be_refused(contract, step);
+    if (may_be_refused && esi_moves_pointer(message))
+        fprintf(
+            to,
+            "bool %s_may_%s_(const void *taken)\n{\n    return esi_talk_knows(taken, &%s_place_, %u);\n}\n\n",
+            esi_c_state(contract, side, state).text, name, esi_c_state(contract, side, state).text, number);
+    else if (esi_moves_pointer(message)) /* for gcc the name is a macro, too */
+        fprintf(to, "#undef %s_send_%s\n", esi_c_state(contract, side, state).text, name);
     if (may_be_refused)
         esi_c_try_head(to, contract, side, state, step);
     else

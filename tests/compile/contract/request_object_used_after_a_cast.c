@@ -1,5 +1,5 @@
-// gcc: silent
-// gcc -fanalyzer: silent
+// gcc: .*-Werror=use-after-free
+// gcc -fanalyzer: .*-Werror=use-after-free
 // clang: silent
 // clang --analyze: .*unix.Malloc
 #include <engset.h>
