@@ -84,9 +84,14 @@ void *esi_cargo_load_object(struct esi_process *self, void *object, uintptr_t pl
 {
     if (object && !is_end(object))
         return esi_memory_take(self, object, "chan_give", place)->words;
-    if (object)
-        load_end(self, object);
-    return object;
+    if (!object)
+        return NULL;
+    load_end(self, object);
+    if (esi_handle_kind(object) != ESI_HANDLE_OTHER)
+        return object;
+    /* An endpoint gets a new handle in the same state: the one that the sender has is stale. */
+    struct esi_chan *in = esi_chan_of(object);
+    return esi_endpoint_enter(in, (uint16_t)esi_endpoint_stage(in));
 }
 
 static void unload_object(struct esi_process *self, void *object)
@@ -193,8 +198,11 @@ void esi_cargo_load_message(struct esi_process *self, const struct es_contract_m
         esi_memory_drop(self, moved[i]); /* its long binaries are shared: only their header was copied */
     /* Last: if the process ends before, its ends close with it. */
     for (int i = 0; error == ES_OK && i < message->field_count; i++)
-        if (message->fields[i].kind == ESI_FIELD_ENDPOINT)
-            (void)esi_cargo_load_object(self, esi_cargo_pointer(&message->fields[i], value), caller);
+        if (message->fields[i].kind == ESI_FIELD_ENDPOINT) {
+            void *endpoint =
+                esi_cargo_load_object(self, esi_cargo_pointer(&message->fields[i], value), caller);
+            memcpy(place_of(&message->fields[i], value), &endpoint, sizeof endpoint);
+        }
     if (error == ES_OK)
         return;
     for (int i = 0; i < message->field_count; i++) {

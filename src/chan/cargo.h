@@ -45,7 +45,8 @@ void esi_cargo_look_at_message(const struct es_contract_message *type, void *mes
 void *esi_cargo_pointer(const struct es_contract_field *field, void *message);
 
 /* `self` gives away `object` by a call at `place` in the program. Returns the object, which may have
- * moved. It ends as by es_give() if it does not own it. The process itself, in the runtime. */
+ * moved, or an endpoint's new handle. It ends as by es_give() if it does not own it.
+ * The process itself, in the runtime. */
 void *esi_cargo_load_object(struct esi_process *self, void *object, uintptr_t place);
 
 /* `self` gives away what the message at `value` has, and copies its terms. It ends as above, and with
