@@ -58,7 +58,15 @@ ES_API void *esi_new(const struct es_struct_descriptor *type) ESI_OWNED;
 /* Allocates a zeroed T, a type that ES_STRUCT() declares. This process owns it. It is freed by es_free() or
  * when the process ends, or changes its owner by es_give(). Never NULL: without memory the process ends with
  * system_limit. Process only (elsewhere it ends the OS process with a message). */
-#define es_new(T) ((T *)esi_new(&T##_has_no_ES_STRUCT))
+#define es_new(T) ((T *)ESI_NEW(&T##_has_no_ES_STRUCT, sizeof(T)))
+#if defined(__clang_analyzer__)
+/* clang's analyser follows memory of such a function to its end, but takes it for uninitialised. */
+void *esi_new_to_follow(size_t size_bytes, const struct es_struct_descriptor *type) ESI_OWNED
+    __attribute__((ownership_returns(malloc, 1)));
+#define ESI_NEW(type, size_bytes) __builtin_memset(esi_new_to_follow(size_bytes, type), 0, size_bytes)
+#else
+#define ESI_NEW(type, size_bytes) esi_new(type)
+#endif
 
 /* As es_give(), and sets the variable to NULL: for a struct member, which compilers do not track. */
 #define es_move(to, lvalue) \

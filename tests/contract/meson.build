@@ -8,11 +8,13 @@ endforeach
 
 # The C files of these contracts, and the library.
 written = []
-foreach name, place : {'tcp': '../compile/contract', 'desk': '../compile/contract', 'screen': '../compile/contract', 'shop': '../compile/contract', 'tpm': '../../examples/contracts'}
+foreach name, place : {'tcp': '../compile/contract', 'desk': '../compile/contract', 'screen': '../compile/contract', 'shop': '../compile/contract', 'post': '../compile/contract', 'tpm': '../../examples/contracts'}
   written += custom_target('written_' + name, input: place / name + '.contract', output: [name + '.h', name + '.c'],
     command: [engset_command, 'contract', '-o', '@OUTDIR@', '@INPUT@'])
 endforeach
-foreach name : ['written', 'interface', 'releases']
+foreach name : ['written', 'interface', 'releases', 'mistakes']
   module_tests += name
   module_needs += {name: declare_dependency(sources: written, include_directories: include_directories('../compile/contract', '.'))}
 endforeach
+
+subdir('examples')

@@ -5,6 +5,12 @@ The programs are tests/compile/contract/*.c and tests/compile/ownership/*.c. Eac
     // gcc: REGEX              plain `gcc -c` says this, as an error or a warning
     // clang --analyze: silent     it says nothing
     // all: silent             nor do gcc and clang with many warnings, at each level of optimization, and their analysers
+    // hidden in: library      gcc says nothing if the headers of the library, or the `written` ones, are system headers: the call is in a macro there
+
+Each is tried with the headers found by -I and by -isystem. A mistake that plain gcc or plain clang lets pass must be run by tests/contract/mistakes.c.
+
+Most of a compiler's time goes into its start and the headers. So files with the same command are compiled as one: those that must be silent together,
+and the others together. A file that does not get its result that way is compiled alone, and only that can be a fault.
 
 The contracts of tests/compile/contract and examples/contracts are compiled first; what `engset contract` writes is silent everywhere, too.
 Seeded: a wrong expectation of each kind must be found out.
@@ -21,6 +27,7 @@ import source_tree
 WARNINGS = '-Wall -Wextra -Wpedantic'
 EVERYWHERE = (f'gcc -std=c17 -D_GNU_SOURCE -O0 {WARNINGS}', f'gcc -O3 {WARNINGS}', 'gcc -fanalyzer', f'clang -std=c17 -D_GNU_SOURCE -O2 {WARNINGS}', 'clang --analyze')
 FOLDERS = ('tests/compile/contract', 'tests/compile/ownership')
+NOT_RUN = ('freed_by_free.c',)  # libc's free() does not come to the runtime
 
 
 class Trial:
@@ -29,27 +36,91 @@ class Trial:
     def __init__(self, file: pathlib.Path, command: str, expected: str, include: str) -> None:
         self.file, self.command, self.expected, self.include = file, command, expected, include
 
+    def compile(self, file: pathlib.Path, root: pathlib.Path, written: pathlib.Path) -> str:
+        """What the compiler says of `file`, which is or includes this trial's."""
+        library, own = self.include.split()
+        limit = ('-ferror-limit=0',) if self.command.startswith('clang') else ()
+        _, said = source_tree.run(*self.command.split(), *limit, '-fno-diagnostics-color', library, root / 'include', own, written,
+                                  '-iquote', self.file.parent, '-S', file, '-o', '/dev/null')
+        return str(said)
+
+    def is_in(self, said: str) -> bool:
+        return bool(re.search(r'(error|warning): ' + self.expected, said))
+
     def fault(self, root: pathlib.Path, written: pathlib.Path) -> str:
         """What is wrong, or nothing."""
-        _, said = source_tree.run(*self.command.split(), '-fno-diagnostics-color', self.include, root / 'include', self.include, written,
-                                  '-I', self.file.parent, '-c', self.file, '-o', '/dev/null')
+        said = self.compile(self.file, root, written)
         what = f'{self.file.name}: {self.command} ({self.include})'
         if self.expected == 'silent':
             return f'{what} should say nothing, but says:\n{said}' if said else ''
-        if re.search(r'(error|warning): ' + self.expected, said):
-            return ''
-        return f'{what} does not say "{self.expected}", but: {said or "nothing"}'
+        return '' if self.is_in(said) else f'{what} does not say "{self.expected}", but: {said or "nothing"}'
+
+
+def joined(files: list[pathlib.Path]) -> str:
+    """One source for all, in which the functions and structs of each file have its number in their names."""
+    texts = [file.read_text() for file in files]
+    lines = [line for text in texts for line in re.findall(r'^#include .*', text, re.M)]
+    for number, (file, text) in enumerate(zip(files, texts)):
+        is_written = 'Written by: engset contract' in text  # its other names are those of its contracts
+        words = ['es_put_string'] if is_written else re.findall(r'^(?:static \w+|struct) (\w+)(?:\(| {)', text, re.M)
+        calls = [] if is_written else sorted(set(re.findall(r'^(?!static)\w+ (\w+)\(', text, re.M)))
+        lines += [f'#define {name} {name}_{number}' for name in words] + [f'#define {name}(...) {name}_{number}(__VA_ARGS__)' for name in calls]
+        lines += [f'#include "{file}"'] + [f'#undef {name}' for name in words + calls]
+    return '\n'.join(lines) + '\n'
+
+
+def not_shown_together(trials: list[Trial], root: pathlib.Path, written: pathlib.Path) -> list[Trial]:
+    """Compiles the files of trials of one kind as one. Returns those that have not got their result."""
+    with tempfile.NamedTemporaryFile('w', suffix='.c', dir=written.parent) as source:
+        source.write(joined([trial.file for trial in trials]))
+        source.flush()
+        said = trials[0].compile(pathlib.Path(source.name), root, written)
+    if trials[0].expected == 'silent':
+        return trials if said else []
+    reports = re.split(r'^(?=\S+: (?:error|warning): )', said, flags=re.M)  # each with its notes
+    return [trial for trial in trials
+            if not any(trial.is_in(report) and re.search(re.escape(str(trial.file)) + r':\d+:\d+: ', report) for report in reports)]
+
+
+def faults_of_kind(trials: list[Trial], root: pathlib.Path, written: pathlib.Path) -> list[str]:
+    """An error of an early pass keeps the later passes from running: the files that are left get another round."""
+    while len(trials) > 1:
+        left = not_shown_together(trials, root, written)
+        if len(left) == len(trials):
+            break
+        trials = left
+    return [fault for fault in (trial.fault(root, written) for trial in trials) if fault]
+
+
+def faults_of(trials: list[Trial], root: pathlib.Path, written: pathlib.Path) -> list[str]:
+    kinds: dict[tuple[object, ...], list[Trial]] = {}
+    for trial in trials:
+        has_own_header = '#include "' in trial.file.read_text()  # which may have pragmas
+        kinds.setdefault((trial.command, trial.include, trial.expected == 'silent', trial.file.parent, has_own_header), []).append(trial)
+    found = source_tree.in_parallel(lambda kind: faults_of_kind(kind, root, written), kinds.values())
+    return [fault for faults in found for fault in faults]
+
+
+def must_run(file: pathlib.Path, trials: list[Trial]) -> bool:
+    """Is it a mistake that one of the plain compilers lets pass? Of ownership plain clang knows nothing."""
+    plain = [trial.expected for trial in trials if trial.command in ('gcc', 'clang') and trial.include == '-I -I']
+    is_mistake = any(trial.expected != 'silent' for trial in trials)
+    return is_mistake and ('silent' in plain or file.parent.name == 'ownership') and file.name not in NOT_RUN
 
 
 def trials_of(file: pathlib.Path, text: str) -> list[Trial]:
     found = []
+    hidden = re.search(r'^// hidden in: (\w+)', text, re.M)
     for line in text.splitlines():
         wanted = re.match(r'// (gcc|clang|all)([^:]*): *(.*?) *$', line)
         if not wanted:
             break
         commands = EVERYWHERE if wanted[1] == 'all' else (wanted[1] + wanted[2],)
-        includes = ('-I', '-isystem') if wanted[1] == 'all' else ('-I',)
-        found += [Trial(file, command, wanted[3], include) for command in commands for include in includes]
+        results = {'-I -I': wanted[3], '-isystem -isystem': wanted[3]}  # how the library's headers are found, and how the written ones
+        if hidden and wanted[1] == 'gcc':
+            results['-isystem -isystem'] = 'silent'
+            results.update({'-isystem -I': wanted[3]} if hidden[1] == 'written' else {})
+        found += [Trial(file, command, expected, include) for command in commands for include, expected in results.items()]
     return found
 
 
@@ -69,15 +140,17 @@ def write_contracts(root: pathlib.Path, engset: pathlib.Path, written: pathlib.P
 def seeded(root: pathlib.Path, written: pathlib.Path) -> list[str]:
     right, wrong = 'int f(void);\nint f(void)\n{\n    return 0;\n}\n', 'int f(void)\n{\n    return missing;\n}\n'
     cases = [('// gcc: silent\n' + right, 0), ('// clang: .*undeclared\n' + wrong, 0), ('// gcc: silent\n' + wrong, 1), ('// gcc: .*undeclared\n' + right, 1),
-             ('// clang --analyze: banana\n' + wrong, 1), (right, 0)]
-    faults = []
-    with tempfile.TemporaryDirectory() as folder:
-        file = pathlib.Path(folder, 'seeded.c')
-        for text, count in cases:
-            file.write_text(text)
-            found = sum(bool(trial.fault(root, written)) for trial in trials_of(file, text))
-            faults += [f'{found} faults instead of {count} in the seeded\n{text}'] if found != count else []
-    return faults
+             ('// clang --analyze: banana\n' + wrong, 1), ('// gcc: .*undeclared\n' + wrong, 0), (right, 0)]
+    trials = []
+    folder = written.parent / 'seeded'
+    folder.mkdir()
+    for number, (text, _) in enumerate(cases):
+        file = folder / f'seeded_{number}.c'
+        file.write_text(text)
+        trials += trials_of(file, text)[:1]
+    found = faults_of(trials, root, written)
+    counts = [sum(fault.startswith(f'seeded_{number}.c:') for fault in found) for number in range(len(cases))]
+    return [f'{got} faults instead of {count} in the seeded\n{text}' for (text, count), got in zip(cases, counts) if got != count]
 
 
 def main() -> None:
@@ -87,15 +160,17 @@ def main() -> None:
         written = pathlib.Path(folder)
         faults = write_contracts(root, build / 'src/cli/engset', written)
         mine = written / 'compile'
-        faults += seeded(root, mine)
+        runner = (root / 'tests/contract/mistakes.c').read_text()
         trials = []
         for file in source_tree.sources(root, *FOLDERS, endings=('.c',)):
             expected = trials_of(file, file.read_text())
             faults += [] if expected else [f'{file.name}: does not say what to expect']
+            if must_run(file, expected) and f'/{file.name}"' not in runner:
+                faults.append(f'{file.name}: a compiler lets it pass, but tests/contract/mistakes.c does not run it')
             trials += expected
         for file in sorted(written.glob('*/*.c')):
-            trials += [Trial(file, command, 'silent', '-I') for command in EVERYWHERE]
-        faults += [fault for fault in source_tree.in_parallel(lambda trial: trial.fault(root, mine), trials) if fault]
+            trials += [Trial(file, command, 'silent', '-I -I') for command in EVERYWHERE]
+        faults += faults_of(trials, root, mine) + seeded(root, mine)
     source_tree.verdict(faults, len(trials))
 
 

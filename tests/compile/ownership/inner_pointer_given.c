@@ -1,13 +1,8 @@
 // gcc: .*-Werror=free-nonheap-object
 // gcc -O2 -Wall: .*-Werror=free-nonheap-object
 // gcc -fanalyzer: .*-Wanalyzer-malloc-leak
-// clang --analyze: silent
-#include <engset.h>
-typedef struct {
-    int32_t length;
-    uint8_t bytes[60];
-} frame;
-ES_STRUCT(frame, length, bytes);
+// clang --analyze: .*unix.Malloc
+#include "frame.h"
 void f(es_pid to)
 {
     frame *m = es_new(frame);

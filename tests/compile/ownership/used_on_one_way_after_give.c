@@ -2,12 +2,7 @@
 // gcc -O2 -Wall: .*-Werror=use-after-free
 // gcc -fanalyzer: .*-Wanalyzer-use-after-free
 // clang --analyze: .*unix.Malloc
-#include <engset.h>
-typedef struct {
-    int32_t length;
-    uint8_t bytes[60];
-} frame;
-ES_STRUCT(frame, length, bytes);
+#include "frame.h"
 int f(es_pid to, bool is_far)
 {
     frame *m = es_new(frame);
