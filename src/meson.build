@@ -2,6 +2,9 @@
 # depends on the modules before it in this list, and a module's tests link that module and the layers below it alone.
 module_names = ['base', 'platform', 'term', 'backtrace', 'proc', 'link', 'log', 'port', 'chan', 'behaviour', 'supervise', 'dist', 'simulate', 'code']
 
+# A debug build poisons what was freed or given away: proc/mailbox/quarantine.h.
+debug_args = get_option('buildtype') == 'debug' ? ['-DESI_DEBUG_BUILD'] : []
+
 lower_layers = []           # the modules that stand so far, as libraries
 module_dependencies = {}  # module -> what its tests link: itself and the layers below it
 module_files = {}      # module -> its sources, for who compiles them in another way (tests/fuzz)
@@ -10,7 +13,7 @@ foreach module : module_names
   subdir(module)
   module_files += {module: module_sources}
   library = static_library('engset_' + module, module_sources,
-    c_args: '-DESI_RUNTIME', # engset/match.h: terms are not checked again
+    c_args: ['-DESI_RUNTIME'] + debug_args, # engset/match.h: terms are not checked again
     include_directories: [public_include, source_include],
     dependencies: threads,
     pic: true)

@@ -1,6 +1,10 @@
 # The environment of every test: which part of the named repetitions to run (tests/support/rounds.h).
 test_env = environment()
 test_env.set('ES_ROUNDS_DIVISOR', get_option('rounds').to_string())
+# Tests count memory and compare addresses, which the poison of a debug build changes. Those about poison turn it on.
+if get_option('buildtype') == 'debug'
+  test_env.set('ES_POISON', '0')
+endif
 # AddressSanitizer keeps freed memory from being used again: 16 MB of it instead of 256, each page of which would be new
 # to the kernel.
 test_env.set('ASAN_OPTIONS', 'quarantine_size_mb=16')

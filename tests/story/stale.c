@@ -6,6 +6,7 @@
 #include <sys/wait.h>
 #include "story.h"
 #include "platform/sanitize.h"
+#include "proc/fault/report.h"
 #include "proc/mailbox/quarantine.h"
 
 ES_ATOMS(direct, n);
@@ -377,6 +378,59 @@ CASE(with_a_quarantine_a_process_that_touches_what_it_gave_away_has_a_fault, 1, 
     esi_quarantine_is_on = false;
 }
 
+static char report[8192];
+
+static void keep_report(const char *text, size_t length)
+{
+    snprintf(report, sizeof report, "%.*s", (int)length, text);
+}
+
+static __attribute__((noinline)) void hands_over(gift *g)
+{
+    EXPECT(es_give(es_self(), g) == ES_OK);
+}
+
+static __attribute__((noinline)) void writes_too_late(void)
+{
+    gift *g = es_new(gift);
+    volatile gift *kept = same(g);
+    hands_over(g);
+    kept->number = 1;
+}
+
+static void one_late_write(void)
+{
+    es_ref ref;
+    es_spawn_monitor(&ref, writes_too_late);
+    EXPECT(got_down(ref, ES_ANY, ES_ANY));
+}
+
+/* Does the line of the report that begins with `field` name `function`? */
+static bool is_named(const char *field, const char *function)
+{
+    const char *line = strstr(report, field);
+    return line && memmem(line, strcspn(line + 1, "\n"), function, strlen(function));
+}
+
+CASE(the_report_of_such_a_fault_names_the_use_and_the_gift, 1, "CHN-16")
+{
+    esi_quarantine_is_on = true;
+    esi_report_configure(); /* no report is suppressed */
+    esi_report_set_sink(keep_report);
+    play_real(one_late_write);
+    esi_report_set_sink(NULL);
+    esi_quarantine_is_on = false;
+    if (!is_named("\n  at ", "writes_too_late") || !is_named("\n  given at ", "hands_over"))
+        fail_msg("a place is missing in:\n%s", report);
+}
+
+CASE(a_debug_build_has_the_quarantine_unless_the_environment_says_otherwise, 1, "")
+{
+    assert_true(esi_quarantine_is_wanted(NULL, true) && esi_quarantine_is_wanted("", true));
+    assert_true(esi_quarantine_is_wanted("1", false));
+    assert_false(esi_quarantine_is_wanted(NULL, false) || esi_quarantine_is_wanted("0", true));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -385,6 +439,8 @@ int main(void)
         cmocka_unit_test(a_term_that_lives_may_be_sent_from_wherever_it_lies),
         cmocka_unit_test(with_a_quarantine_a_process_that_uses_a_term_that_was_freed_ends_and_is_told_why),
         cmocka_unit_test(with_a_quarantine_a_process_that_touches_what_it_gave_away_has_a_fault),
+        cmocka_unit_test(the_report_of_such_a_fault_names_the_use_and_the_gift),
+        cmocka_unit_test(a_debug_build_has_the_quarantine_unless_the_environment_says_otherwise),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

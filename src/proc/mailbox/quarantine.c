@@ -68,8 +68,16 @@ void esi_quarantine_empty(void)
     pthread_mutex_unlock(&quarantine.lock);
 }
 
+bool esi_quarantine_is_wanted(const char *wish, bool is_debug_build)
+{
+    return wish && wish[0] != '\0' ? strcmp(wish, "0") != 0 : is_debug_build;
+}
+
 __attribute__((constructor(150))) static void quarantine_register(void)
 {
-    const char *wish = getenv("ES_POISON");
-    esi_quarantine_is_on = wish && strcmp(wish, "0") != 0 && wish[0] != '\0';
+#ifdef ESI_DEBUG_BUILD
+    esi_quarantine_is_on = esi_quarantine_is_wanted(getenv("ES_POISON"), true);
+#else
+    esi_quarantine_is_on = esi_quarantine_is_wanted(getenv("ES_POISON"), false);
+#endif
 }
