@@ -220,6 +220,12 @@ static const struct {
     const char *reason;
 } mistakes[] = {MISTAKES(AS_ROW)};
 
+/* The sanitizers would end the program at a null argument, and at the look in front of memory that is no object. */
+static bool is_found_by_sanitizers(unsigned i)
+{
+    return mistakes[i].run == runs_callback_is_null || strcmp(mistakes[i].reason, "{not_owner,") == 0;
+}
+
 static void all_mistakes(void)
 {
     taker = es_spawn(waits);
@@ -229,10 +235,15 @@ static void all_mistakes(void)
         es_term reason;
         if (!esi_quarantine_is_on && strcmp(mistakes[i].reason, TOUCHED) == 0)
             continue;
+        if (ESI_ASAN && is_found_by_sanitizers(i))
+            continue;
         es_spawn_monitor(&ref, mistakes[i].run);
         es_receive
             es_case(ES_TUPLE(es_am_DOWN, ref, ES_ANY, ES_ANY, &reason))
                 es_print(text, sizeof text, reason);
+        /* What stands on the stack in front of a variable may look like the header of a sent object. */
+        if (mistakes[i].run == runs_local_variable_given && strstr(text, "{use_after_give,") == text)
+            continue;
         if (!EXPECT(strncmp(text, mistakes[i].reason, strlen(mistakes[i].reason)) == 0))
             printf("%s ended with %s\n", mistakes[i].name, text);
     }

@@ -37,7 +37,7 @@ class Trial:
         self.file, self.command, self.expected, self.include = file, command, expected, include
 
     def compile(self, file: pathlib.Path, root: pathlib.Path, written: pathlib.Path) -> str:
-        """What the compiler says of `file`, which is or includes this trial's."""
+        """What the compiler says of `file`, which is or holds this trial's."""
         library, own = self.include.split()
         limit = ('-ferror-limit=0',) if self.command.startswith('clang') else ()
         _, said = source_tree.run(*self.command.split(), *limit, '-fno-diagnostics-color', library, root / 'include', own, written,
@@ -57,15 +57,17 @@ class Trial:
 
 
 def joined(files: list[pathlib.Path]) -> str:
-    """One source for all, in which the functions and structs of each file have its number in their names."""
+    """One source for all, in which the functions and structs of each file have its number in their names.
+
+    It holds their text: clang's analyser would skip a file that is included."""
     texts = [file.read_text() for file in files]
     lines = [line for text in texts for line in re.findall(r'^#include .*', text, re.M)]
     for number, (file, text) in enumerate(zip(files, texts)):
         is_written = 'Written by: engset contract' in text  # its other names are those of its contracts
-        words = ['es_put_string'] if is_written else re.findall(r'^(?:static \w+|struct) (\w+)(?:\(| {)', text, re.M)
+        words = re.findall(r'^static [\w ]+ (\w+)(?:\(|;|\[\]| =)' if is_written else r'^(?:static \w+|struct) (\w+)(?:\(| {)', text, re.M)
         calls = [] if is_written else sorted(set(re.findall(r'^(?!static)\w+ (\w+)\(', text, re.M)))
         lines += [f'#define {name} {name}_{number}' for name in words] + [f'#define {name}(...) {name}_{number}(__VA_ARGS__)' for name in calls]
-        lines += [f'#include "{file}"'] + [f'#undef {name}' for name in words + calls]
+        lines += [f'#line 1 "{file}"', text] + [f'#undef {name}' for name in words + calls]
     return '\n'.join(lines) + '\n'
 
 
@@ -140,7 +142,8 @@ def write_contracts(root: pathlib.Path, engset: pathlib.Path, written: pathlib.P
 def seeded(root: pathlib.Path, written: pathlib.Path) -> list[str]:
     right, wrong = 'int f(void);\nint f(void)\n{\n    return 0;\n}\n', 'int f(void)\n{\n    return missing;\n}\n'
     cases = [('// gcc: silent\n' + right, 0), ('// clang: .*undeclared\n' + wrong, 0), ('// gcc: silent\n' + wrong, 1), ('// gcc: .*undeclared\n' + right, 1),
-             ('// clang --analyze: banana\n' + wrong, 1), ('// gcc: .*undeclared\n' + wrong, 0), (right, 0)]
+             ('// clang --analyze: banana\n' + wrong, 1), ('// gcc: .*undeclared\n' + wrong, 0), (right, 0),
+             ('// clang --analyze: silent\n' + right, 0), ('// clang --analyze: silent\n' + right.replace('0;', '*(volatile int *)0;'), 1)]
     trials = []
     folder = written.parent / 'seeded'
     folder.mkdir()
