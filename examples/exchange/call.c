@@ -15,18 +15,22 @@
 #include "records.h"
 #include "talks.h"
 
-ES_ATOMS(hangup, crash, set_up, lost, other, board, directory, serve, in, out, declare, begun, none,
-         too_late);
+ES_ATOMS(hangup, crash, set_up, lost, other, board, directory, serve, in, out, declare, begun, none, too_late,
+         news);
 ES_ATOM(of_call, "call");
 ES_ATOM(over_, "over");
 
 enum { INVITE_MS = 5000 };
 
+/* How far the news of a leg has come. */
+enum stage { EARLY, ANSWERED, RELEASED };
+
 /* One leg, as its call sees it. */
 struct side {
     es_pid pid;
-    bool is_done; /* released */
-    bool is_over; /* its process ends */
+    bool is_done;  /* released */
+    bool is_over;  /* its process ends */
+    uint8_t stage; /* enum stage */
 };
 
 /* Who calls, those who are called, and who takes the place of one of them. */
@@ -430,6 +434,15 @@ static int side_of(const connection *c, es_pid pid)
     return side;
 }
 
+/* The order of talks.contract: the news `name` may come until the stage `latest`, and leads to `next`. */
+static void keep_order(struct side *side, const char *name, enum stage latest, enum stage next)
+{
+    static const char *const stages[] = {"early", "answered", "released"};
+    if (side->stage > latest)
+        es_exit(ES_TUPLE(es_am_protocol, news, stages[side->stage], name));
+    side->stage = (uint8_t)next;
+}
+
 /* `p` is given away. */
 static es_step on_news(connection *c, int side, parcel *p)
 {
@@ -440,17 +453,24 @@ static es_step on_news(connection *c, int side, parcel *p)
         on_progress(c, side);
         es_free(p);
     }
-    ES_ON(ringing)
+    ES_ON(ringing) {
+        keep_order(&c->sides[side], "ringing", EARLY, EARLY);
         on_ringing(c, p);
-    ES_ON(accepted)
+    }
+    ES_ON(accepted) {
+        keep_order(&c->sides[side], "accepted", EARLY, ANSWERED);
         step = on_answer(c, side, p);
-    ES_ON(confirmed)
+    }
+    ES_ON(confirmed) {
+        keep_order(&c->sides[side], "confirmed", EARLY, ANSWERED);
         on_confirmed(c, side, p);
+    }
     ES_ON(asked)
         on_asked(c, side, p);
     ES_ON(replied)
         step = on_replied(c, side, p);
     ES_ON(released) {
+        keep_order(&c->sides[side], "released", ANSWERED, RELEASED);
         step = on_released(c, side, p);
         es_free(p);
     }

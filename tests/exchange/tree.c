@@ -8,9 +8,10 @@
 #include "bugs.h"
 #include "exchange.h"
 #include "story.h"
+#include "talks.h"
 
 ES_ATOMS(port, uas_port, quiet, find, fetch, crash, farewells, keeper, journal, board, registrar, directory,
-         router, listener, noted, shut, records);
+         router, listener, noted, shut, records, news);
 ES_ATOM(log_, "log");
 ES_ATOM(named_exchange, "exchange");
 
@@ -150,6 +151,22 @@ REAL_STORY(a_call_that_crashed_is_told_of_once_and_goodbye_is_said_for_both_legs
         es_sleep(1);
     EXPECT(lines_with("crashed call 1@here abort") == 1);
     EXPECT(lines_with("crashed") == 1);
+    close_exchange();
+}
+
+REAL_STORY(a_leg_that_rings_after_its_answer_ends_its_call, 1, "")
+{
+    es_pid call, legs[2];
+    parcel *first = parcel_new(0), *second = parcel_new(0);
+    open_exchange();
+    begin_call("1@here");
+    EXPECT(es_members(exchange_calls, &call, 1) == 1);
+    es_ref ref = es_monitor(call);
+    EXPECT(es_members(exchange_legs, legs, 2) == 2);
+    first->leg = second->leg = legs[1];
+    news_accepted(call, first);
+    news_ringing(call, second);
+    EXPECT(got_down(ref, call, ES_TUPLE(es_am_protocol, news, "answered", "ringing")));
     close_exchange();
 }
 
@@ -389,6 +406,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_calls_processes_die_together_and_others_do_not_notice),
         cmocka_unit_test(a_call_that_crashed_is_told_of_once_and_goodbye_is_said_for_both_legs),
+        cmocka_unit_test(a_leg_that_rings_after_its_answer_ends_its_call),
         cmocka_unit_test(a_partition_takes_its_own_calls_along_and_no_other),
         cmocka_unit_test(the_registrars_table_outlives_the_registrar_and_the_keeper),
         cmocka_unit_test(the_directory_asks_for_all_that_it_has_forgotten),
