@@ -72,27 +72,6 @@
 #endif
 #define ESI_STEP ESI_FRESH ESI_TAKES(1)
 
-/* Returns `moved`, a state or an object that a message takes. The call tells the compilers that the caller's
- * pointer is invalid from here on: gcc follows only one argument of a function. Any thread. */
-ES_API void *esi_given(void *moved) ESI_TAKES(1);
-
-/* Evaluates the arguments of a message that is not sent. */
-static inline void esi_not_sent(int nothing, ...)
-{
-    (void)nothing;
-}
-
-/* For gcc: `function` takes an object of es_new() as its argument number `n`, as es_give() does. */
-#if defined(__GNUC__) && !defined(__clang__) && __GNUC__ >= 11
-#define ESI_TAKES_OBJECT(function, n)                                                  \
-    extern __typeof__(esi_new) esi_new __attribute__((malloc(function, n)));           \
-    extern __typeof__(es_chan_give) es_chan_give __attribute__((malloc(function, n))); \
-    extern __typeof__(es_chan_give_wait) es_chan_give_wait __attribute__((malloc(function, n)));
-#else
-#define ESI_TAKES_OBJECT(function, n)
-#endif
-ESI_TAKES_OBJECT(esi_given, 1)
-
 /* Returns why the last PEER_GONE of the caller came: the reason with which the other side ended, or `normal` if
  * it has closed its end. The caller owns it until es_drop(). Process only. */
 ES_API es_term es_peer_reason(void);
@@ -223,6 +202,29 @@ ES_API void *esi_talk_accept(const struct es_contract *contract, es_term from, e
 
 /* Ends the conversation in any state. The other side gets PEER_GONE. NULL has no effect. */
 ES_API void esi_talk_close(void *endpoint);
+
+/* ------------------------ what is moved */
+
+/* Returns `moved`, a state or an object that a message takes. The call tells the compilers that the caller's
+ * pointer is invalid from here on: gcc follows only one argument of a function. Any thread. */
+ES_API void *esi_given(void *moved) ESI_TAKES(1);
+
+/* Evaluates the arguments of a message that is not sent. */
+static inline void esi_not_sent(int nothing, ...)
+{
+    (void)nothing;
+}
+
+/* For gcc: `function` takes an object of es_new() as its argument number `n`, as es_give() does. */
+#if defined(__GNUC__) && !defined(__clang__) && __GNUC__ >= 11
+#define ESI_TAKES_OBJECT(function, n)                                                  \
+    extern __typeof__(esi_new) esi_new __attribute__((malloc(function, n)));           \
+    extern __typeof__(es_chan_give) es_chan_give __attribute__((malloc(function, n))); \
+    extern __typeof__(es_chan_give_wait) es_chan_give_wait __attribute__((malloc(function, n)));
+ESI_TAKES_OBJECT(esi_given, 1)
+#else
+#define ESI_TAKES_OBJECT(function, n)
+#endif
 
 #endif
 #endif
