@@ -3,6 +3,7 @@
 #define DIST_RESTRICTED_H
 
 #include <engset/match.h>
+#include <stdatomic.h>
 #include "proc/node/hooks.h"
 
 /* Is `message`, which comes from another node, dropped? Supervisors, `sys` and rex decide by the caller that a
