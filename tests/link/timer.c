@@ -234,7 +234,8 @@ STORY(timers_are_counted_until_they_fire_or_are_cancelled, "")
     es_ref first = es_send_after(LONG_MS, es_self(), tick), second = es_send_after(LONG_MS, es_self(), tick);
     es_send_after(1, es_self(), tick);
     es_receive
-        es_case(tick) EXPECT(es_timer_count() == before + 2);
+        es_case(tick)
+            EXPECT(es_timer_count() == before + 2);
     EXPECT(es_cancel_timer(first) > 0 && es_timer_count() == before + 1);
     EXPECT(es_cancel_timer(second) > 0 && es_timer_count() == before);
 }

@@ -27,7 +27,8 @@ static inline bool is_plainly_ready(struct esi_worker *w, struct esi_process *q)
 
 /* Returns where to switch to: the process in the next slot, which from now on is the running one, or the
  * worker's loop. */
-static inline __attribute__((always_inline)) struct esi_fiber *wait_leave_for(struct esi_worker *w, struct esi_process *self)
+static inline __attribute__((always_inline)) struct esi_fiber *wait_leave_for(struct esi_worker *w,
+                                                                              struct esi_process *self)
 {
     esi_slice_end(w, self);
     struct esi_process *q = w->scheduler ? esi_scheduler_take_next(w) : NULL;
