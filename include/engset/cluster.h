@@ -173,7 +173,8 @@ ES_END_DECLS
  *
  * `run` gets the list of its arguments, and runs in a process of its own. Its result is an atom, or a term in
  * the arguments or in the memory of that process; es_none() means ok. What the program does not export is
- * `undef` for the caller. */
+ * `undef` for the caller. es_exit() in `run` is what exit/1 is in a function of Erlang: erpc:call() exits
+ * with {exception, Reason}, and a linked process hears {Tag, exit, Reason}. */
 #define ES_EXPORT(module_, function_, arity_, run_) \
     ESI_EXPORT(__COUNTER__, #module_, #function_, (arity_), (run_))
 #define ESI_EXPORT(number, ...)                                                       \

@@ -20,6 +20,8 @@
 ES_ATOMS(registered_name, initial_call, status, message_queue_len, links, trap_exit, group_leader,
          reductions_, memory_, nofile, total, otp_release, process_count, process_limit, atom_count,
          schedulers, version_, engset, this_, known, preloaded, not_refused, admit_node);
+ES_ATOMS(current_function, dictionary, error_handler, priority_, total_heap_size, heap_size, stack_size,
+         garbage_collection, suspending);
 
 void esi_builtin_is_wanted(void)
 {
@@ -123,8 +125,15 @@ static void build_pair(es_builder *b, const es_info *info, es_term key)
 /* [Pid], [Pid, Key] or [Pid, [Key]] */
 static es_term info_of_process(es_term arguments)
 {
-    const es_atom usual[] = {registered_name, initial_call, status, message_queue_len, links, trap_exit,
-                             group_leader,    reductions_,  memory_};
+    const es_atom usual[] = {registered_name,   current_function,
+                             initial_call,      status,
+                             message_queue_len, links,
+                             dictionary,        trap_exit,
+                             error_handler,     priority_,
+                             group_leader,      total_heap_size,
+                             heap_size,         stack_size,
+                             reductions_,       garbage_collection,
+                             suspending,        memory_};
     es_pid pid;
     es_info info;
     es_term rest, key = es_none();
@@ -132,8 +141,10 @@ static es_term info_of_process(es_term arguments)
         es_exit(es_am_badarg);
     if (!es_process_info(pid, &info))
         return es_from_atom(es_am_undefined);
-    es_builder *b = es_builder_new();
     es_get_cons(rest, &key, &rest);
+    if (es_is(key, registered_name) && !info.name.w)
+        return es_nil();
+    es_builder *b = es_builder_new();
     if (es_is_atom(key)) {
         build_pair(b, &info, key);
         return es_builder_finish(b);

@@ -8,6 +8,9 @@
 #include "base/uninterrupted.h"
 #include "behaviour/closed.h"
 #include "behaviour/part.h"
+#include "proc/process/process.h"
+#include "proc/schedule/enter.h"
+#include "proc/schedule/schedule.h"
 
 ES_ATOMS(erpc, execute_call, execute_cast, return_);
 
@@ -67,6 +70,15 @@ bool esi_export_run(es_atom module, es_atom function, es_term arguments, es_term
 /* [{Module, Function, Arguments, []}]: the stack of Erlang's error undef. */
 #define UNDEFINED_AT(module, function, arguments) ES_LIST(ES_TUPLE((module), (function), (arguments), ES_NIL))
 
+/* Without memory for the tag the caller takes an es_exit() of the function for an exit signal. */
+static void set_exit_tag(es_term tag)
+{
+    struct esi_process_extra *extra = esi_process_extra(esi_enter());
+    if (extra)
+        extra->exit_tag = tag;
+    esi_leave();
+}
+
 /* `arguments` is [Tag, Module, Function, Arguments]. */
 static void execute_and_tell(es_term arguments)
 {
@@ -74,7 +86,10 @@ static void execute_and_tell(es_term arguments)
     es_atom module, function;
     if (!es_match(arguments, ES_LIST(&tag, &module, &function, &call)))
         es_exit(es_am_badarg);
-    if (esi_export_run(module, function, call, &result))
+    set_exit_tag(tag);
+    bool is_exported = esi_export_run(module, function, call, &result);
+    set_exit_tag(es_none());
+    if (is_exported)
         es_exit(ES_TUPLE(tag, return_, result));
     es_exit(ES_TUPLE(tag, es_am_error, es_am_undef, UNDEFINED_AT(module, function, call)));
 }

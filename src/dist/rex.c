@@ -71,6 +71,8 @@ static void finish(struct job **jobs, es_ref monitor, es_term reason)
         return;
     if (es_match(reason, ES_TUPLE(answer, return_, &value)))
         ESI_RETRY(es_reply_to(job->from, value));
+    else if (es_match(reason, ES_TUPLE(answer, es_am_exit, &value)))
+        ESI_RETRY(es_reply_to(job->from, ES_TUPLE(badrpc, ES_TUPLE(es_am_EXIT, value))));
     else if (es_match(reason, ES_TUPLE(answer, es_am_error, &value, &stack)))
         ESI_RETRY(es_reply_to(job->from, ES_TUPLE(badrpc, ES_TUPLE(es_am_EXIT, ES_TUPLE(value, stack)))));
     else

@@ -11,7 +11,7 @@
 #include "supervise/spec.h"
 #include "term/build.h"
 
-ES_ATOMS(specs, active, supervisors, workers, get_childspec, significant, modules);
+ES_ATOMS(specs, active, supervisors, workers, get_childspec, significant, modules, notsup);
 
 /* Replies when the request is done. Without memory the reply comes a little later. */
 static void request_answer(struct esi_gen *gen, es_literal x)
@@ -279,6 +279,24 @@ static void add_child(struct esi_gen *gen, struct esi_supervisor *s, es_bin pack
         start_new_child(gen, s, spec);
 }
 
+/* The id in a child specification of Erlang, a map or a tuple; none: it is no such specification. */
+static es_term id_in_erlang_spec(es_term spec)
+{
+    return es_tuple_size(spec) == 6 ? es_tuple_get(spec, 0)
+           : es_is_map(spec)        ? es_map_get(spec, es_from_atom(es_am_id))
+                                    : es_none();
+}
+
+/* Its start function is one of Erlang, which cannot run here. */
+static void refuse_erlang_spec(struct esi_gen *gen, const struct esi_supervisor *s, es_term id)
+{
+    const struct esi_child *same = esi_child_list_by_id(&s->children, id);
+    if (same)
+        already(gen, same);
+    else
+        ANSWER_ERROR(notsup);
+}
+
 void esi_sup_call(struct esi_gen *gen, es_term request, es_from from)
 {
     struct esi_supervisor *s = esi_sup_of(gen);
@@ -294,6 +312,8 @@ void esi_sup_call(struct esi_gen *gen, es_term request, es_from from)
         add_child(gen, s, spec);
     } else if (esi_sup_is_simple(s) && es_match(request, ES_TUPLE(es_am_start_child, &x))) {
         start_one_more(gen, s, x);
+    } else if (es_match(request, ES_TUPLE(es_am_start_child, &x)) && !es_is_none(id_in_erlang_spec(x))) {
+        refuse_erlang_spec(gen, s, id_in_erlang_spec(x));
     } else if (es_match(request, ES_TUPLE(es_am_terminate_child, &x))) {
         terminate_child(gen, s, x);
     } else if (es_match(request, ES_TUPLE(es_am_restart_child, &x))) {

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-ES_ATOMS(ok, error, timeout, no_process, said, link_, monitor_, seen);
+ES_ATOMS(ok, error, timeout, no_process, said, link_, monitor_, seen, first, second, why);
 
 /* The result of a call as a term: {ok, Answer}, {error, Reason} or timeout. */
 static es_term told(es_err error_, es_term answer)
@@ -33,6 +33,18 @@ static es_term call(es_term arguments)
     return es_call(to, request, 1000);
 }
 ES_EXPORT(caller, call, 2, call);
+
+/* [Nodes, Name, Request, TimeoutMs] */
+static es_term multi_call(es_term arguments)
+{
+    es_term nodes, request;
+    es_atom name;
+    int64_t timeout_ms;
+    if (!es_match(arguments, ES_LIST(&nodes, &name, &request, &timeout_ms)))
+        es_exit(es_am_badarg);
+    return es_multi_call(nodes, name, request, timeout_ms);
+}
+ES_EXPORT(caller, multi_call, 4, multi_call);
 
 static es_term cast(es_term arguments)
 {
@@ -185,6 +197,31 @@ static es_term say_and_end(es_term arguments)
     return es_none();
 }
 ES_EXPORT(caller, say_and_end, 1, say_and_end);
+
+/* [Pid]: tells it each message that comes. */
+static es_term repeat(es_term arguments)
+{
+    es_pid to;
+    es_term message;
+    if (!es_match(arguments, ES_LIST(&to)))
+        es_exit(es_am_badarg);
+    es_send(to, ES_TUPLE(said, es_self()));
+    for (;;)
+        es_receive
+            es_case(&message)
+                es_send(to, ES_TUPLE(es_self(), message));
+}
+ES_EXPORT(caller, repeat, 1, repeat);
+
+static es_term send_around_exit(es_term arguments)
+{
+    es_pid to;
+    if (!es_match(arguments, ES_LIST(&to)) || es_send(to, first) != ES_OK || es_send_exit(to, why) != ES_OK ||
+        es_send(to, second) != ES_OK)
+        es_exit(es_am_badarg);
+    return es_none();
+}
+ES_EXPORT(caller, send_around_exit, 1, send_around_exit);
 
 /* [Pid, Node, Asker]: a process that waits for the loss of a connection, and then tells what it has got, in
  * its order, to the process that asks. */

@@ -9,6 +9,7 @@ tests() ->
      {call_that_ends_the_server, "", fun call_that_ends_the_server/1},
      {call_without_an_answer, "", fun call_without_an_answer/1},
      {call_of_nobody, "DST-09", fun call_of_nobody/1},
+     {multi_call_of_several_nodes, "GSV-34", fun multi_call_of_several_nodes/1},
      {cast_to_a_gen_server, "", fun cast_to_a_gen_server/1},
      {request_to_a_gen_server, "", fun request_to_a_gen_server/1},
      {rpc_to_erlang, "", fun rpc_to_erlang/1},
@@ -30,6 +31,8 @@ tests() ->
      {exit_of_a_process_in_erlang, "", fun exit_of_a_process_in_erlang/1},
      {fault_there, "DST-27", fun fault_there/1},
      {message_before_exit, "DST-15", fun message_before_exit/1},
+     {no_message_behind_an_exit_signal_from_another_node, "LNK-32", fun no_message_behind_an_exit_signal/1},
+     {rpc_to_erlang_that_fails, "GRP-09", fun rpc_to_erlang_that_fails/1},
      {connection_is_lost, "DST-10 DST-12", fun connection_is_lost/1},
      {pid_outlives_the_connection, "DST-13", fun pid_outlives_the_connection/1},
      {other_node_is_killed, "DST-11 GRP-11", fun other_node_is_killed/1}].
@@ -71,6 +74,16 @@ call_of_nobody(N) ->
     {error, noproc} = ask(N, try_call, [{no_such_name, node()}, hello, 1000]),
     {error, {nodedown, 'nobody@127.0.0.1'}} = ask(N, try_call, [{no_such_name, 'nobody@127.0.0.1'}, hello, 1000]).
 
+multi_call_of_several_nodes(N) ->
+    Here = node(),
+    Nodes = [Here, 'nobody@127.0.0.1', N],
+    Ask = fun(Name, Request, Ms) -> {Replies, Bad} = ask(N, multi_call, [Nodes, Name, Request, Ms]), {lists:sort(Replies), lists:sort(Bad)} end,
+    {[{N, yes}, {Here, yes}], ['nobody@127.0.0.1']} = Ask(net_kernel, {is_auth, N}, ?SHORT),
+    register(many, server()),
+    {[{Here, 5}], [N, 'nobody@127.0.0.1']} = Ask(many, {add, 2, 3}, ?SHORT),
+    {[], [N, Here, 'nobody@127.0.0.1']} = Ask(many, silence, 1),
+    unregister(many).
+
 cast_to_a_gen_server(N) ->
     register(told, server()),
     ok = ask(N, cast, [told, node(), {"news", 1}]),
@@ -85,6 +98,11 @@ rpc_to_erlang(N) ->
     {ok, [3, 2, 1]} = ask(N, rpc, [node(), lists, reverse, [[1, 2, 3]], 1000]),
     {error, {'EXIT', {undef, _}}} = ask(N, rpc, [node(), lists, no_such_function, [], 1000]),
     {error, {nodedown, 'nobody@127.0.0.1'}} = ask(N, rpc, ['nobody@127.0.0.1', lists, reverse, [[]], 1000]).
+
+rpc_to_erlang_that_fails(N) ->
+    {ok, thrown} = ask(N, rpc, [node(), erlang, throw, [thrown], ?SHORT]),
+    {error, {'EXIT', why}} = ask(N, rpc, [node(), erlang, exit, [why], ?SHORT]),
+    timeout = ask(N, rpc, [node(), ?MODULE, sleeps, [], 1]).
 
 %% This process stands for the shell: the group leader of the one that calls.
 it_prints_in_this_shell(N) ->
@@ -177,8 +195,12 @@ link_to_nobody_in_erlang(N) ->
 
 linked_process_ends_there(N) ->
     {Pid, Ref} = spawn_monitor(fun sleeps/0),
-    {badrpc, {'EXIT', {far, end_}}} = rpc:call(N, caller, link_and_end, [Pid, {far, end_}]),
-    receive {'DOWN', Ref, _, _, {far, end_}} -> ok after ?SHORT -> exit(no_exit) end.
+    spawn(N, caller, link_and_end, [Pid, {far, end_}]),
+    receive {'DOWN', Ref, _, _, {far, end_}} -> ok after ?SHORT -> exit(no_exit) end,
+    %% As in Erlang, the process of an rpc ends with a tag around the reason.
+    {Other, Second} = spawn_monitor(fun sleeps/0),
+    {badrpc, {'EXIT', {far, end_}}} = rpc:call(N, caller, link_and_end, [Other, {far, end_}]),
+    receive {'DOWN', Second, _, _, {_, exit, {far, end_}}} -> ok after ?SHORT -> exit(no_exit) end.
 
 unlink_in_erlang(N) ->
     Pid = spawn(fun sleeps/0),
@@ -204,6 +226,24 @@ message_before_exit(N) ->
          receive {said, Pid} -> ok; {'DOWN', Ref, _, _, _} -> exit(too_early) end,
          receive {'DOWN', Ref, _, _, normal} -> ok after ?SHORT -> exit(no_down) end
      end || _ <- lists:seq(1, 100)].
+
+%% A message, an exit signal and another message, in both directions.
+no_message_behind_an_exit_signal(N) ->
+    Self = self(),
+    [begin
+         {There, Ref} = spawn_monitor(N, caller, repeat, [Self]),
+         receive {said, There} -> There ! first, exit(There, why), There ! second end,
+         ends_before_second(There, Ref),
+         {Here, Own} = spawn_monitor(fun Repeat() -> receive M -> Self ! {self(), M}, Repeat() end end),
+         spawn(N, caller, send_around_exit, [Here]),
+         ends_before_second(Here, Own)
+     end || _ <- lists:seq(1, 1000)].
+
+ends_before_second(Pid, Ref) ->
+    receive
+        {Pid, Message} -> first = Message, ends_before_second(Pid, Ref);
+        {'DOWN', Ref, _, _, Why} -> why = Why
+    end.
 
 %% ---- the connection ends ----
 

@@ -8,7 +8,7 @@
 #include "quiet.h"
 #include "story.h"
 
-ES_ATOMS(erlang, processes, process_info, initial_call, registered_name, named, desc, asc, infinity,
+ES_ATOMS(erlang, processes, process_info, current_function, registered_name, named, desc, asc, infinity,
          message_queue_len, status, hello, memory, total, appmon_info, start_link2, app_ctrl, app, delivery,
          system_limits);
 ES_ATOM(dashboard, "Elixir.Phoenix.LiveDashboard.SystemInfo");
@@ -42,7 +42,7 @@ STORY(a_name_is_told_of_a_process_that_has_one, "DST-30")
     EXPECT(es_match(info, ES_CONS(ES_TUPLE(registered_name, named), ES_ANY)));
     es_drop(info);
     info = result_of(erlang, process_info, ES_LIST(without));
-    EXPECT(es_match(info, ES_CONS(ES_TUPLE(initial_call, ES_ANY), ES_ANY)));
+    EXPECT(es_match(info, ES_CONS(ES_TUPLE(current_function, ES_ANY), ES_ANY)));
     es_drop(info);
 }
 

@@ -116,7 +116,7 @@ SHORT_STORY(the_shell_gets_the_usual_items_of_a_process)
 {
     const es_info info = example();
     const es_term all = result_of("erlang", "process_info", ES_LIST(info.pid));
-    EXPECT(es_list_length(all) == 9 && number_in(all, "memory") == info.memory_bytes);
+    EXPECT(es_list_length(all) == 18 && number_in(all, "memory") == info.memory_bytes);
     EXPECT(number_in(all, "reductions") == info.reductions && es_is(value_in(all, "status"), waiting));
     EXPECT(es_is_nil(result_of("erlang", "process_info", ES_LIST(info.pid, ES_NIL))));
     EXPECT(es_is(result_of("erlang", "is_process_alive", ES_LIST(dead_pid())), es_am_false));

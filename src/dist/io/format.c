@@ -18,22 +18,38 @@ static bool write_character(FILE *to, int64_t c)
     return fwrite(bytes, 1, esi_utf8_encode((uint32_t)c, bytes), to) > 0;
 }
 
-static bool write_deep(FILE *to, es_term chars, int depth)
+static bool write_binary(FILE *to, es_bin bin, bool is_latin1)
+{
+    if (!is_latin1)
+        return fwrite(bin.data, 1, bin.size, to) == bin.size;
+    for (size_t i = 0; i < bin.size; i++)
+        if (!write_character(to, ((const uint8_t *)bin.data)[i]))
+            return false;
+    return true;
+}
+
+static bool write_deep(FILE *to, es_term chars, bool is_latin1, int depth)
 {
     es_term head;
     es_bin bin;
     int64_t c;
     if (es_get_bin(chars, &bin))
-        return fwrite(bin.data, 1, bin.size, to) == bin.size;
+        return write_binary(to, bin, is_latin1);
     while (es_get_cons(chars, &head, &chars))
-        if (!(es_get_int64(head, &c) ? write_character(to, c) : depth > 0 && write_deep(to, head, depth - 1)))
+        if (!(es_get_int64(head, &c) ? write_character(to, c)
+                                     : depth > 0 && write_deep(to, head, is_latin1, depth - 1)))
             return false;
-    return es_is_nil(chars) || (es_get_bin(chars, &bin) && write_deep(to, chars, 0));
+    return es_is_nil(chars) || (es_get_bin(chars, &bin) && write_deep(to, chars, is_latin1, 0));
 }
 
 bool esi_write_chars(FILE *to, es_term chars)
 {
-    return write_deep(to, chars, DEPTH);
+    return write_deep(to, chars, false, DEPTH);
+}
+
+bool esi_write_latin1(FILE *to, es_term chars)
+{
+    return write_deep(to, chars, true, DEPTH);
 }
 
 /* ---- directives: ~F.P.PadModC ---- */

@@ -9,6 +9,9 @@
  * */
 bool esi_write_chars(FILE *to, es_term chars);
 
+/* The same, but each byte of a binary is a character. Both write UTF-8. */
+bool esi_write_latin1(FILE *to, es_term chars);
+
 /* Writes `format` with `arguments`, as io_lib:format/2. Knows ~s ~p ~P ~w ~W ~b ~B ~c ~f ~e ~g ~n ~i ~~, with
  * a width, a precision and `t`. False: they do not fit one another. */
 bool esi_write_format(FILE *to, es_term format, es_term arguments);

@@ -23,6 +23,8 @@ static bool print(es_term request, bool *is_right)
     if (es_match(request, ES_TUPLE(put_chars, ES_ANY, io_lib, format_, ES_LIST(&format, &arguments))) ||
         es_match(request, ES_TUPLE(put_chars, io_lib, format_, ES_LIST(&format, &arguments))))
         *is_right = esi_write_format(stdout, format, arguments);
+    else if (es_match(request, ES_TUPLE(put_chars, es_am_latin1, &chars)))
+        *is_right = esi_write_latin1(stdout, chars);
     else if (es_match(request, ES_TUPLE(put_chars, ES_ANY, &chars)) ||
              es_match(request, ES_TUPLE(put_chars, &chars)))
         *is_right = esi_write_chars(stdout, chars);

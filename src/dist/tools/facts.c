@@ -15,7 +15,7 @@ ES_ATOMS(running, runnable, waiting, suspended, exiting, engset, normal_, high_,
 ES_ATOMS(registered_name, status, message_queue_len, trap_exit, group_leader, reductions, memory,
          initial_call, current_function, current_stacktrace, priority, links, monitors, monitored_by,
          dictionary, messages, error_handler, total_heap_size, heap_size, stack_size, garbage_collection,
-         suspending, binary, parent, label);
+         suspending, binary, parent, label, current_location, message_queue_data, on_heap, backtrace_);
 ES_ATOMS(total, processes, processes_used, system_, atom_, atom_used, code, ets);
 
 void esi_build_string(es_builder *b, const char *text)
@@ -35,14 +35,19 @@ static void find_function(const void *function, struct esi_symbol *symbol)
     esi_uninterrupted_end(before);
 }
 
-void esi_build_function(es_builder *b, const void *function)
+static es_atom name_of_function(const void *function)
 {
     struct esi_symbol symbol = {0};
     es_atom name = es_am_undefined;
     find_function(function, &symbol);
     if (symbol.function[0] && es_atom_make(symbol.function, strlen(symbol.function), &name) != ES_OK)
         name = es_am_undefined;
-    es_build(b, ES_TUPLE(engset, name, 1));
+    return name;
+}
+
+void esi_build_function(es_builder *b, const void *function)
+{
+    es_build(b, ES_TUPLE(engset, name_of_function(function), 1));
 }
 
 void esi_name_process(const es_info *info, char *out, size_t size)
@@ -65,6 +70,15 @@ static es_atom state_of(const es_info *info)
         [ES_STATE_SUSPENDED] = &suspended, [ES_STATE_HIBERNATED] = &waiting, [ES_STATE_EXITING] = &exiting,
         [ES_STATE_STRANDED] = &exiting};
     return *states[info->state];
+}
+
+static es_atom priority_of(const es_info *info)
+{
+    static const es_atom *const priorities[] = {[ES_PRIORITY_NORMAL] = &normal_,
+                                                [ES_PRIORITY_LOW] = &low_,
+                                                [ES_PRIORITY_HIGH] = &high_,
+                                                [ES_PRIORITY_MAX] = &max_};
+    return *priorities[info->priority];
 }
 
 static es_pid leader_of(const es_info *info)
@@ -120,7 +134,13 @@ bool esi_build_item(es_builder *b, const es_info *info, es_atom key)
     else if (es_atom_equal(key, label))
         es_build(b, info->label);
     else if (es_atom_equal(key, priority))
-        es_build(b, es_am_normal);
+        es_build(b, priority_of(info));
+    else if (es_atom_equal(key, current_location))
+        es_build(b, ES_TUPLE(engset, name_of_function(info->function), 1, ES_NIL));
+    else if (es_atom_equal(key, message_queue_data))
+        es_build(b, on_heap);
+    else if (es_atom_equal(key, backtrace_))
+        es_build(b, "");
     else if (es_atom_equal(key, error_handler))
         es_build(b, es_am_undefined);
     else if (es_atom_equal(key, initial_call) || es_atom_equal(key, current_function))

@@ -49,9 +49,12 @@ static es_err reply_reply(struct esi_process *self, es_term from, es_term term)
         return ref.node || is_passed_on(pid, ref)
                    ? esi_send_ref(ref, es_lend(ES_TUPLE(es_tuple_get(from, 1), term)))
                    : esi_call_answer(self, pid.id, ref.id, term, false);
-    if (es_match(from, ES_TUPLE(&pid, &tag)))
-        return esi_send_pid(pid, es_lend(ES_TUPLE(tag, term)));
-    return ES_EINVAL;
+    if (!es_match(from, ES_TUPLE(&pid, &tag)))
+        return ES_EINVAL;
+    /* A caller of another node may add a label to the alias. Source: OTP gen:reply/2. */
+    if (es_match(tag, ES_CONS(ES_CONS(es_am_alias, &ref), ES_ANY)) && ref.node)
+        return esi_send_ref(ref, es_lend(ES_TUPLE(tag, term)));
+    return esi_send_pid(pid, es_lend(ES_TUPLE(tag, term)));
 }
 
 es_err esi_reply_to(es_term from, es_term term)

@@ -125,6 +125,11 @@ void **esi_terminate_hook_main(void *argument)
     return esi_terminate_hook_at_top(argument);
 }
 
+static __attribute__((noinline)) void doom_with_tag(struct esi_process *self, es_term reason)
+{
+    esi_process_doom(self, es_lend(ES_TUPLE(self->extra->exit_tag, es_am_exit, reason)));
+}
+
 ES_NORETURN void esi_end_with(struct esi_process *self, es_term reason)
 {
     if (!self->is_doomed && !self->is_faulted && esi_report_wants_exit(reason))
@@ -134,7 +139,10 @@ ES_NORETURN void esi_end_with(struct esi_process *self, es_term reason)
     if (self->has_terminate_hook && !self->is_doomed && !self->is_ending)
         speak(self, reason);
     self->ends_itself = !self->is_doomed;
-    esi_process_doom(self, reason);
+    if (self->extra && !es_is_none(self->extra->exit_tag) && !self->is_faulted)
+        doom_with_tag(self, reason);
+    else
+        esi_process_doom(self, reason);
     esi_end_now(self);
 }
 

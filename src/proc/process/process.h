@@ -212,6 +212,7 @@ struct esi_process_extra {
     struct esi_par *pars;        /* of chan/: those that run, innermost first */
     /* Not NULL: it had a fault, and this runs at the top of its stack when its branches have ended. */
     esi_fiber_entry *then;
+    es_term exit_tag; /* not none: es_exit(Reason) ends it with {Tag, exit, Reason}, as erpc expects */
 };
 
 /* ------------------------------------------------------------ the table (table.c) */
