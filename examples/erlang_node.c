@@ -8,6 +8,7 @@
  *     gen_server:call({counter, 'c1@127.0.0.1'}, {add, 2}).       %% {ok,2}
  *     supervisor:which_children({root_sup, 'c1@127.0.0.1'}).
  *     rpc:call('c1@127.0.0.1', calculator, multiply, [6, 7]).     %% 42
+ *     rpc:call('c1@127.0.0.1', pg, get_members, [group]).         %% []
  *
  * It ends when it gets a signal, or `stop`. */
 #include <engset.h>
@@ -17,7 +18,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-ES_ATOMS(echo, add, ok, crash, stop);
+ES_ATOMS(echo, add, ok, crash, stop, not_joined);
 
 /* ---- answers {echo, From, Ref, Term} with {Ref, Term} ---- */
 
@@ -81,6 +82,37 @@ static es_term multiply(es_term arguments)
     return es_keep(a * b);
 }
 ES_EXPORT(calculator, multiply, 2, multiply);
+
+/* ---- the scope pg for rpc:call(), as at an Erlang node ---- */
+
+static es_term join(es_term arguments)
+{
+    es_term group;
+    es_pid pid;
+    if (!es_match(arguments, ES_LIST(&group, &pid)) || es_pg_join(es_am_pg, group, pid) != ES_OK)
+        es_exit(es_am_badarg);
+    return es_from_atom(ok);
+}
+ES_EXPORT(pg, join, 2, join);
+
+static es_term leave(es_term arguments)
+{
+    es_term group;
+    es_pid pid;
+    if (!es_match(arguments, ES_LIST(&group, &pid)))
+        es_exit(es_am_badarg);
+    return es_from_atom(es_pg_leave(es_am_pg, group, pid) == ES_OK ? ok : not_joined);
+}
+ES_EXPORT(pg, leave, 2, leave);
+
+static es_term members(es_term arguments)
+{
+    es_term group;
+    if (!es_match(arguments, ES_LIST(&group)))
+        es_exit(es_am_badarg);
+    return es_pg_members(es_am_pg, group);
+}
+ES_EXPORT(pg, get_members, 1, members);
 
 /* ---- the command line ---- */
 

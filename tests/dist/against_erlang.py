@@ -4,13 +4,15 @@
 
 MAPPER is `epmd`, or `node`: then no epmd runs, and the node is the port mapper. Or it is `tls:ENGSET`, the command engset:
 it makes certificates, of whose folder PROGRAM gets the name, and all connections are encrypted.
-TESTS is the Erlang module with the tests, and SOURCES the folders, separated by a colon, whose modules are compiled; those of
-Elixir only where there is Elixir. PROGRAM joins the cluster as c1@127.0.0.1, and then prints that it is ready.
+TESTS is the Erlang module with the tests, and SOURCES the folders, separated by a colon, with the modules that it names; those of
+Elixir are compiled only where there is Elixir. PROGRAM joins the cluster as c1@127.0.0.1, and then prints that it is ready.
+The tests find its further output in the file that NODE_OUTPUT names.
 ERL is the command `erl` of an OTP release; its `epmd` and `erlc` stand beside it. Or it is SUITE:FOLDER: the Erlang of that Debian
 release, which scripts/erlang-release puts there. All traffic is on the loopback address, with a port
 mapper of the test's own. Exit status 77: there is no Erlang."""
 import fcntl
 import os
+import re
 import secrets
 import shutil
 import signal
@@ -18,8 +20,9 @@ import socket
 import subprocess
 import sys
 import tempfile
+import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Any
 
@@ -62,9 +65,26 @@ def other_release(suite: str, root: str) -> None:
         sys.exit(status)
 
 
+def named_by(module: str, sources: list[Path]) -> list[Path]:
+    """The file of a module, and those of the modules that it names, directly or not."""
+    files = {source.stem: source for place in sources for source in place.glob("*.erl")}
+    found = [files.pop(module)]
+    for source in found:
+        words = set(re.findall(r"\w+", re.sub(r"(?m)^%.*", "", source.read_text())))
+        found += [files.pop(name) for name in sorted(words & set(files))]
+    return found
+
+
+def pass_on(lines: Iterable[str], to: Path) -> None:
+    for line in lines:
+        with to.open("a", encoding="utf-8") as file:
+            file.write(line)
+
+
 def test(mapper: str, tests: str, sources: list[Path], program: list[str], root: Path, tool: Callable[[str], list[str]]) -> int:
     """`root` is where the Erlang node's files are; `tool` gives the command for one of Erlang's programs."""
     started: list[subprocess.Popen[Any]] = []
+    readers: list[threading.Thread] = []
     with tempfile.TemporaryDirectory(dir=root / "tmp") as folder:
         inside = "/" + str(Path(folder).relative_to(root))
         cookie = Path(folder, ".erlang.cookie")
@@ -73,9 +93,13 @@ def test(mapper: str, tests: str, sources: list[Path], program: list[str], root:
         port = free_port()
         cases = Path(folder, "cases")
         cases.mkdir()
-        env = os.environ | {"HOME": inside, "ERL_EPMD_PORT": str(port), "ES_CASES_DIR": f"{inside}/cases"}
+        env = os.environ | {"HOME": inside, "ERL_EPMD_PORT": str(port), "ES_CASES_DIR": f"{inside}/cases", "NODE_OUTPUT": f"{inside}/output"}
+        output = Path(folder, "output")
+        output.touch()
         epmd = [*tool("epmd"), "-port", str(port), "-address", "127.0.0.1"]
-        modules = [source for place in sources for source in place.glob("*.erl")]
+        modules = {*named_by(tests, sources), named_by("node_test", sources)[0]}
+        uses_elixir = any(f"'Elixir.{source.stem.title()}'" in module.read_text()
+                          for place in sources for source in place.glob("*.ex") for module in modules)
         for source in modules:
             shutil.copy(source, folder)
         encrypted: list[str] = []
@@ -92,17 +116,20 @@ def test(mapper: str, tests: str, sources: list[Path], program: list[str], root:
             subprocess.run([*tool("erlc"), "-o", inside, *(f"{inside}/{s.name}" for s in modules)], check=True, env=env)
             elixir = root / "usr/lib/elixir/lib/elixir/ebin"
             paths = [inside, f"/{elixir.relative_to(root)}"] if elixir.exists() else [inside]
-            for source in [source for place in sources for source in place.glob("*.ex") if elixir.exists()]:
+            for source in [source for place in sources for source in place.glob("*.ex") if uses_elixir and elixir.exists()]:
                 shutil.copy(source, folder)
                 subprocess.run([*tool("elixirc"), "-o", inside, f"{inside}/{source.name}"], check=True, env=env | {"LC_ALL": "C.UTF-8"})
             if mapper == "epmd":
                 started.append(subprocess.Popen(epmd, env=env))
                 wait_for_listener(port)
-            node = subprocess.Popen(program, env=env | {"HOME": folder}, stdout=subprocess.PIPE, text=True)
+            with output.open("a") as log:
+                node = subprocess.Popen(program, env=env | {"HOME": folder}, stdout=subprocess.PIPE, stderr=log, encoding="utf-8", errors="replace")
             started.append(node)
             if not node.stdout or node.stdout.readline() != "c1@127.0.0.1 is ready\n":
                 print("the node did not start")
                 return 1
+            readers.append(threading.Thread(target=pass_on, args=(node.stdout, output), daemon=True))
+            readers[0].start()
             erl = [*tool("erl"), "-noinput", "-name", "e1@127.0.0.1", "-pa", *paths, *encrypted]
             status = subprocess.run([*erl, "-run", "node_test", "main", "c1@127.0.0.1", tests], env=env, timeout=LIMIT_S).returncode
             if mapper == "epmd":
@@ -123,6 +150,9 @@ def test(mapper: str, tests: str, sources: list[Path], program: list[str], root:
             for process in reversed(started):
                 process.kill()
                 process.wait()
+            for reader in readers:
+                reader.join(LIMIT_S)
+            sys.stderr.buffer.write(output.read_bytes())
 
 
 def main() -> int:

@@ -1,16 +1,17 @@
 """Lets two programs cluster_chat and an Erlang node talk to each other.
 
-    chat.py CLUSTER_CHAT
+    chat.py CLUSTER_CHAT ERL
 
-Exit status 77: there is no Erlang."""
+ERL is `erl`, or SUITE:FOLDER as in against_erlang.py. Exit status 77: there is no Erlang."""
 import os
 import shutil
 import subprocess
 import sys
 import tempfile
+from pathlib import Path
 from typing import IO, Any, Optional
 
-from against_erlang import free_port
+from against_erlang import free_port, other_release
 
 LIMIT_S = 20
 ERLANG = """
@@ -35,13 +36,17 @@ def lines_until(stream: Optional[IO[str]], wanted: str) -> None:
 
 
 def main() -> int:
-    program = sys.argv[1]
-    erl = shutil.which("erl")
-    if not erl:
+    program, erlang = sys.argv[1:]
+    suite, _, release = erlang.partition(":")
+    root = Path(release or "/").resolve()
+    erl = ["chroot", str(root), "erl"] if release else [erlang]
+    if release:
+        other_release(suite, release)
+    elif not shutil.which(erlang):
         print("there is no erl: install erlang-base")
         return 77
     started: list[subprocess.Popen[Any]] = []
-    with tempfile.TemporaryDirectory() as folder:
+    with tempfile.TemporaryDirectory(dir=root / "tmp") as folder:
         env = os.environ | {"HOME": folder, "ERL_EPMD_PORT": str(free_port())}
 
         def start(*command: str) -> subprocess.Popen[Any]:
@@ -53,7 +58,7 @@ def main() -> int:
             lines_until(anna.stdout, "anna is here")
             bob = start(program, "bob", "anna")
             lines_until(bob.stdout, "bob is here")
-            carl = start(erl, "-noinput", "-name", "carl@127.0.0.1", "-eval", ERLANG)
+            carl = start("env", f"HOME=/{Path(folder).relative_to(root)}", *erl, "-noinput", "-name", "carl@127.0.0.1", "-eval", ERLANG)
             lines_until(anna.stdout, "carl: hello")
             lines_until(bob.stdout, "carl: hello")
             print("hello, Erlang", file=bob.stdin, flush=True)

@@ -17,13 +17,15 @@ contract_modules = custom_target('contracts_of_erlang', input: contract_sources,
   output: ['screen.erl', 'large_screen.erl', 'shop.erl', 'large_shop.erl', 'tcp.erl', 'screen.ex', 'large_screen.ex'],
   command: [engset_command, 'contract', '--erlang', '--elixir', '-o', '@OUTDIR@', '@INPUT@'])
 contract_node = executable('contract_node', 'contract_node.c', contract_c, dependencies: engset_dep, include_directories: include_directories('../compile/contract'))
+erlang_node = executable('erlang_node_tested', '../../examples/erlang_node.c', dependencies: engset_dep)
+cluster_chat = executable('cluster_chat_tested', '../../examples/cluster_chat.c', dependencies: engset_dep)
 erlang_programs = {
   # MAPPER TESTS: the program and its arguments
   'node caller_test': [caller_node, 'c1@127.0.0.1'],
   'epmd global_test': [caller_node, 'c1@127.0.0.1'],
   'epmd restricted_test': [caller_node, 'c1@127.0.0.1', 'restricted'],
   'epmd contract_test': [contract_node, 'c1@127.0.0.1'],
-  'epmd node_test': [executable('erlang_node_tested', '../../examples/erlang_node.c', dependencies: engset_dep), '--name', 'c1@127.0.0.1'],
+  'epmd node_test': ['env', 'ES_PROCESS_LIMIT=1024', erlang_node, '--name', 'c1@127.0.0.1'],
 }
 if openssl.found()
   tls_node = executable('tls_node', 'tls_node.c', dependencies: engset_tls_dep)
@@ -57,6 +59,7 @@ foreach release, erlang : erlang_releases
   test('dist/beam_client/' + release, import('python').find_installation(),
     args: [files('beam_client.py'), meson.project_source_root(), erlang_node_static, erlang],
     suite: 'dist', env: test_env, timeout: 900)
+  test('dist/chat/' + release, import('python').find_installation(),
+    args: [files('chat.py'), cluster_chat, erlang], suite: 'dist', env: test_env, timeout: 900)
 endforeach
-test('dist/chat', import('python').find_installation(),
-  args: [files('chat.py'), executable('cluster_chat_tested', '../../examples/cluster_chat.c', dependencies: engset_dep)], suite: 'dist', env: test_env, timeout: 120)
+test('dist/options', import('python').find_installation(), args: [files('options.py'), erlang_node], suite: 'dist', env: test_env, timeout: 120)

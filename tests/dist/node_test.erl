@@ -3,15 +3,20 @@
 %%     erl -noinput -name e1@127.0.0.1 -setcookie COOKIE -run node_test main NODE MODULE
 %%
 %% MODULE has the function tests/0, which lists {Name, Cases, Test}: node_test itself, or caller_test.
+%% Those of node_test need a node with ES_PROCESS_LIMIT=1024.
 %%
 %% Each test passes when its function returns. The numbers are those of the control messages of
 %% Erlang's distribution protocol.
 -module(node_test).
--export([main/1, tests/0]).
+-export([main/1, tests/0, pid_of/2, down/1, is_soon/2]).
 
 -define(SHORT, 5000).
 
+%% The first two need a node to which this one is not yet connected.
 tests() ->
+    control_test:tests() ++ group_test:tests() ++ usual() ++ request_test:tests().
+
+usual() ->
     [{ping, "", fun ping/1},
      {node_is_listed, "DST-01", fun node_is_listed/1},
      {echo, "DST-26", fun echo/1},
@@ -77,7 +82,10 @@ passes(Test, Cases, F, Node) ->
     receive
         {'DOWN', Ref, process, Pid, normal} -> note(Test, Cases, "passed"), io:format("ok ~s~n", [Test]), true;
         {'DOWN', Ref, process, Pid, Why} -> io:format("FAILED ~s: ~tp~n", [Test, Why]), false
-    after 30000 -> exit(Pid, kill), io:format("FAILED ~s: no end after 30 s~n", [Test]), false
+    after 30000 ->
+        io:format("FAILED ~s: no end after 30 s: ~0tP~n", [Test, process_info(Pid, [current_stacktrace, messages]), 40]),
+        exit(Pid, kill),
+        false
     end.
 
 %% ---- the connection ----
@@ -401,6 +409,13 @@ pid_of(N, Name) ->
     case rpc:call(N, erlang, whereis, [Name]) of
         Pid when is_pid(Pid) -> Pid;
         undefined -> timer:sleep(10), pid_of(N, Name)
+    end.
+
+%% For a state whose change sends no message.
+is_soon(Wanted, Read) ->
+    case Read() of
+        Wanted -> ok;
+        _ -> timer:sleep(5), is_soon(Wanted, Read)
     end.
 
 dead_pid(N) ->
