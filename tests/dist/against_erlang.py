@@ -60,7 +60,7 @@ def other_release(suite: str, root: str) -> None:
     Path(root).parent.mkdir(exist_ok=True)
     with open(f"{root}.lock", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        status = subprocess.run([Path(__file__).parents[2] / "scripts/erlang-release", suite, root], check=False).returncode
+        status = subprocess.run([Path(__file__).resolve().parents[2] / "scripts/erlang-release", suite, root], check=False).returncode
     if status:
         sys.exit(status)
 
