@@ -295,7 +295,9 @@ static uint64_t later(uint64_t from_ns, int64_t ms)
 void esi_world_begin(void)
 {
     w->has_begun = true;
-    w->faults_from_ns = later(esi_clock_now_ns(), w->how.faults_from_ms);
+    /* A machine that starts again keeps the phases of its cluster. Otherwise its faults might never end. */
+    const uint64_t start_ns = esi_sim_machine() >= 0 ? ESI_SIM_CLUSTER_START_NS : esi_clock_now_ns();
+    w->faults_from_ns = later(start_ns, w->how.faults_from_ms);
     w->faults_until_ns = later(w->faults_from_ns, w->how.faults_ms);
     w->settle_until_ns = later(w->faults_until_ns, w->how.settle_ms);
 }

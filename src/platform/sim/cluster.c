@@ -68,7 +68,7 @@ void *esi_sim_cluster_open(int machines, uint64_t seed, size_t size)
     cluster = memory;
     cluster->count = machines;
     cluster->size = own;
-    cluster->now_ns = ESI_NS_PER_S;
+    cluster->now_ns = ESI_SIM_CLUSTER_START_NS;
     cluster->turn = UINT32_MAX;
     esi_random_seed(&cluster->random, seed ^ UINT64_C(0x636c757374657231));
     for (int i = 0; i < machines; i++)

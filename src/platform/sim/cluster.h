@@ -33,6 +33,9 @@ void esi_sim_cluster_start(void);
 /* The calling OS process is `machine` from now on. Waits for its turn. */
 void esi_sim_cluster_join(int machine);
 
+/* The time at which all machines start first. */
+#define ESI_SIM_CLUSTER_START_NS UINT64_C(1000000000)
+
 /* Returns the time at which this machine starts. */
 uint64_t esi_sim_cluster_now_ns(void);
 
