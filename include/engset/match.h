@@ -18,7 +18,7 @@
  * A variable of type es_term or es_bin is valid as long as the message; the others are copies. After a match
  * that failed, the variables may have any value. A pattern may be evaluated many times, so it must not have
  * side effects. A variable without & is a value: ES_TUPLE(ok, n) matches only the current value of n.
- * Compilers warn if n has no value (-Wuninitialized, which the flags of engset.pc switch on).
+ * Compilers warn if n has no value (-Wuninitialized, which engset/strict.h switches on).
  *
  * An ES_MAP in a pattern matches a map that has its keys; the map may have more. The keys are values, not
  * patterns. A string is a binary that ends before its NUL; 'a' is the integer 97; use es_bytes(data, size)

@@ -32,5 +32,14 @@
 #endif
 #endif
 
+/* These find a forgotten & in a pattern, and a literal that a function has returned. The flags of engset.pc
+ * switch them on, too; there the pragma would undo a program's -Werror. */
+#if !defined(ES_CFLAGS) && !defined(ESI_RUNTIME)
+#pragma GCC diagnostic warning "-Wuninitialized"
+#if !defined(__clang__) && __GNUC__ >= 12
+#pragma GCC diagnostic warning "-Wdangling-pointer"
+#endif
+#endif
+
 #endif
 #endif

@@ -3,6 +3,7 @@
 Every tests/compile/**/*.c opens with lines of these forms and is tried with gcc and with clang:
 
     // expect: REGEX           it fails, and a diagnostic matches
+    // expect: warning: REGEX  it compiles, and a warning matches
     // expect: clean           it compiles without a word
     // expect-gcc: REGEX       the same for one compiler, which then overrides `expect`
     // expect-clang: clean
@@ -46,6 +47,9 @@ def faults_of(root, file, name):
         if expect == 'clean':
             if status or said:
                 faults.append(f'{name}: {compiler} should compile it without a word, but says:\n{said}')
+        elif expect.startswith('warning: '):
+            if status or not re.search(expect, said):
+                faults.append(f'{name}: {compiler} should compile it and say "{expect}", but says:\n{said}')
         elif not status:
             faults.append(f'{name}: {compiler} compiles it; expected: {expect}')
         elif not re.search(expect, said):

@@ -1,0 +1,9 @@
+// flags: -UES_CFLAGS -Wno-uninitialized
+// expect: warning: .*uninitialized
+#include <engset.h>
+ES_ATOMS(put);
+bool f(es_term message)
+{
+    int n;
+    return es_match(message, ES_TUPLE(put, n));
+}
