@@ -363,7 +363,7 @@ SIMULATED_STORY(both_telephones_of_a_crashed_call_are_released_within_a_second, 
 REAL_STORY(a_call_that_crashed_while_there_was_no_directory_ends_for_both_when_one_hangs_up, 1, "")
 {
     char to[400];
-    es_pid call;
+    es_pid call = ES_NO_PID;
     remove(path_of("store"));
     open_exchange();
     struct phone a = new_phone(), b = new_phone();
