@@ -46,8 +46,13 @@ class Soak:
     def measure(self, moment: str) -> None:
         self.run.figures[moment] = [self.stage.figures(node) for node in self.stage.nodes]
 
-    def calls_up(self) -> int:
+    def look(self) -> None:
         self.telephones.read()
+        if self.run.faults_begin:
+            self.stage.watch_nodes()
+
+    def calls_up(self) -> int:
+        self.look()
         return self.telephones.up
 
     def wait(self, seconds: float) -> None:
@@ -56,7 +61,7 @@ class Soak:
         while (left_s := end - time.monotonic()) > 0:
             time.sleep(min(left_s, 0.2))
             self.stage.check()
-            self.telephones.read()
+            self.look()
 
     def sleep_until(self, part: float) -> None:
         time.sleep(max(0, self.run.faults_begin + part * self.seconds - time.time()))
@@ -149,7 +154,6 @@ class Soak:
         threads += [self.in_thread(self.change_versions, node) for node in self.stage.nodes]
         while time.time() < run.faults_begin + self.seconds or any(thread.is_alive() for thread in threads):
             self.wait(0.2)
-            self.stage.watch_nodes()
             run.up.append(self.telephones.up)
             if self.failures:
                 raise self.failures[0]
@@ -164,7 +168,7 @@ class Soak:
 
     def have_answered(self) -> bool:
         """Whether each node has connected a call that began after the faults."""
-        self.telephones.read()
+        self.look()
         return len({call.node.name for call in self.run.begun_between(self.run.faults_end, math.inf) if call.answered}) == 2
 
     def judge_calls(self) -> list[str]:

@@ -247,7 +247,7 @@ class Stage:
             del self.needed[node.name]
 
     def watch_nodes(self) -> None:
-        """Starts the nodes again that have ended by themselves. From the first call on, such an end does not end the run."""
+        """Starts the nodes again that have ended by themselves. From the first fault on, such an end does not end the run."""
         for node in self.nodes:
             if node.lock.acquire(blocking=False):
                 self.needed.pop(node.name, None)
