@@ -12,6 +12,7 @@
 ES_ATOMS(ask, for_start, server);
 
 enum { MACHINES = 5, STARTS_MOST = 64, FAULTS_MS = 20000, SETTLE_MS = 25000 };
+enum { PATIENCE_S = 120 }; /* a partition may last long after it was injected */
 
 /* What the machines have in common. */
 struct world {
@@ -98,6 +99,14 @@ static void follows(es_term number)
     }
 }
 
+static bool knows_all(void)
+{
+    for (int machine = 1; machine < MACHINES; machine++)
+        if (world->known[machine] != world->starts[machine])
+            return false;
+    return true;
+}
+
 static void follows_all(void *shared)
 {
     es_pid followers[MACHINES];
@@ -109,11 +118,12 @@ static void follows_all(void *shared)
     for (int machine = 1; machine < MACHINES; machine++)
         followers[machine] = es_spawn(follows, machine);
     es_sleep(FAULTS_MS + SETTLE_MS);
-    for (int machine = 1; machine < MACHINES; machine++) {
-        if (world->known[machine] != world->starts[machine])
-            world->wrong = "an end was not told, or a node was not reached after its start";
+    for (int i = 0; i < PATIENCE_S && !knows_all(); i++)
+        es_sleep(1000);
+    if (!knows_all())
+        world->wrong = "an end was not told, or a node was not reached after its start";
+    for (int machine = 1; machine < MACHINES; machine++)
         es_send_exit(followers[machine], es_am_kill);
-    }
     es_sleep(1); /* .holds is checked only while this process lives */
 }
 
