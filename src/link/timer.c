@@ -25,6 +25,7 @@
 #include "link/timer_book.h"
 #include "platform/clock.h"
 #include "proc/mailbox/block.h"
+#include "proc/node/hooks.h"
 #include "proc/node/outside.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/wheel.h"
@@ -90,7 +91,9 @@ static bool has_noted(struct esi_process *self, uint64_t id, unsigned wheel)
 /* {timeout, Ref, Message} was built before the timer's place was known. No other thread has the block yet. */
 static void write_place(struct esi_message *message, uint64_t place)
 {
-    uint64_t *ref = (uint64_t *)(uintptr_t)esi_box(message->term.w)[2];
+    bool is_relayed = esi_home_relay && message->to == esi_home_relay;
+    es_term timeout = is_relayed ? es_tuple_get(message->term, 1) : message->term;
+    uint64_t *ref = (uint64_t *)(uintptr_t)esi_box(timeout.w)[2];
     ref[2] = place;
 }
 
@@ -152,6 +155,16 @@ static es_err timer_build(uint64_t number, es_term message, bool wrapped, struct
                                    out);
 }
 
+/* As timer_build(), in an isolated child, for the receiver `to` in the node. */
+static es_err timer_build_relayed(es_term to, uint64_t number, es_term message, bool wrapped,
+                                  struct esi_message **out)
+{
+    es_ref ref = {.id = number, .pid = PLACE_MARK};
+    es_literal timeout = ES_TUPLE(es_am_timeout, ref, message);
+    return esi_message_copy_behind(sizeof(struct esi_timer),
+                                   es_lend(ES_TUPLE(to, wrapped ? es_lend(timeout) : message)), out);
+}
+
 es_ref esi_send_later(es_term to, es_term message, int64_t time_ms, bool wrapped, bool absolute)
 {
     struct esi_process *self = esi_enter_here();
@@ -168,7 +181,13 @@ es_ref esi_send_later(es_term to, es_term message, int64_t time_ms, bool wrapped
     if (wrapped)
         esi_mailbox_mark(&self->mailbox, number);
     struct esi_message *block = NULL;
-    es_err error = timer_build(number, message, wrapped, &block);
+    es_err error;
+    if (__builtin_expect(esi_home_relay != 0, 0) && !id && !(name.w && esi_name_find(name))) {
+        id = esi_home_relay;
+        error = timer_build_relayed(to, number, message, wrapped, &block);
+    } else {
+        error = timer_build(number, message, wrapped, &block);
+    }
     if (error == ES_OK) {
         esi_timer_init(esi_timer_of(block), ESI_RINGS_MESSAGE);
         block->timer = number;

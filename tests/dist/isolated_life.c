@@ -6,7 +6,8 @@
 #include "quiet.h"
 #include "story.h"
 
-ES_ATOMS(worker_, os_pid, timers, cancelled, first, second, third, quit, leave, get_killed, terminated);
+ES_ATOMS(asker_, worker_, os_pid, timers, cancelled, first, second, third, quit, leave, get_killed,
+         terminated);
 
 /* ---- the child ---- */
 
@@ -16,7 +17,7 @@ static void passes_on(es_term to)
         es_send(to, third);
 }
 
-/* Timers for the child's pid, for its name, and for a process that it has spawned. */
+/* Timers for the child's pid, for its name, for a process that it has spawned, and for one of the node. */
 static es_answer try_timers(es_pid asker)
 {
     es_ref never = es_send_after(STORY_PATIENCE_MS, es_self(), cancelled);
@@ -27,6 +28,10 @@ static es_answer try_timers(es_pid asker)
     if (!got(ES_T(second)) || got_within(ES_ANY, 1))
         return es_reply(second);
     es_send_after(1, es_spawn(passes_on, asker), third);
+    if (es_cancel_timer(es_start_timer(STORY_PATIENCE_MS, asker, cancelled)) < 0)
+        return es_reply(cancelled);
+    es_send_after(1, asker_, second);
+    es_send(asker, ES_TUPLE(timers, es_start_timer(1, asker, first)));
     return es_reply(es_am_ok);
 }
 
@@ -53,9 +58,12 @@ ES_SUPERVISOR(root, ES_CHILDREN({.id = "worker",
 REAL_STORY(the_timers_of_an_isolated_child_fire, 1, "")
 {
     es_term answer = es_none();
+    es_ref ref = {0};
+    EXPECT(es_register(asker_, es_self()) == ES_OK);
     es_start_link(&root, es_nil());
     EXPECT(es_try_call(worker_, ES_TUPLE(timers, es_self()), ES_INFINITY, &answer) == ES_OK);
-    EXPECT(es_is(answer, es_am_ok) && got(ES_T(third)));
+    EXPECT(es_is(answer, es_am_ok) && got(ES_T(third)) && got(ES_T(second)));
+    EXPECT(got(ES_TUPLE(timers, &ref)) && got(ES_TUPLE(es_am_timeout, ref, first)));
 }
 
 /* Does such an OS process run, or is it a zombie? */

@@ -71,6 +71,20 @@ static es_err log_in_node(const es_log_event *event, void *unused)
     return es_send(inside.report, ES_TUPLE(inside.report, log_, (int)event->level, event->message));
 }
 
+/* ---- timers for processes of the node ---- */
+
+static es_next relay_timer(void *unused, es_term message)
+{
+    (void)unused;
+    (void)!es_send(es_tuple_get(message, 0), es_tuple_get(message, 1)); /* the receiver may be gone */
+    return ES_CONTINUE;
+}
+
+static void relay_main(void)
+{
+    es_react(relay_timer, NULL);
+}
+
 /* ---- the keeper ---- */
 
 /* What was sent goes out before the OS process ends. */
@@ -131,7 +145,8 @@ static void isolated_keeper(void *unused)
     esi_node_set(node, creation);
     esi_home = esi_isolated_home();
     inside.carrier = esi_isolated_connect(inside.fd, esi_home, 0, ES_NO_PID, ES_NO_PID);
-    if (!inside.behaviour)
+    esi_home_relay = es_spawn(relay_main).id;
+    if (!inside.behaviour || !esi_home_relay)
         es_halt(STATUS);
     (void)!es_log_remove_handler("default");
     (void)!es_log_add_handler("node", ES_LOG_DEBUG, log_in_node, NULL);

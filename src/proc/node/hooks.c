@@ -17,6 +17,7 @@ struct esi_descriptor_hooks esi_descriptor_hooks;
 struct esi_behaviour_hooks esi_behaviour_hooks;
 struct esi_far_hooks esi_far_hooks;
 es_atom esi_home;
+uint64_t esi_home_relay;
 _Atomic(bool) esi_far_only_messages;
 struct esi_node_hooks *esi_node_hooks;
 int (*esi_simulate_hook)(void (*first)(void *), void *argument, const es_options *options);

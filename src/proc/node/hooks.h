@@ -168,6 +168,8 @@ extern struct esi_far_hooks esi_far_hooks;
 /* In the OS process of an isolated child: the name under which it reaches the node. Names that no process of
  * the child has are looked up there. w 0 elsewhere. */
 extern es_atom esi_home;
+/* There, the process that gets {To, Message} from timers whose receiver is in the node, and sends it on. */
+extern uint64_t esi_home_relay;
 
 /* Other nodes may only send messages: es_join_options.messages_only. */
 extern _Atomic(bool) esi_far_only_messages;
