@@ -85,6 +85,14 @@ FOLDER_STORY(the_status_lists_the_versions_in_their_order_with_their_roles)
     EXPECT(DO(PROMOTE) == ES_OK && is_listed("1", " old ") && is_listed("2", "current, known good"));
 }
 
+FOLDER_STORY(the_status_orders_versions_by_their_numbers_and_not_by_their_characters)
+{
+    put("10", "shop.so", "shop_10.so");
+    EXPECT(opens() && DO(LOAD, .version = "10") == ES_OK && DO(LOAD, .version = "2") == ES_OK);
+    EXPECT(is_listed("2", " loaded ") && is_listed("10", " loaded ") &&
+           strstr(said, "\n  2 ") < strstr(said, "\n  10 "));
+}
+
 FOLDER_STORY(an_upgrade_tells_what_it_does_with_each_kind_of_process)
 {
     EXPECT(opens() && UPGRADE("2", .dry_run = true) == ES_OK && SAYS("can change from 1 to 2"));
@@ -398,6 +406,7 @@ int main(void)
         cmocka_unit_test(test_outside_of_a_process_nothing_is_opened_or_asked),
         cmocka_unit_test(a_release_is_opened_once_and_may_be_tried_again_after_an_error),
         cmocka_unit_test(the_status_lists_the_versions_in_their_order_with_their_roles),
+        cmocka_unit_test(the_status_orders_versions_by_their_numbers_and_not_by_their_characters),
         cmocka_unit_test(an_upgrade_tells_what_it_does_with_each_kind_of_process),
         cmocka_unit_test(a_command_that_does_not_fit_the_node_is_refused_with_the_cause),
         cmocka_unit_test(a_version_needs_its_applications_and_settings_that_are_a_term),

@@ -3,7 +3,7 @@ code_modules = []
 code_module_options = {'include_directories': public_include, 'name_prefix': '', 'override_options': ['optimization=0']}
 receipt_contract = custom_target('receipt_contract', input: 'receipt.contract', output: ['receipt.h', 'receipt.c'],
   command: [engset_command, 'contract', '-o', '@OUTDIR@', '@INPUT@'])
-foreach version : ['1', '2', '3']
+foreach version : ['1', '2', '3', '10']
   code_modules += shared_module('shop_' + version, 'shop.c', receipt_contract, c_args: consumer_cflags + ('-DVERSION=' + version),
     link_args: module_link_args, kwargs: code_module_options)
 endforeach

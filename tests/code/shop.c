@@ -1,6 +1,7 @@
 /* tests/code/shop.c - a module with one of each thing that an upgrade meets, in the versions 1, 2 and 3.
  *
- * The state of a till has another type in each version, and each version converts only from the one before. */
+ * The state of a till has another type in each version, and each version converts only from the one before.
+ * Version 10 has no conversions: it serves the order of versions. */
 #include "shop.h"
 
 #include <unistd.h>
@@ -283,7 +284,7 @@ static es_answer till_cast(till_state *self, es_term message)
 }
 ES_SERVER(till_server, till_state, .init = till_init, .call = till_call, .cast = till_cast);
 
-#if VERSION > 1
+#if VERSION == 2 || VERSION == 3
 /* Replaces the memory, as a conversion may. */
 static es_err till_move(int64_t sum, char *memory, char **out)
 {

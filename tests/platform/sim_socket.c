@@ -437,6 +437,24 @@ static void test_a_datagram_that_was_read_gives_its_room_back(void **state)
     end();
 }
 
+/* A datagram takes more room than its bytes, and gives all of it back. */
+static void test_a_socket_that_is_read_receives_any_number_of_small_datagrams(void **state)
+{
+    enum { COUNT = 20000 }; /* more than a socket holds */
+    struct sockaddr_in at = loopback(5060);
+    char byte = 'x';
+    (void)state;
+    begin(1);
+    int a = bound(SOCK_DGRAM, 0), b = bound(SOCK_DGRAM, 5060), received = 0;
+    for (int i = 0; i < COUNT; i++) {
+        assert_int_equal(esi_os_sendto(a, &byte, 1, 0, (struct sockaddr *)&at, sizeof at), 1);
+        all_happens();
+        received += esi_os_recvfrom(b, &byte, 1, 0, NULL, NULL) == 1;
+    }
+    end();
+    assert_int_equal(received, COUNT);
+}
+
 static uint64_t hash_of(uint64_t seed)
 {
     int pair[2];
@@ -477,6 +495,7 @@ int main(void)
         cmocka_unit_test(test_after_a_short_read_there_is_another_event),
         cmocka_unit_test(test_datagrams_come_in_order_but_for_those_that_are_delayed_or_lost),
         cmocka_unit_test(test_a_datagram_that_was_read_gives_its_room_back),
+        cmocka_unit_test(test_a_socket_that_is_read_receives_any_number_of_small_datagrams),
         cmocka_unit_test(test_the_same_seed_gives_the_same_and_another_another),
     };
     return cmocka_run_group_tests_name("platform/sim_socket", tests, NULL, NULL);

@@ -181,7 +181,8 @@ STORY(data_that_was_asked_for_by_number_does_not_count_against_the_limit, "")
         EXPECT(got(ready));
         for (int n = 0; n < BOUGHT; n++)
             writes(pair[0], "\1x", 2);
-        EXPECT(got(ES_TUPLE(result, BOUGHT)));
+        wait_for_end(pid);
+        EXPECT(there_is(ES_TUPLE(result, BOUGHT)));
     }
 }
 

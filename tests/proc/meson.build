@@ -21,6 +21,7 @@ module_tests = ['checks',
   'mutex',
   'own',
   'placement',
+  'quiet',
   'runq',
   'suspend',
 ]

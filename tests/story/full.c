@@ -202,6 +202,24 @@ FULL_STORY(a_pool_that_cannot_grow_is_busy)
     EXPECT(es_pool_take(pool, 5000, &second) == ES_OK && comes_up(a));
 }
 
+/* Keeps its place for the time of many tries of a pool. */
+static void ends_a_while_after_it_is_told(void)
+{
+    EXPECT(got(go));
+    es_sleep(50);
+}
+
+FULL_STORY(a_pool_tries_to_grow_for_as_long_as_a_user_waits)
+{
+    es_pid first = ES_NO_PID, second = ES_NO_PID;
+    begin();
+    es_pid pool = es_start_link(&growing_pool, none), leaver = es_spawn(ends_a_while_after_it_is_told);
+    EXPECT(comes_up(a) && es_pool_take(pool, 5000, &first) == ES_OK);
+    take_places(false);
+    es_send(leaver, go);
+    EXPECT(es_pool_take(pool, 10000, &second) == ES_OK && comes_up(a));
+}
+
 /* es_try_call() uses a process of its own. */
 CASE(a_thread_may_call_though_the_table_is_full, 1, "")
 {
@@ -253,6 +271,7 @@ int main(void)
         cmocka_unit_test(a_branch_that_finds_places_for_a_part_of_it_comes_back_later),
         cmocka_unit_test(a_worker_of_a_pool_comes_back_though_another_took_its_place),
         cmocka_unit_test(a_pool_that_cannot_grow_is_busy),
+        cmocka_unit_test(a_pool_tries_to_grow_for_as_long_as_a_user_waits),
         cmocka_unit_test(a_thread_may_call_though_the_table_is_full),
         cmocka_unit_test(a_child_comes_back_though_there_was_no_memory_for_it),
     };

@@ -72,3 +72,4 @@ module_tests += 'trim'
 module_thread_tests += ['trim', 'channel', 'alt', 'par', 'give', 'contract', 'waits']
 
 module_tests += 'thread_exit'
+module_tests += 'fork'

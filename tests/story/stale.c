@@ -112,6 +112,27 @@ STORY(a_process_that_uses_a_literal_of_a_function_that_has_returned_ends_and_is_
     }
 }
 
+static __attribute__((noinline)) void sends_the_box(const uint64_t *words)
+{
+    es_send(es_self(), (es_term){esi_word_of_box(words)});
+}
+
+/* Makes with each compiler what clang leaves of the literal of an inlined function: see esi_written().
+ * AddressSanitizer could move the words off the stack. */
+static __attribute__((noinline, no_sanitize("address"))) void sends_a_literal_that_is_marked_as_freed(void)
+{
+    const uint64_t words[2] = {ESI_FREED, ESI_FREED};
+    uint64_t const *volatile box = words;
+    sends_the_box(box);
+}
+
+STORY(a_freed_term_on_the_stack_is_told_as_a_literal_and_not_as_a_message, "")
+{
+    es_ref ref;
+    es_spawn_monitor(&ref, sends_a_literal_that_is_marked_as_freed);
+    EXPECT(ends_with_advice(ref, es_am_use_after_return));
+}
+
 /* Uses a literal of the current function, which is valid, and then one of a function that has returned. */
 static void *uses_literals(void *unused)
 {
@@ -435,6 +456,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_process_that_uses_a_literal_of_a_function_that_has_returned_ends_and_is_told_why),
+        cmocka_unit_test(a_freed_term_on_the_stack_is_told_as_a_literal_and_not_as_a_message),
         cmocka_unit_test(a_thread_that_is_no_process_ends_the_program_and_says_why),
         cmocka_unit_test(a_term_that_lives_may_be_sent_from_wherever_it_lies),
         cmocka_unit_test(with_a_quarantine_a_process_that_uses_a_term_that_was_freed_ends_and_is_told_why),

@@ -203,6 +203,15 @@ ES_SUPERVISOR(never_sup, .strategy = ES_SIMPLE_ONE_FOR_ONE, .partitions = 2, ES_
 ES_SUPERVISOR(parts_sup, .strategy = ES_SIMPLE_ONE_FOR_ONE, .partitions = 4, .intensity = 5,
               ES_CHILDREN({ES_START(worker_server), .restart = ES_TEMPORARY}));
 
+STORY(a_negative_key_has_a_partition, "")
+{
+    static const int64_t keys[] = {-1, -2, -3, -4, -5, INT64_MIN + 1, INT64_MIN};
+    begin();
+    (void)up_with(&parts_sup);
+    for (size_t i = 0; i < sizeof keys / sizeof *keys; i++)
+        EXPECT(!es_pid_is_none(es_partition(&parts_sup, keys[i])));
+}
+
 STORY(many_children_are_shared_among_supervisors_by_their_keys, "SUP-10")
 {
     enum { CHILDREN = 40 };
@@ -265,6 +274,7 @@ int main(void)
         cmocka_unit_test(a_crowd_is_stopped_within_one_time),
         cmocka_unit_test(each_of_a_crowd_has_its_whole_time_to_end),
         cmocka_unit_test(a_child_costs_the_same_however_many_there_are),
+        cmocka_unit_test(a_negative_key_has_a_partition),
         cmocka_unit_test(many_children_are_shared_among_supervisors_by_their_keys),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
