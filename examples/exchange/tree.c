@@ -173,6 +173,8 @@ static void hang_up_all(void)
 void exchange_close(void)
 {
     const int64_t deadline_ns = es_now_ns() + FAREWELL_MS * (int64_t)1000000;
+    if (es_pid_is_none(es_whereis(named_exchange))) /* the tree has ended by itself */
+        return;
     es_drop(exchange_ask(router, shut));
     hang_up_all();
     while (es_members(exchange_calls, NULL, 0) > 0 && es_now_ns() < deadline_ns)

@@ -20,6 +20,8 @@
 #include "story.h"
 
 ES_ATOMS(port, quiet, folder, directory, old_calls, find, node, neighbours, crash);
+ES_ATOM(front_, "front");
+ES_ATOM(named_exchange, "exchange");
 ES_ATOM(log_, "log");
 
 static char office[] = "/tmp/exchange-restart-XXXXXX";
@@ -359,6 +361,16 @@ SIMULATED_STORY(both_telephones_of_a_crashed_call_are_released_within_a_second, 
     close_exchange();
 }
 
+/* Its supervisor outside, such as systemd, can start it again only when it has ended. */
+SIMULATED_STORY(an_exchange_whose_root_has_ended_does_not_wait_for_its_router, "")
+{
+    open_exchange_in("", "/dev/null");
+    EXPECT(es_terminate_child(named_exchange, front_) == ES_OK);
+    kill_and_await(es_whereis(named_exchange));
+    es_sleep(1000);
+    EXPECT(es_application_unload("exchange") != ES_EEXIST);
+}
+
 /* No process knows of the crash, so the telephones talk on. */
 REAL_STORY(a_call_that_crashed_while_there_was_no_directory_ends_for_both_when_one_hangs_up, 1, "")
 {
@@ -522,6 +534,7 @@ int main(void)
         cmocka_unit_test(a_call_of_before_a_restart_ends_for_both_when_one_hangs_up),
         cmocka_unit_test(restarted_processes_neither_copy_nor_write_the_dialogs_that_are_up),
         cmocka_unit_test(both_telephones_of_a_crashed_call_are_released_within_a_second),
+        cmocka_unit_test(an_exchange_whose_root_has_ended_does_not_wait_for_its_router),
         cmocka_unit_test(a_call_that_crashed_while_there_was_no_directory_ends_for_both_when_one_hangs_up),
         cmocka_unit_test(a_transferred_call_outlives_a_restart_unless_it_is_older_than_a_call_may_be),
         cmocka_unit_test(the_goodbye_of_an_old_call_is_not_repeated_when_it_is_answered),
