@@ -90,6 +90,28 @@ REAL_STORY(a_process_that_is_back_from_the_callback_may_go_on_in_any_thread, 1, 
     EXPECT(got_down(ref, pid, es_am_normal));
 }
 
+static int notes_its_caller(void *place)
+{
+    *(void *volatile *)place = __builtin_return_address(0);
+    return 0;
+}
+
+/* As a buffer has it, of which the program has filled only a part. */
+static void waits_with_an_old_return_address(void)
+{
+    void *volatile address = NULL;
+    call_back(notes_its_caller, (void *)(uintptr_t)&address);
+    waits_without();
+    EXPECT(address != NULL);
+}
+
+REAL_STORY(an_old_return_address_binds_no_process_to_its_thread, 1, "RES-11")
+{
+    es_ref ref;
+    es_pid pid = es_spawn_monitor(&ref, waits_with_an_old_return_address);
+    EXPECT(got_down(ref, pid, es_am_normal));
+}
+
 /* The compiler sees the whole function. The result of pthread_self() before the wait must not be used
  * again after it. */
 static bool is_told_of_its_thread(int *moved)
@@ -192,6 +214,7 @@ int main(void)
         cmocka_unit_test(a_process_that_waits_inside_a_librarys_callback_stays_on_its_thread),
         cmocka_unit_test(a_process_that_waits_in_its_own_code_may_go_on_in_another_thread),
         cmocka_unit_test(a_process_that_is_back_from_the_callback_may_go_on_in_any_thread),
+        cmocka_unit_test(an_old_return_address_binds_no_process_to_its_thread),
         cmocka_unit_test(pthread_self_is_right_after_a_wait_that_changed_the_thread),
         cmocka_unit_test(a_process_that_is_killed_while_its_thread_is_kept_busy_ends_all_the_same),
     };

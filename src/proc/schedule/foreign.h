@@ -9,9 +9,9 @@
 #include "proc/process/process.h"
 
 /* Is a function of a module without Engset's mark on the stack of `p`? libc and its loader do not count.
- * `p` does not run and is not hibernated. The function reads the used part of the stack. It takes each
- * word that looks like a return address for one, so it may return true by mistake. Always false where all
- * code is one module. On behalf of `p`. */
+ * `p` does not run and is not hibernated. The function reads the used part of the stack. Where code has no
+ * tables for unwinding, it takes each word that looks like a return address for one, and may return true by
+ * mistake. Always false where all code is one module. On behalf of `p`. */
 bool esi_stands_in_foreign_code(const struct esi_process *p);
 
 #endif
