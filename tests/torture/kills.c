@@ -165,6 +165,7 @@ static void beats_each_millisecond(void)
 }
 
 static pthread_t beside;
+static es_pid beating[BEATING];
 
 static void start_beats(es_ref refs[BEATING])
 {
@@ -173,14 +174,25 @@ static void start_beats(es_ref refs[BEATING])
     atomic_store(&worst_ns, 0);
     EXPECT(pthread_create(&beside, NULL, beats_beside, NULL) == 0);
     for (int i = 0; i < BEATING; i++)
-        es_spawn_monitor(&refs[i], beats_each_millisecond);
+        beating[i] = es_spawn_monitor(&refs[i], beats_each_millisecond);
+}
+
+static void tell_of(es_pid innocent)
+{
+    es_info info;
+    if (es_process_info(innocent, &info))
+        printf("an innocent process is in state %d since %.1f s, %s\n", (int)info.state,
+               (double)(es_now_ns() - info.since_ns) / 1e9, info.pinned ? "pinned" : "not pinned");
+    else
+        puts("an innocent process has ended, but not with `normal`");
 }
 
 static void end_beats(es_ref refs[BEATING])
 {
     atomic_store(&is_over, true);
     for (int i = 0; i < BEATING; i++)
-        EXPECT(got(ES_TUPLE(es_am_DOWN, refs[i], ES_ANY, ES_ANY, es_am_normal)));
+        if (!EXPECT(got(ES_TUPLE(es_am_DOWN, refs[i], ES_ANY, ES_ANY, es_am_normal))))
+            tell_of(beating[i]);
     pthread_join(beside, NULL);
 }
 
