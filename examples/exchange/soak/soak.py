@@ -26,6 +26,7 @@ from table import Record, table
 CRASHES_A_SECOND, RING_MS = 30, 400
 KILLS_AT = (5 / 20, 12 / 20)  # as parts of the run
 SETTLE_S = 5  # for the repetitions of messages that were lost while all calls were hung up
+TRIM_S = 15  # a node gives back the memory that it has not needed between two checks, which are 5 s apart
 GO_BACK_S = 5  # how long a node may try the bad version
 
 
@@ -222,6 +223,8 @@ class Soak:
                   self.holds('they have', lambda: all(stage.figures(node).descriptors <= idle.descriptors
                                                       for node, idle in zip(stage.nodes, run.figures['idle'])))}
         if not self.options.quick:
+            if self.holds('none is', self.is_idle):
+                time.sleep(TRIM_S)
             checks['no leg, process or timer is left'] = self.holds('none is', self.is_idle)
         checks[f'each of the {len(run.hurt)} hurt calls has a cause; others: {unrelated[:5] or "none"}'] = not unrelated
         checks['calls were hurt, and others ended in order'] = bool(run.hurt) and any(call.ended for call in run.calls.values())
