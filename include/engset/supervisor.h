@@ -16,9 +16,9 @@
  * A restart can fail because there is no memory, or because the process limit is reached
  * (es_options.process_limit). The supervisor then tries again until there is room, and these attempts do not
  * count as restarts. Some places above the limit are reserved for restarts, and for the children with which a
- * supervisor starts. Where the supervisor must not fail (to end a child, to answer), it waits for memory. In
- * all other cases, and if there is no stack on which it can run, the supervisor ends with system_limit, and
- * all its children end with it. Source: OTP supervisor. C only. */
+ * supervisor starts. Where the supervisor must not fail (to end a child, to answer, to set a timer, to get a
+ * stack), it waits for memory. In all other cases, such as its own start, the supervisor ends with
+ * system_limit, and all its children end with it. Source: OTP supervisor. C only. */
 #ifndef ENGSET_SUPERVISOR_H
 #define ENGSET_SUPERVISOR_H
 

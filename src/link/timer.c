@@ -165,7 +165,9 @@ static es_err timer_build_relayed(es_term to, uint64_t number, es_term message, 
                                    es_lend(ES_TUPLE(to, wrapped ? es_lend(timeout) : message)), out);
 }
 
-es_ref esi_send_later(es_term to, es_term message, int64_t time_ms, bool wrapped, bool absolute)
+/* `may_fail`: without memory the result is a reference with the id 0, and the caller does not end. */
+static inline __attribute__((always_inline)) es_ref
+timer_send_later(es_term to, es_term message, int64_t time_ms, bool wrapped, bool absolute, bool may_fail)
 {
     struct esi_process *self = esi_enter_here();
     if (!self)
@@ -199,11 +201,26 @@ es_ref esi_send_later(es_term to, es_term message, int64_t time_ms, bool wrapped
     }
     if (error == ES_EINVAL)
         esi_badarg(self, "start_timer");
+    if (error == ES_ENOMEM && may_fail) {
+        esi_leave_here();
+        return (es_ref){0};
+    }
     if (error != ES_OK)
         esi_end_with(self, es_from_atom(es_am_system_limit));
     esi_charge(self, 4);
     esi_leave_here();
     return (es_ref){.id = number, .pid = place};
+}
+
+es_ref esi_send_later(es_term to, es_term message, int64_t time_ms, bool wrapped, bool absolute)
+{
+    return timer_send_later(to, message, time_ms, wrapped, absolute, false);
+}
+
+es_err esi_remind_try(int64_t time_ms, es_literal message, es_ref *out)
+{
+    *out = timer_send_later(es_lend(es_self()), es_lend(message), time_ms, false, false, true);
+    return out->id ? ES_OK : ES_ENOMEM;
 }
 
 /* ------------------------------------------------------------ cancelling and reading */

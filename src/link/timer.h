@@ -1,4 +1,4 @@
-/* link/timer.h - timers that send messages, for the other files of this module. The public half is in
+/* link/timer.h - timers that send messages, for the rest of the runtime. The public half is in
  * engset/link.h. */
 #ifndef LINK_TIMER_H
 #define LINK_TIMER_H
@@ -8,6 +8,9 @@
 /* Sends the message of a timer of this module that is due. The timer is already off its wheel, whose lock is
  * held. */
 void esi_timer_send(struct esi_timer *timer);
+
+/* As es_send_after() to the caller itself, but returns ES_ENOMEM when there is no memory. Process only. */
+ES_CHECKED es_err esi_remind_try(int64_t time_ms, es_literal message, es_ref *out);
 
 /* `self` ends: removes the timers whose messages are for it. */
 void esi_timers_forget(struct esi_process *self);

@@ -21,12 +21,15 @@
 #include <string.h>
 #include "base/assert.h"
 #include "behaviour/closed.h"
+#include "behaviour/gen.h"
 #include "behaviour/retry.h"
 #include "behaviour/say.h"
 #include "link/monitor.h"
+#include "link/timer.h"
 #include "proc/call/call.h"
 #include "proc/process/memory.h"
 #include "proc/process/table.h"
+#include "proc/schedule/enter.h"
 #include "supervise/application.h"
 
 ES_ATOMS(ended, already_loaded, env, set_env, runs, stop_all, start_up, of, not_running,
@@ -89,6 +92,34 @@ static void go(struct app *app, enum app_state state)
     app->state = (uint8_t)state;
 }
 
+/* ------------------------------------------------------------ memory
+ *
+ * The node ends with the controller. So these wait for memory, where es_reply(), es_keep() and es_alloc() end
+ * their caller. */
+
+static es_answer controller_reply(es_literal x)
+{
+    ESI_RETRY(es_reply_to(esi_gen_self()->from, x));
+    return es_noreply();
+}
+#define REPLY(x) controller_reply(ES_T(x))
+
+static es_term controller_keep(es_literal x)
+{
+    es_term kept = es_none();
+    ESI_RETRY(esi_keep_try(es_lend(x), &kept));
+    return kept;
+}
+#define KEEP(x) controller_keep(ES_T(x))
+
+static void *controller_alloc(size_t size_bytes)
+{
+    void *memory;
+    while (!(memory = esi_alloc_try(size_bytes)))
+        es_sleep(1);
+    return memory;
+}
+
 /* ------------------------------------------------------------ the list */
 
 static struct app *app_named(controller *c, es_atom name)
@@ -138,9 +169,9 @@ static bool reads_env(es_atom name, const char *text, es_term *out, es_term *fau
     if (error == ES_ENOMEM)
         *fault = es_from_atom(es_am_system_limit);
     else if (error != ES_OK)
-        *fault = es_keep(ES_TUPLE(env, name, es_last_detail()));
+        *fault = KEEP(ES_TUPLE(env, name, es_last_detail()));
     else if (text && !es_is_map(*out))
-        *fault = es_keep(ES_TUPLE(env, name, "expected a map, #{Key => Value}"));
+        *fault = KEEP(ES_TUPLE(env, name, "expected a map, #{Key => Value}"));
     else
         return true;
     es_drop(*out);
@@ -153,13 +184,13 @@ static struct app *controller_load(controller *c, es_atom name, es_term *fault)
     uint32_t stamp = esi_closed_stamp();
     const es_application *about = esi_application_find(es_atom_text(name));
     if (!about) {
-        *fault = es_keep(ES_TUPLE(es_am_not_found, name));
+        *fault = KEEP(ES_TUPLE(es_am_not_found, name));
         return NULL;
     }
     es_term env_map = es_none();
     if (!reads_env(name, about->env, &env_map, fault))
         return NULL;
-    struct app *app = es_alloc(sizeof *app);
+    struct app *app = controller_alloc(sizeof *app);
     *app = (struct app){.about = about,
                         .stamp = stamp,
                         .name = name,
@@ -217,13 +248,13 @@ static es_answer controller_renew(controller *c)
         }
         es_drop(fault);
     }
-    return es_reply(es_am_ok);
+    return REPLY(es_am_ok);
 }
 
 /* Replies {error, Fault} and frees `fault`. */
 static es_answer controller_refuse(es_term fault)
 {
-    es_answer a = es_reply(ES_TUPLE(es_am_error, fault));
+    es_answer a = REPLY(ES_TUPLE(es_am_error, fault));
     es_drop(fault);
     return a;
 }
@@ -281,12 +312,12 @@ static es_answer controller_start(controller *c, es_atom name, int64_t type, es_
         return controller_refuse(fault);
     bool is_ending = app->state == APP_STOPPING || app->state == APP_LEAVING;
     if (app->state == APP_LOADED) {
-        controller_begin(c, app, (es_start_type)type, es_keep(from));
+        controller_begin(c, app, (es_start_type)type, KEEP(from));
     } else if (is_ending && es_is_none(app->again)) {
-        app->again = es_keep(from);
+        app->again = KEEP(from);
         app->again_type = (es_start_type)type;
     } else {
-        return es_reply(ES_TUPLE(es_am_error, ES_TUPLE(es_am_already_started, name)));
+        return REPLY(ES_TUPLE(es_am_error, ES_TUPLE(es_am_already_started, name)));
     }
     return es_noreply();
 }
@@ -325,8 +356,8 @@ static void controller_end_one(struct app *app)
 static es_answer controller_stop(struct app *app, es_from from)
 {
     if (!app || app->state != APP_RUNNING)
-        return es_reply(ES_TUPLE(es_am_error, not_running));
-    app->stopper = es_keep(from);
+        return REPLY(ES_TUPLE(es_am_error, not_running));
+    app->stopper = KEEP(from);
     controller_end_one(app);
     return es_noreply();
 }
@@ -338,7 +369,7 @@ static es_answer give_up_start(struct app *app)
         controller_end_one(app);
     else if (app)
         controller_answer(&app->again, ES_TUPLE(start_failed, es_am_timeout));
-    return es_reply(es_am_ok);
+    return REPLY(es_am_ok);
 }
 
 static bool all_are_to_stop(const controller *c)
@@ -349,7 +380,7 @@ static bool all_are_to_stop(const controller *c)
 static void add_stopper(controller *c, es_from from)
 {
     es_term before = c->stoppers;
-    c->stoppers = es_keep(ES_CONS(from, before));
+    c->stoppers = KEEP(ES_CONS(from, before));
     es_drop(before);
 }
 
@@ -389,7 +420,8 @@ static void controller_end_node(controller *c, const struct app *app, es_term re
         ESI_RETRY(es_send(c->first, ES_TUPLE(node_ends, 1)));
     } else if (!c->is_ending) {
         c->is_ending = true;
-        es_send_after(esi_application_stop_ms(), es_self(), node_ends);
+        es_ref timer;
+        ESI_RETRY(esi_remind_try(esi_application_stop_ms(), ES_T(node_ends), &timer));
     }
 }
 
@@ -473,8 +505,8 @@ static es_answer get_setting(controller *c, es_atom name, es_atom key)
     const struct app *app = app_named(c, name);
     es_term value = app ? setting(app, key) : es_none();
     if (es_is_none(value))
-        return es_reply(es_am_undefined);
-    return es_reply(ES_TUPLE(es_am_ok, value));
+        return REPLY(es_am_undefined);
+    return REPLY(ES_TUPLE(es_am_ok, value));
 }
 
 /* A new value replaces the old one. */
@@ -484,17 +516,17 @@ static es_answer set_setting(controller *c, es_atom name, es_atom key, es_term v
     struct app *app = loaded(c, name, &fault);
     if (!app)
         return controller_refuse(fault);
-    es_term kept = es_keep(value);
+    es_term kept = KEEP(value);
     struct setting *set = set_before(app, key);
     if (set) {
         es_drop(set->value);
     } else {
-        set = es_alloc(sizeof *set);
+        set = controller_alloc(sizeof *set);
         *set = (struct setting){.key = key, .next = app->set};
         app->set = set;
     }
     set->value = kept;
-    return es_reply(es_am_ok);
+    return REPLY(es_am_ok);
 }
 
 /* ------------------------------------------------------------ the server */
@@ -502,6 +534,8 @@ static es_answer set_setting(controller *c, es_atom name, es_atom key, es_term v
 static es_answer controller_init(controller *c, es_term args)
 {
     (void)args;
+    esi_enter()->waits_for_stack = true;
+    esi_leave();
     c->stoppers = es_nil();
     es_trap_exit(true);
     /* The process that started the controller may belong to an application. The controller must not end with
@@ -523,26 +557,26 @@ static void controller_terminate(controller *c, es_term reason)
 static es_answer of_pid(controller *c, es_pid leader)
 {
     const struct app *app = app_of_master(c, leader);
-    return es_reply(app ? es_from_atom(app->name) : es_from_atom(es_am_undefined));
+    return REPLY(app ? es_from_atom(app->name) : es_from_atom(es_am_undefined));
 }
 
 static es_answer load_only(controller *c, es_atom name)
 {
     es_term fault = es_none();
     if (app_named(c, name))
-        return es_reply(ES_TUPLE(es_am_error, ES_TUPLE(already_loaded, name)));
-    return controller_load(c, name, &fault) ? es_reply(es_am_ok) : controller_refuse(fault);
+        return REPLY(ES_TUPLE(es_am_error, ES_TUPLE(already_loaded, name)));
+    return controller_load(c, name, &fault) ? REPLY(es_am_ok) : controller_refuse(fault);
 }
 
 static es_answer unload_one(controller *c, es_atom name)
 {
     struct app *app = app_named(c, name);
     if (!app)
-        return es_reply(ES_TUPLE(es_am_error, ES_TUPLE(es_am_not_found, name)));
+        return REPLY(ES_TUPLE(es_am_error, ES_TUPLE(es_am_not_found, name)));
     if (app->state != APP_LOADED)
-        return es_reply(ES_TUPLE(es_am_error, ES_TUPLE(es_am_running, name)));
+        return REPLY(ES_TUPLE(es_am_error, ES_TUPLE(es_am_running, name)));
     unload(c, app);
-    return es_reply(es_am_ok);
+    return REPLY(es_am_ok);
 }
 
 static bool is_running(controller *c, es_atom name)
@@ -565,7 +599,7 @@ static es_answer controller_call(controller *c, es_term request, es_from from)
     if (es_match(request, ES_TUPLE(give_up, &name)))
         return give_up_start(app_named(c, name));
     if (es_match(request, ES_TUPLE(runs, &name)))
-        return es_reply(is_running(c, name));
+        return REPLY(is_running(c, name));
     if (es_match(request, ES_TUPLE(of, &pid)))
         return of_pid(c, pid);
     if (es_match(request, ES_TUPLE(env, &name, &key)))

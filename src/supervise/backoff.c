@@ -22,8 +22,7 @@ static void try_again(struct esi_child *child)
 static void tries_again_in(struct esi_child *child, int64_t time_ms)
 {
     int64_t ticket = (int64_t)esi_child_ticket(child);
-    esi_child_note_timer(child, es_send_after(time_ms, es_self(),
-                                              ES_TUPLE(es_am_gen_cast, ES_TUPLE(try_again_restart, ticket))));
+    esi_child_start_timer(child, time_ms, ES_TUPLE(try_again_restart, ticket));
 }
 
 /* Sets the time of the next try if the child's spec has a back-off. Returns the wait in milliseconds, or -1:
@@ -49,8 +48,8 @@ enum { ROOM_FIRST_MS = 10, ROOM_MOST_MS = 1000 };
 #define ROOM_SAID_NS (10 * INT64_C(1000000000)) /* how often the log says that there is no room */
 
 /* Tries again until there is a free place or free memory, which other processes release when they end. All
- * children that wait make about a thousand tries a second together. A timer needs memory itself, and a
- * process that gets none for it ends; so without memory this function sleeps instead. */
+ * children that wait make about a thousand tries a second together. A timer needs memory itself, so
+ * without memory this function sleeps instead. */
 static void try_when_there_is_room(struct esi_supervisor *s, struct esi_child *child, enum esi_lack lack)
 {
     int64_t waiting = s->children.count - s->children.up;

@@ -7,6 +7,7 @@
 #include "behaviour/isolated.h"
 #include "behaviour/retry.h"
 #include "behaviour/start.h"
+#include "link/timer.h"
 #include "proc/process/memory.h"
 #include "proc/process/table.h"
 #include "proc/schedule/worker.h"
@@ -25,8 +26,7 @@ static void watch_heart(struct esi_child *child)
     es_err error = es_send(
         child->pid, ES_TUPLE(es_am_system, ES_TUPLE(es_self(), ES_TUPLE(heartbeat, child->pid)), heartbeat));
     child->has_answered = error != ES_OK; /* a child that got no request does not hang */
-    esi_child_note_timer(
-        child, es_send_after(time_ms, es_self(), ES_TUPLE(es_am_gen_cast, ES_TUPLE(heartbeat, child->pid))));
+    esi_child_start_timer(child, time_ms, ES_TUPLE(heartbeat, child->pid));
 }
 
 void esi_sup_heartbeat(struct esi_supervisor *s, struct esi_child *child)
@@ -44,6 +44,13 @@ void esi_child_note_timer(struct esi_child *child, es_ref timer)
 {
     child->timer.id = timer.id;
     child->timer.pid = timer.pid;
+}
+
+void esi_child_start_timer(struct esi_child *child, int64_t time_ms, es_literal cast)
+{
+    es_ref timer;
+    ESI_RETRY(esi_remind_try(time_ms, ES_TUPLE(es_am_gen_cast, es_lend(cast)), &timer));
+    esi_child_note_timer(child, timer);
 }
 
 void esi_child_forget_timer(struct esi_child *child)

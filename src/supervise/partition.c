@@ -13,6 +13,8 @@
 #include <string.h>
 #include "base/fail.h"
 #include "supervise/spec.h"
+#include "behaviour/retry.h"
+#include "proc/process/memory.h"
 
 es_err esi_partition_name(const es_behaviour *supervisor, int64_t number, es_atom *out)
 {
@@ -46,7 +48,8 @@ void esi_partitions_renew(struct esi_supervisor *s, const es_behaviour *behaviou
     {
         struct esi_child *child = ESI_CHILD_OF(node);
         es_term before = child->args;
-        child->args = es_keep(ES_TUPLE((int64_t)(uintptr_t)behaviour, es_tuple_get(before, 1), s->args));
+        es_literal args = ES_TUPLE((int64_t)(uintptr_t)behaviour, es_tuple_get(before, 1), s->args);
+        ESI_RETRY(esi_keep_try(es_lend(args), &child->args));
         es_drop(before);
     }
 }

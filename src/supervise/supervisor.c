@@ -121,6 +121,7 @@ static struct esi_supervisor *open_supervisor(struct esi_gen *gen, int64_t parti
     struct esi_supervisor *s = esi_block_alloc(sizeof *s);
     /* relaxed: a child of this supervisor is started by it, after this line. */
     atomic_fetch_or_explicit(&self->flags, ESI_FLAG_DECIDES, memory_order_relaxed);
+    self->waits_for_stack = true;
     if (s) {
         *s =
             (struct esi_supervisor){.name = gen->behaviour->name, .partition = partition, .crash = es_none()};

@@ -141,6 +141,9 @@ void esi_sup_heartbeat(struct esi_supervisor *s, struct esi_child *child);
 /* Notes the local timer of the child's next restart or heartbeat. */
 void esi_child_note_timer(struct esi_child *child, es_ref timer);
 
+/* Starts and notes that timer, which casts `cast` to the supervisor. Waits for memory. */
+void esi_child_start_timer(struct esi_child *child, int64_t time_ms, es_literal cast);
+
 /* Cancels that timer. */
 void esi_child_forget_timer(struct esi_child *child);
 

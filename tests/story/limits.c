@@ -10,6 +10,7 @@
 #include <signal.h>
 #include <stdatomic.h>
 #include <sys/mman.h>
+#include "base/fail.h"
 #include "base/probe.h"
 #include "platform/sanitize.h"
 #include "platform/stack.h"
@@ -19,7 +20,7 @@
 #include "needs.h"
 #include "story.h"
 
-ES_ATOMS(ping, pong, ready);
+ES_ATOMS(ping, pong, ready, an_idler, application_controller);
 
 static void let_the_node_start(void)
 {
@@ -101,6 +102,100 @@ REAL_STORY(a_process_that_gets_no_stack_ends_with_system_limit, 1, "RES-02")
     end_waiting(MANY);
     EXPECT(make_waiting(MANY) == MANY); /* the shortage has left no trace */
     end_waiting(MANY);
+}
+
+/* ---------------------------------------------------------------- the top of a node without memory */
+
+typedef struct {
+    int unused;
+} idler;
+
+static es_answer idler_init(idler *state, es_term args)
+{
+    (void)state, (void)args;
+    return es_ok();
+}
+ES_SERVER(idler_server, idler, .init = idler_init);
+
+ES_SUPERVISOR(patient_supervisor, ES_CHILDREN({.id = "idler",
+                                               ES_START(idler_server, .name = "an_idler"),
+                                               .backoff = {.first_ms = 1, .max_ms = 1}}));
+
+static es_pid start_patient(void)
+{
+    es_pid supervisor = ES_NO_PID;
+    EXPECT(es_try_start(ES_WITH(.link = false), &patient_supervisor, es_nil(), &supervisor, NULL) == ES_OK);
+    return supervisor;
+}
+
+static void await_new_idler(es_pid supervisor, es_pid old)
+{
+    while (es_is_alive(supervisor) &&
+           (es_pid_is_none(es_whereis(an_idler)) || es_pid_equal(es_whereis(an_idler), old)))
+        es_sleep(1);
+    EXPECT(es_is_alive(supervisor));
+}
+
+static es_pid controller_now(void)
+{
+    EXPECT(es_application_unload("none") == ES_ENOTFOUND);
+    return es_whereis(application_controller);
+}
+
+static void tops_wait_for_stacks(void)
+{
+    const es_pid supervisor = start_patient(), controller = controller_now(), old = es_whereis(an_idler);
+    no_stacks = true;
+    EXPECT(make_waiting(MANY) < MANY);
+    es_send_exit(old, es_am_kill);
+    es_send(controller, ES_TUPLE(es_am_DOWN, es_make_ref(), es_am_process, old, es_am_normal));
+    for (int i = 0; i < 100; i++)
+        es_yield();
+    no_stacks = false;
+    end_waiting(MANY);
+    await_new_idler(supervisor, old);
+    EXPECT(es_pid_equal(controller_now(), controller));
+}
+
+CASE(a_supervisor_and_the_application_controller_wait_for_a_stack, 1, "RES-02")
+{
+    story_begin(tops_wait_for_stacks);
+    story_check(es_run(story_first, NULL, &(es_options){.schedulers = 1}), "real node", 0);
+}
+
+static es_pid starved;
+static int refusals_left;
+
+static bool starves(void)
+{
+    return es_pid_equal(es_self(), starved) && refusals_left-- > 0;
+}
+
+static void starve(es_pid process)
+{
+    starved = process;
+    refusals_left = 20;
+    esi_fail_by(starves);
+}
+
+SIMULATED_STORY(a_supervisor_waits_for_the_memory_of_its_back_off, "RES-01")
+{
+    const es_pid supervisor = start_patient(), old = es_whereis(an_idler);
+    starve(supervisor);
+    es_send_exit(old, es_am_kill);
+    es_sleep(1000);
+    esi_fail_by(NULL);
+    await_new_idler(supervisor, old);
+}
+
+SIMULATED_STORY(the_application_controller_waits_for_the_memory_of_an_answer, "RES-01")
+{
+    const es_pid controller = controller_now();
+    starve(controller);
+    const es_err error = es_application_unload("none");
+    esi_fail_by(NULL);
+    EXPECT(error == ES_ENOTFOUND);
+    EXPECT(es_is_alive(controller));
 }
 
 /* ---------------------------------------------------------------- many stacks */
@@ -423,6 +518,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_process_that_gets_no_stack_ends_with_system_limit),
+        cmocka_unit_test(a_supervisor_and_the_application_controller_wait_for_a_stack),
+        cmocka_unit_test(a_supervisor_waits_for_the_memory_of_its_back_off),
+        cmocka_unit_test(the_application_controller_waits_for_the_memory_of_an_answer),
         cmocka_unit_test(a_hundred_thousand_wait_inside_a_function),
         cmocka_unit_test(where_guards_are_mappings_there_is_a_clear_limit),
         cmocka_unit_test(without_new_threads_the_node_goes_on_with_those_it_has),

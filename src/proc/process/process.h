@@ -134,6 +134,7 @@ struct esi_process {
     bool forgot_error : 1; /* there was no memory for its first error */
     bool is_held : 1;      /* its react handler gets no message; only an interlude can end that */
     bool defers_frees : 1, has_deferred_frees : 1; /* tentative.h */
+    bool waits_for_stack : 1; /* without memory for a stack it stays runnable, and does not end */
     /* Only last_worker may run it: while pin_count is not 0, or once, when foreign code sends it back. */
     bool is_pinned;
     /* Published, as is all that follows in this cache line. Valid while LIMITED. */

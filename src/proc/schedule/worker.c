@@ -178,6 +178,10 @@ static void cannot_run(struct esi_process *p)
         esi_sleep_doomed(p);
         return;
     }
+    if (p->waits_for_stack && !p->is_doomed) {
+        esi_make_runnable(p, false);
+        return;
+    }
     esi_process_doom(p, es_from_atom(es_am_system_limit));
     if (owns_something(p)) {
         esi_make_runnable(p, false);
