@@ -40,7 +40,9 @@ es_err esi_refuse_call(es_term from, es_term reason)
     return error;
 }
 
-static es_err reply_reply(struct esi_process *self, es_term from, es_term term)
+/* Inline: in a static link a crash report would take a frame of its own for the program's (error_trace.c). */
+static inline __attribute__((always_inline)) es_err reply_reply(struct esi_process *self, es_term from,
+                                                                es_term term)
 {
     es_pid pid;
     es_ref ref;
