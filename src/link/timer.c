@@ -77,7 +77,7 @@ void esi_timer_send(struct esi_timer *timer)
  * lock held. */
 static bool has_noted(struct esi_process *self, uint64_t id, unsigned wheel)
 {
-    uint32_t notes = ESI_FLAG_KNOWN | (uint32_t)ESI_FLAG_TIMERS << wheel % 16;
+    uint32_t notes = ESI_FLAG_KNOWN | (uint32_t)ESI_FLAG_TIMERS << wheel % ESI_FLAG_TIMERS_BITS;
     struct esi_process *p = id == self->id ? self : esi_process_slot(id);
     if (!p || !esi_process_is(p, id))
         return false;
@@ -363,7 +363,7 @@ void esi_timers_forget(struct esi_process *self)
     uint64_t id = atomic_load_explicit(&self->id, memory_order_relaxed);
     uint32_t flags = atomic_load_explicit(&self->flags, memory_order_relaxed);
     for (unsigned wheel = 0; wheel < (unsigned)esi_node.scheduler_count; wheel++)
-        if (flags & (uint32_t)ESI_FLAG_TIMERS << wheel % 16)
+        if (flags & (uint32_t)ESI_FLAG_TIMERS << wheel % ESI_FLAG_TIMERS_BITS)
             while (timer_forget_one(wheel, id)) {
             }
 }

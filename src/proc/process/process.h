@@ -51,10 +51,12 @@ enum esi_flag {
     /* A process that waits without a stack calls esi_behaviour_hooks.interlude before its next message. Set
      * before esi_wake(). */
     ESI_FLAG_INTERLUDE = 16384,
-    ESI_FLAG_PROXY = 32768, /* calls may go past it, so senders tell of their messages: call/shortcut.h */
-    /* This bit and the 15 above it: link/timer.c notes which timer wheels have timers for the process. */
-    ESI_FLAG_TIMERS = 1 << 16,
+    ESI_FLAG_PROXY = 32768,     /* calls may go past it, so senders tell of their messages: call/shortcut.h */
+    ESI_FLAG_RESERVE = 1 << 16, /* the processes that it spawns may take a place of the reserve: table.h */
+    /* This bit and all above it: link/timer.c notes which timer wheels have timers for the process. */
+    ESI_FLAG_TIMERS = 1 << 17,
 };
+enum { ESI_FLAG_TIMERS_BITS = 15 };
 
 /* What a process asks of its worker thread when it switches away from its stack. */
 enum esi_request {

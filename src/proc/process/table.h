@@ -15,10 +15,6 @@ struct esi_scheduler;
  * may take a place of the reserve. For all others the limit is exact. The number of processes may exceed
  * the limit. */
 
-/* A bit in the flags of struct esi_process, beside those of enum esi_flag: the processes that this one
- * spawns may take a place of the reserve. */
-enum { ESI_FLAG_RESERVE = 1 << 15 };
-
 /* Sets or clears that bit of the calling process and returns its old value. A process that
  * esi_spawn_serving() starts inherits the bit until it is ready, for the processes that its init function
  * spawns. Process only. */
