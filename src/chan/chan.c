@@ -87,9 +87,10 @@ es_term esi_chan_reason(void *handle)
             reason = es_from_atom(es_am_system_limit);
         esi_chan_unlock(chan);
     }
-    if (!es_is_none(reason) && esi_keep_as(self, reason, &own) != ES_OK)
+    if (!es_is_none(reason) && esi_keep_begin(self, reason, &own) != ES_OK)
         own = es_from_atom(es_am_system_limit);
     esi_drop_outside(reason);
+    esi_keep_finish(self, own);
     esi_leave();
     return own;
 }

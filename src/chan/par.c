@@ -226,10 +226,11 @@ static void join(struct esi_process *self, struct esi_par_block *block)
     es_term reason = free_par(self, block->par), own = es_from_atom(es_am_normal);
     block->par = NULL;
     if (!es_is_none(reason)) {
-        es_err error = esi_keep_as(self, reason, &own);
+        es_err error = esi_keep_begin(self, reason, &own);
         esi_drop_outside(reason);
         if (error != ES_OK)
             own = es_from_atom(es_am_system_limit);
+        esi_keep_finish(self, own);
         if (!block->reason)
             esi_end_with(self, own);
     }

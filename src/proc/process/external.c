@@ -77,8 +77,10 @@ static es_err keep_shared(struct esi_process *self, es_term term, unsigned flags
     uint64_t words[ESI_SHARED_WORDS];
     struct esi_offheap *chain = NULL;
     es_term binary = esi_shared_box(words, shared, esi_shared_bytes(shared), 8 * (uint64_t)size, &chain);
-    error = esi_keep_as(self, binary, out);
+    error = esi_keep_begin(self, binary, out);
     esi_offheap_release(chain);
+    if (error == ES_OK)
+        esi_keep_finish(self, *out);
     return error;
 }
 

@@ -158,7 +158,7 @@ static const void *root_of(es_term term)
     return (const void *)(uintptr_t)(term.w & ~(uint64_t)7);
 }
 
-es_err esi_keep_as(struct esi_process *self, es_term term, es_term *out)
+es_err esi_keep_begin(struct esi_process *self, es_term term, es_term *out)
 {
     struct esi_message *block;
     if (!self)
@@ -171,9 +171,21 @@ es_err esi_keep_as(struct esi_process *self, es_term term, es_term *out)
         return error;
     *out = block->term;
     esi_memory_hang(self, block);
-    if (self->is_doomed)
-        esi_end_now(self);
     return ES_OK;
+}
+
+void esi_keep_finish(struct esi_process *self, es_term kept)
+{
+    if (self && self->is_doomed && !is_immediate(kept))
+        esi_end_now(self);
+}
+
+es_err esi_keep_as(struct esi_process *self, es_term term, es_term *out)
+{
+    es_err error = esi_keep_begin(self, term, out);
+    if (error == ES_OK)
+        esi_keep_finish(self, *out);
+    return error;
 }
 
 void esi_no_term(struct esi_process *self, const char *function, es_err error)
@@ -238,9 +250,11 @@ es_err es_parse_term(const char *text, es_term *out)
     es_term term = es_none();
     es_err error = esi_parse(text, length, &result);
     if (error == ES_OK) {
-        error = esi_keep_as(self, result.term, &term);
+        error = esi_keep_begin(self, result.term, &term);
         esi_parse_free(&result);
-        if (error != ES_OK)
+        if (error == ES_OK)
+            esi_keep_finish(self, term);
+        else
             esi_fail(self, error, "%s", es_strerror(error));
     } else {
         esi_fail(self, error, "error[%s]: term, line %zu, column %zu: %s", result.code, result.line,

@@ -47,6 +47,11 @@ void *esi_alloc_try(size_t size_bytes);
  * */
 ES_CHECKED es_err esi_keep_as(struct esi_process *self, es_term term, es_term *out);
 
+/* The same in two steps, for a caller that frees the original in between. Only the second step ends a process
+ * that the copy `kept` has taken over its memory limit. */
+ES_CHECKED es_err esi_keep_begin(struct esi_process *self, es_term term, es_term *out);
+void esi_keep_finish(struct esi_process *self, es_term kept);
+
 /* Called when a function that always returns a term has none. Ends the calling process with {badarg,
  * Function} after ES_EINVAL, and with system_limit after another error. In a thread that is not a process it
  * prints the error and ends the program. In the runtime. */
