@@ -383,7 +383,7 @@ CASE(a_halt_ends_the_os_process_with_exactly_that_status, 3, "PRC-24")
 /* ---- new processes ---- */
 
 static int64_t order[16];
-static int64_t started;
+static _Atomic(int64_t) started;
 
 static void notes_itself_and_spawns_three(es_term argument)
 {
@@ -394,14 +394,27 @@ static void notes_itself_and_spawns_three(es_term argument)
         es_spawn(notes_itself_and_spawns_three, number * 10 + i);
 }
 
+/* Returns whether one thread has run them all. On a busy machine the watchdog may give the scheduler to a
+ * second one. */
+static bool family_runs_in_one_thread(void)
+{
+    es_node_info before, after;
+    started = 0;
+    es_node_info_get(&before);
+    for (int64_t i = 1; i <= 3; i++)
+        es_spawn(notes_itself_and_spawns_three, i);
+    while (es_processes(NULL, 0) > before.processes)
+        es_sleep(1);
+    es_node_info_get(&after);
+    return after.handovers == before.handovers;
+}
+
 STORY_WITH(children_run_in_the_order_of_their_birth_and_grandchildren_before_their_uncles, 1, "", play_on_one)
 {
     static const int64_t expected[] = {1, 11, 12, 13, 2, 21, 22, 23, 3, 31, 32, 33};
-    started = 0;
-    for (int64_t i = 1; i <= 3; i++)
-        es_spawn(notes_itself_and_spawns_three, i);
-    while (started < 12)
-        es_sleep(1);
+    while (!family_runs_in_one_thread()) {
+    }
+    EXPECT(started == 12);
     for (int i = 0; i < 12; i++)
         EXPECT(order[i] == expected[i]);
 }
