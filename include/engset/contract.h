@@ -173,10 +173,20 @@ struct es_contract_place {
 /* Makes a conversation; both ends belong to the caller. */
 ES_API void esi_talk_new(const struct es_contract *contract, void **client, void **server);
 
-/* Sends `message` by the step number `step` of the state. Returns the next endpoint; NULL: the conversation
- * is over. Does not wait, and does not tell whether the other side is gone: the next receive does. */
-ES_API void *esi_talk_send(void *endpoint, const struct es_contract_place *place, unsigned step,
+/* Sends `message`, of the type `sent`, by the step `taken` of the state. Returns the next endpoint; NULL: the
+ * conversation is over. Does not wait, and does not tell whether the other side is gone: the next receive
+ * does. */
+ES_API void *esi_talk_post(void *endpoint, const struct es_contract_place *place,
+                           const struct es_contract_step *taken, const struct es_contract_message *sent,
                            void *message);
+
+/* The same by the number of the step. Inline, so that the compiler reads the tables. */
+static inline __attribute__((always_inline)) void *
+esi_talk_send(void *endpoint, const struct es_contract_place *place, unsigned step, void *message)
+{
+    const struct es_contract_step *taken = &place->contract->states[place->side][place->state].steps[step];
+    return esi_talk_post(endpoint, place, taken, &place->contract->messages[taken->message], message);
+}
 
 enum { ESI_TALK_GONE = 0x10000, ESI_TALK_TIMEOUT, ESI_TALK_NOTHING };
 

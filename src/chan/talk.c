@@ -77,11 +77,6 @@ static inline struct esi_chan *check(const void *endpoint, const struct es_contr
     return in;
 }
 
-static const char *message_name(const struct es_contract_place *place, unsigned step)
-{
-    return place->contract->messages[state_of(place)->steps[step].message].name;
-}
-
 /* ---- the functions of the written code ---- */
 
 static struct esi_process *enter(void)
@@ -154,18 +149,32 @@ static const char *bound_here(const struct es_contract_message *type, void *mess
     return NULL;
 }
 
-void *esi_talk_send(void *endpoint, const struct es_contract_place *place, unsigned step, void *message)
+/* A message begins with its number. The copy reads whole words, and would wait for a store of half a word. */
+static inline void write_number(void *message, uint32_t size, uint32_t number)
 {
-    const struct es_contract_step *taken = &state_of(place)->steps[step];
-    const struct es_contract_message *sent = &place->contract->messages[taken->message];
+    uint64_t word;
+    if (size < sizeof word) {
+        memcpy(message, &number, sizeof number);
+        return;
+    }
+    memcpy(&word, message, sizeof word);
+    word = (word & ~(uint64_t)UINT32_MAX) | number; /* x86-64 and aarch64 are little-endian */
+    __asm__("" : "+r"(word));                       /* the compiler would store the half again */
+    memcpy(message, &word, sizeof word);
+}
+
+void *esi_talk_post(void *endpoint, const struct es_contract_place *place,
+                    const struct es_contract_step *taken, const struct es_contract_message *sent,
+                    void *message)
+{
     esi_chan_look_at(endpoint, message);
     if (__builtin_expect(sent->has_moved, 0))
         esi_cargo_look_at_message(sent, message);
     struct esi_process *self = enter();
-    struct esi_chan *in = check(endpoint, place, message_name(place, step)), *out = in->back;
+    struct esi_chan *in = check(endpoint, place, sent->name), *out = in->back;
     bool is_known = sent->level < in->level;
     esi_endpoint_use(self, endpoint);
-    *(uint32_t *)message = taken->message;
+    write_number(message, out->size, taken->message);
     const char *why = __builtin_expect(in->is_far && sent->has_moved, 0) ? bound_here(sent, message) : NULL;
     if (why)
         breach(place, why);

@@ -236,7 +236,7 @@ SWEEP(esi_talk_new, MAY_END)
     esi_talk_close(server);
 }
 
-SWEEP(esi_talk_send, MAY_END)
+SWEEP(esi_talk_post, MAY_END)
 {
     void *server, *client = new_talk(&server);
     telling t = {.term = es_lend(ES_TUPLE(ask, "a text"))};
