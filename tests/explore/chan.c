@@ -4,8 +4,10 @@
 #include "stage.h"
 
 #include <engset/chan.h>
+#include <engset/contract.h>
 #include <engset/link.h>
 #include "chan/chooser.h"
+#include "chan/endpoint.h"
 #include "platform/clock.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/scheduler.h"
@@ -470,6 +472,60 @@ static void set_up_killed_giver(void)
     own(0, objects, ESI_CHAN_OUT);
 }
 
+/* A contract by which the client moves one thing. Its send meets a usual clause without a claim. */
+typedef struct {
+    _Alignas(8) uint32_t number;
+    _Alignas(8) thing *object;
+} parcel;
+
+static const struct es_contract_field parcel_fields[] = {
+    {"object", 0, sizeof(thing *), ESI_FIELD_OBJECT, &thing_has_no_ES_STRUCT}};
+static const struct es_contract_message parcel_messages[] = {
+    {"Parcel", parcel_fields, 1, 0, ESI_CLIENT, false, true, sizeof(thing *)}};
+static const struct es_contract_step parcel_steps[] = {{0, ESI_CONTRACT_END, false}};
+static const struct es_contract_state parcel_states[] = {{"Open", parcel_steps, 1, 0, 0}};
+static const struct es_contract_level parcel_levels[] = {{"post", 1, 1}};
+static const struct es_contract post = {
+    "post", parcel_messages, {parcel_states, parcel_states},  parcel_levels, 1, {1, 1},
+    1,      {1, 1},          {sizeof(parcel), sizeof(parcel)}};
+static const struct es_contract_place sender = {&post, ESI_CLIENT, 0}, receiver = {&post, ESI_SERVER, 0};
+static void *client, *server;
+
+static void receives_parcel(void)
+{
+    parcel p;
+    void *next;
+    if (esi_talk_recv(server, &receiver, &p, &next, ES_INFINITY) == 0)
+        es_free(p.object);
+}
+
+static void kills_and_sends_parcel(void)
+{
+    parcel p = {.object = es_new(thing)};
+    es_send_exit(player[0], es_am_kill);
+    explore_expect(esi_talk_send(client, &sender, 0, &p) == NULL);
+    is_done();
+}
+
+static void give_endpoint(int number, void *endpoint)
+{
+    stage_become(0, NULL);
+    explore_expect(esi_endpoint_take(endpoint, esi_chooser_of(esi_process_slot(player[number].id))) == ES_OK);
+    esi_worker_become(NULL);
+}
+
+static void set_up_killed_receiver_of_contract(void)
+{
+    set_up();
+    stage_become(0, esi_process_slot(maker.id));
+    esi_talk_new(&post, &client, &server);
+    esi_worker_become(NULL);
+    play(0, receives_parcel);
+    play(1, kills_and_sends_parcel);
+    give_endpoint(0, server);
+    give_endpoint(1, client);
+}
+
 /* Of two that give at one end the second ends with `not_owner`. */
 static void gives_in_vain(void)
 {
@@ -544,6 +600,11 @@ static const struct explore_script scripts[] = {
     {"also while it is copied", set_up_killed_taker, {run_0, run_1, run_2}, all_ended, 0},
     {"what a process gives that is killed arrives whole, or is freed",
      set_up_killed_giver,
+     {run_0, run_1},
+     all_ended,
+     0},
+    {"what a contract moves to a process that is killed is freed",
+     set_up_killed_receiver_of_contract,
      {run_0, run_1},
      all_ended,
      0},
