@@ -38,7 +38,8 @@ typedef struct es_join_options {
     /* Other nodes can send messages, call servers, link and monitor, and nothing else: they get `notsup` for
      * each function and process that they want to start here, their es_send_exit() and group_leader/2 have no
      * effect, and servers and supervisors refuse requests of OTP's modules sys and supervisor that would
-     * change something. */
+     * change something. The node drops a request that names one of its own processes as the caller, and a
+     * message {'EXIT', Pid, Reason}. */
     bool messages_only;
     /* The cluster has no port mapper: this node calls all others at this port, and registers nowhere. Set
      * .port to the same number, or others cannot call this node. 0: port mappers tell the ports. Source:

@@ -168,7 +168,8 @@ ES_API es_err es_cancel_timer_async(es_ref timer, bool info);
 ES_API int64_t es_read_timer(es_ref timer);
 
 /* Returns how many timers of this node have neither fired nor been cancelled. Time-outs of waiting processes
- * do not count. It visits each timer, and other timers are late meanwhile. Any thread. */
+ * do not count. It visits each timer, and other timers are late meanwhile. Returns 0 if no node runs. Any
+ * thread. */
 ES_API int64_t es_timer_count(void);
 
 /* Does nothing. Each object refers to it, so that a static link includes links, monitors, names and timers:

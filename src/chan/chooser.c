@@ -1,6 +1,7 @@
 /* chooser.c - how a process waits for a partner.
  *
  *   OPEN ----> CLAIMED ----> DONE       a partner, under the lock of the channel where it found the clause
+ *     |--------------------> DONE       the same for a usual clause, which needs no claim (usual.h)
  *     '------> OVER                     the waiting process: its time has passed, or it ends */
 #include "chan/chooser.h"
 

@@ -40,7 +40,8 @@ es_err esi_refuse_call(es_term from, es_term reason)
     return error;
 }
 
-/* Inline: in a static link a crash report would take a frame of its own for the program's (error_trace.c). */
+/* This function must be inline. In a static link a crash report would name it as the program's own function:
+ * see error_trace.c. */
 static inline __attribute__((always_inline)) es_err reply_reply(struct esi_process *self, es_term from,
                                                                 es_term term)
 {

@@ -15,12 +15,12 @@ struct esi_scheduler;
  * may take a place of the reserve. For all others the limit is exact. The number of processes may exceed
  * the limit. */
 
-/* Sets or clears that bit of the calling process and returns its old value. A process that
- * esi_spawn_serving() starts inherits the bit until it is ready, for the processes that its init function
+/* Sets or clears ESI_FLAG_RESERVE of the calling process and returns its old value. A process that
+ * esi_spawn_serving() starts inherits the flag until it is ready, for the processes that its init function
  * spawns. Process only. */
 bool esi_reserve_use(bool may_use);
 
-/* Clears that bit: `self` is ready. The process itself, in the runtime. */
+/* Clears that flag: `self` is ready. The process itself, in the runtime. */
 void esi_reserve_leave(struct esi_process *self);
 
 /* As esi_table_take(), but may use the reserve. */
