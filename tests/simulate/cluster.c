@@ -320,6 +320,15 @@ static void beats(void *unused)
         es_sleep(1000);
 }
 
+static void hold_the_thread_that_stops(void)
+{
+    is_held = false;
+    signal(SIGUSR1, holds_the_thread);
+    syscall(SYS_tgkill, getpid(), getpid(), SIGUSR1);
+    while (!is_held)
+        sched_yield();
+}
+
 static void ends_with_a_slow_thread(void *shared)
 {
     if (es_simulated_machine() > 0)
@@ -327,16 +336,36 @@ static void ends_with_a_slow_thread(void *shared)
     if (es_pid_is_none(es_spawn(beats, NULL)))
         abort();
     es_sleep(10);
-    signal(SIGUSR1, holds_the_thread);
-    syscall(SYS_tgkill, getpid(), getpid(), SIGUSR1);
-    while (!is_held)
-        sched_yield();
+    hold_the_thread_that_stops();
 }
 
 static void test_the_clock_stands_until_the_processes_are_told_to_end(void **state)
 {
     (void)state;
     assert_int_equal(run(ends_with_a_slow_thread, (es_simulation){.settle_ms = 5000}), 0);
+}
+
+static void counts_its_turns(void *turns)
+{
+    for (;; ++*(int *)turns)
+        es_yield();
+}
+
+static void ends_beside_a_busy_process(void *turns)
+{
+    if (es_pid_is_none(es_spawn(counts_its_turns, turns)))
+        abort();
+    es_sleep(10);
+    hold_the_thread_that_stops();
+    *(int *)turns = 0;
+}
+
+static void test_no_process_runs_until_the_processes_are_told_to_end(void **state)
+{
+    (void)state;
+    int turns = 0;
+    assert_int_equal(es_run_simulated(1, ends_beside_a_busy_process, &turns, NULL, NULL), 0);
+    assert_int_equal(turns, 0);
 }
 
 int main(void)
@@ -350,6 +379,7 @@ int main(void)
         cmocka_unit_test(test_a_failure_on_one_machine_is_one_of_the_cluster),
         cmocka_unit_test(test_a_machine_that_a_signal_ends_gives_128_and_the_signals_number),
         cmocka_unit_test(test_the_clock_stands_until_the_processes_are_told_to_end),
+        cmocka_unit_test(test_no_process_runs_until_the_processes_are_told_to_end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -51,11 +51,17 @@ bool esi_node_awaits_its_end(void)
            (!atomic_load_explicit(&esi_ends.all_are_told, memory_order_acquire) || esi_table_count() == 0);
 }
 
+void esi_node_wait_if_over(void)
+{
+    /* acquire: pairs with the release in node_stop(), so each process finds its exit signal. */
+    while (esi_node_is_over() && !atomic_load_explicit(&esi_ends.all_are_told, memory_order_acquire))
+        sched_yield();
+}
+
 void esi_node_end(int status)
 {
     esi_node_process_gone(true, status);
-    while (atomic_load_explicit(&esi_node.state, memory_order_acquire) == ESI_NODE_UP)
-        sched_yield();
+    esi_node_wait_if_over();
 }
 
 void esi_node_stuck(void)

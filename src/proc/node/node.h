@@ -29,8 +29,13 @@ bool esi_node_is_over(void);
  * pass before that thread runs. */
 bool esi_node_awaits_its_end(void);
 
-/* Simulated world: ends the node with `status`, though its first process lives. The node stops when this
- * returns. The worker thread, between two turns. */
+/* Simulated world: if the node is over, waits until each process has its exit signal. Otherwise the processes
+ * would run on for as long as the OS delays the thread that stops the node. The worker thread, between two
+ * turns. */
+void esi_node_wait_if_over(void);
+
+/* Simulated world: ends the node with `status`, though its first process lives. Each process has its exit
+ * signal when this returns. The worker thread, between two turns. */
 void esi_node_end(int status);
 
 /* Simulated world: mixes `value` into the trace hash. */

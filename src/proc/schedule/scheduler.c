@@ -56,6 +56,7 @@ void esi_scheduler_fini(struct esi_scheduler *s)
  * stops the node. */
 static struct esi_process *draw(struct esi_scheduler *s)
 {
+    esi_node_wait_if_over();
     if (s->next) {
         esi_runq_push(s, s->next);
         s->next = NULL;
