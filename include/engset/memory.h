@@ -65,12 +65,12 @@ void *esi_new_to_follow(size_t size_bytes, const struct es_struct_descriptor *ty
     __attribute__((ownership_returns(malloc, 1)));
 #define ESI_NEW(type, size_bytes) __builtin_memset(esi_new_to_follow(size_bytes, type), 0, size_bytes)
 #else
-#define ESI_NEW(type, size_bytes) esi_new(type)
+#define ESI_NEW(type, size_bytes) ESI_WATCHED(esi_new)(type)
 #endif
 
 /* As es_give(), and sets the variable to NULL: for a struct member, which compilers do not track. */
 #define es_move(to, lvalue) \
-    (es_give((to), (lvalue)) == ES_OK ? ((lvalue) = NULL, ES_OK) : ((lvalue) = NULL, ES_ENOMEM))
+    (ESI_WATCHED(es_give)((to), (lvalue)) == ES_OK ? ((lvalue) = NULL, ES_OK) : ((lvalue) = NULL, ES_ENOMEM))
 #endif
 
 /* Allocates `size_bytes` of zeroed memory, which this process owns. It is freed by es_free() or when the

@@ -5,7 +5,6 @@ The programs are tests/compile/contract/*.c and tests/compile/ownership/*.c. Eac
     // gcc: REGEX              plain `gcc -c` says this, as an error or a warning
     // clang --analyze: silent     it says nothing
     // all: silent             nor do gcc and clang with many warnings, at each level of optimization, and their analysers
-    // hidden in: library      gcc says nothing if the headers of the library, or the `written` ones, are system headers: the call is in a macro there
 
 Each is tried with the headers found by -I and by -isystem. A mistake that plain gcc or plain clang lets pass must be run by tests/contract/mistakes.c.
 
@@ -38,9 +37,8 @@ class Trial:
 
     def compile(self, file: pathlib.Path, root: pathlib.Path, written: pathlib.Path) -> str:
         """What the compiler says of `file`, which is or holds this trial's."""
-        library, own = self.include.split()
         limit = ('-ferror-limit=0',) if self.command.startswith('clang') else ()
-        _, said = source_tree.run(*self.command.split(), *limit, '-fno-diagnostics-color', library, root / 'include', own, written,
+        _, said = source_tree.run(*self.command.split(), *limit, '-fno-diagnostics-color', self.include, root / 'include', self.include, written,
                                   '-iquote', self.file.parent, '-S', file, '-o', '/dev/null')
         return str(said)
 
@@ -105,24 +103,19 @@ def faults_of(trials: list[Trial], root: pathlib.Path, written: pathlib.Path) ->
 
 def must_run(file: pathlib.Path, trials: list[Trial]) -> bool:
     """Is it a mistake that one of the plain compilers lets pass? Of ownership plain clang knows nothing."""
-    plain = [trial.expected for trial in trials if trial.command in ('gcc', 'clang') and trial.include == '-I -I']
+    plain = [trial.expected for trial in trials if trial.command in ('gcc', 'clang') and trial.include == '-I']
     is_mistake = any(trial.expected != 'silent' for trial in trials)
     return is_mistake and ('silent' in plain or file.parent.name == 'ownership') and file.name not in NOT_RUN
 
 
 def trials_of(file: pathlib.Path, text: str) -> list[Trial]:
     found = []
-    hidden = re.search(r'^// hidden in: (\w+)', text, re.M)
     for line in text.splitlines():
         wanted = re.match(r'// (gcc|clang|all)([^:]*): *(.*?) *$', line)
         if not wanted:
             break
         commands = EVERYWHERE if wanted[1] == 'all' else (wanted[1] + wanted[2],)
-        results = {'-I -I': wanted[3], '-isystem -isystem': wanted[3]}  # how the library's headers are found, and how the written ones
-        if hidden and wanted[1] == 'gcc':
-            results['-isystem -isystem'] = 'silent'
-            results.update({'-isystem -I': wanted[3]} if hidden[1] == 'written' else {})
-        found += [Trial(file, command, expected, include) for command in commands for include, expected in results.items()]
+        found += [Trial(file, command, wanted[3], include) for command in commands for include in ('-I', '-isystem')]
     return found
 
 
@@ -137,6 +130,13 @@ def write_contracts(root: pathlib.Path, engset: pathlib.Path, written: pathlib.P
         status, said = source_tree.run(engset, 'contract', '-o', target, *sorted(folder.glob('*.contract')))
         faults += [f'engset contract: {said}'] if status or said else []
     return faults
+
+
+def marker_faults(root: pathlib.Path) -> list[str]:
+    """gcc's messages show the true line of ESI_WATCHED only if the line marker before it names the next line."""
+    lines = (root / 'include/engset/strict.h').read_text().splitlines()
+    return [f'strict.h:{number}: the line marker must say {number + 1}' for number, line in enumerate(lines, 1)
+            if re.match(r'# *\d', line) and line != f'# {number + 1} __FILE__']
 
 
 def seeded(root: pathlib.Path, written: pathlib.Path) -> list[str]:
@@ -172,8 +172,8 @@ def main() -> None:
                 faults.append(f'{file.name}: a compiler lets it pass, but tests/contract/mistakes.c does not run it')
             trials += expected
         for file in sorted(written.glob('*/*.c')):
-            trials += [Trial(file, command, 'silent', '-I -I') for command in EVERYWHERE]
-        faults += faults_of(trials, root, mine) + seeded(root, mine)
+            trials += [Trial(file, command, 'silent', '-I') for command in EVERYWHERE]
+        faults += faults_of(trials, root, mine) + marker_faults(root) + seeded(root, mine)
     source_tree.verdict(faults, len(trials))
 
 

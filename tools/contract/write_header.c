@@ -217,7 +217,9 @@ static void put_recv_macro(FILE *to, const struct esi_contract *contract, int si
     esi_macro_put_variable(&macro, "TIMEOUT", after_timeout);
     esi_macro_put_variable(&macro, "NOTHING", has_limit ? here.text : NULL);
     ESI_MACRO_LINE(&macro, "    void *es_next = NULL;");
-    ESI_MACRO_LINE(&macro, "    switch (%s_recv_(%s_take_(s), &m, &es_next, %s)) {", here.text, here.text,
+    /* gcc gives a call that is an argument the place of the call around it: both are watched. */
+    ESI_MACRO_LINE(&macro, "    switch (ESI_WATCHED(%s_recv_)(", here.text);
+    ESI_MACRO_LINE(&macro, "        ESI_WATCHED(%s_take_)(s), &m, &es_next, %s)) {", here.text,
                    has_limit ? "(timeout_ms)" : "ES_INFINITY");
     for (unsigned i = 0; i < seen->step_count; i++)
         if (esi_is_handled(&seen->steps[i])) {
@@ -255,11 +257,12 @@ static bool is_given_by_macro(const struct esi_message *message, unsigned field)
     return esi_is_moved_pointer(&message->fields[field].type) && field != first_object(message);
 }
 
-/* The sizeof checks the type. The call is no macro of the library: gcc says nothing about one in a system header. */
+/* The sizeof checks the type. */
 static void put_gift(struct esi_macro *macro, const char *type, const char *argument)
 {
     esi_macro_end_line(macro);
-    esi_macro_put(macro, "        ((void)sizeof((%s *){%s}), esi_given(%s))", type, argument, argument);
+    esi_macro_put(macro, "        ESI_WATCHED(esi_given)(((void)sizeof((%s *){%s}), %s))", type, argument,
+                  argument);
 }
 
 enum arguments { AS_PARAMETERS, AS_VALUES, AS_GIFTS };
@@ -288,10 +291,10 @@ static void put_arguments(struct esi_macro *macro, const struct esi_message *mes
 static void put_try_to_move(struct esi_macro *macro, const char *here, const struct esi_message *message,
                             const char *next)
 {
-    ESI_MACRO_LINE(macro, "    void *es_next = %s_take_(s);", here);
+    ESI_MACRO_LINE(macro, "    void *es_next = ESI_WATCHED(%s_take_)(s);", here);
     ESI_MACRO_LINE(macro, "    switch ((int)%s_may_%s_(es_next)) {", here, message->name.text);
     ESI_MACRO_LINE(macro, "    case 1:");
-    esi_macro_put(macro, "        (void)%s_try_%s_(es_next, &es_next", here, message->name.text);
+    esi_macro_put(macro, "        (void)ESI_WATCHED(%s_try_%s_)(es_next, &es_next", here, message->name.text);
     put_arguments(macro, message, AS_GIFTS);
     ESI_MACRO_LINE(macro, ");");
     esi_macro_put_jump(macro, "SENT", next);
@@ -305,8 +308,8 @@ static void put_try(struct esi_macro *macro, const char *here, const struct esi_
                     const char *next)
 {
     ESI_MACRO_LINE(macro, "    void *es_next = NULL;");
-    ESI_MACRO_LINE(macro, "    switch (%s_try_%s_(%s_take_(s), &es_next%s)) {", here, message->name.text,
-                   here, message->field_count ? ", __VA_ARGS__" : "");
+    ESI_MACRO_LINE(macro, "    switch (ESI_WATCHED(%s_try_%s_)(ESI_WATCHED(%s_take_)(s), &es_next%s)) {",
+                   here, message->name.text, here, message->field_count ? ", __VA_ARGS__" : "");
     esi_macro_put_case(macro, "1", "SENT", next);
     ESI_MACRO_LINE(macro, "    default:");
 }
@@ -436,7 +439,7 @@ static void put_givers(FILE *to, const struct esi_contract *contract, int side, 
         esi_macro_put(&macro, "#define %s_send_%s(es_s", here.text, name);
         put_arguments(&macro, message, AS_PARAMETERS);
         ESI_MACRO_LINE(&macro, ")");
-        esi_macro_put(&macro, "    %s_send_%s(", here.text, name);
+        esi_macro_put(&macro, "    ESI_WATCHED(%s_send_%s)(", here.text, name);
         put_gift(&macro, here.text, "es_s");
         put_arguments(&macro, message, AS_GIFTS);
         fputs(")\n", to);

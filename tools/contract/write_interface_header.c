@@ -35,10 +35,10 @@ static void put_declarations(FILE *to, const struct esi_contract *interface,
     if (esi_object_of(request))
         fprintf(to, "ESI_TAKES_OBJECT(%s_%s, 2)\n", name, own);
     if (request->is_call || request->field_count)
-        fprintf(to, "#define %s_%s(to, ...) (%s_%s)(esi_lend(ESI_TO(to)), __VA_ARGS__)\n", name, own, name,
-                own);
+        fprintf(to, "#define %s_%s(to, ...) ESI_WATCHED(%s_%s)(esi_lend(ESI_TO(to)), __VA_ARGS__)\n", name,
+                own, name, own);
     else
-        fprintf(to, "#define %s_%s(to) (%s_%s)(esi_lend(ESI_TO(to)))\n", name, own, name, own);
+        fprintf(to, "#define %s_%s(to) ESI_WATCHED(%s_%s)(esi_lend(ESI_TO(to)))\n", name, own, name, own);
     if (request->is_call) {
         esi_reply_head(to, interface, request, false);
         fputs(";\n", to);

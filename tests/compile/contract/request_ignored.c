@@ -2,7 +2,6 @@
 // gcc -fanalyzer: .*-Werror=unused-result
 // clang: .*-Wunused-result
 // clang --analyze: silent
-// hidden in: written
 #include <engset.h>
 #include "screen.h"
 void clear(es_pid server);

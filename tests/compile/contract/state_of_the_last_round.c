@@ -2,7 +2,6 @@
 // gcc -fanalyzer: .*-Wanalyzer-double-free
 // clang: silent
 // clang --analyze: .*unix.Malloc
-// hidden in: written
 #include "tcp.h"
 void server(tcp_server_Ready *s)
 {

@@ -2,7 +2,6 @@
 // gcc -fanalyzer: .*-Werror=use-after-free
 // clang: silent
 // clang --analyze: .*unix.Malloc
-// hidden in: written
 #include "tcp.h"
 void server(tcp_server_Connected *s)
 {

@@ -2,7 +2,6 @@
 // gcc -fanalyzer: .*-Werror=use-after-free
 // clang: silent
 // clang --analyze: .*unix.Malloc
-// hidden in: written
 #include "desk.h"
 void client(desk_client_Open *s)
 {

@@ -2,7 +2,6 @@
 // gcc -O2 -Wall: .*-Werror=unused-result
 // gcc -fanalyzer: .*-Werror=unused-result
 // clang --analyze: .*unix.Malloc
-// hidden in: library
 #include "frame.h"
 void f(void)
 {
