@@ -15,7 +15,7 @@ ES_ATOMS(find, begun, declare, refusal, farewells, board, crash, crashed, lost, 
 ES_ATOM(of_call, "call");
 ES_ATOM(over_, "over");
 
-enum { ALL_ANSWER_MS = 10000, AGAIN_MS = 100 };
+enum { ALL_ANSWER_MS = 10000, AGAIN_MS = 100, ASKED_MOST = 128 };
 
 typedef struct {
     struct routes routes;
@@ -218,10 +218,17 @@ static void await_cards(directory *self, const es_pid *legs, int64_t count)
     }
 }
 
-static void ask_all_of(const es_pid *pids, int64_t count)
+/* Asks a few at a time. The answers of all would take much memory at once, and a call that finds none for its
+ * answer ends. A lack of memory may well be why the directory has been restarted. */
+static void ask_all_of(directory *self, const es_pid *pids, int64_t count)
 {
-    for (int64_t i = 0; i < count; i++)
+    int asked = 0;
+    for (int64_t i = 0; i < count; i++) {
+        if (asked == ASKED_MOST)
+            asked = takes_card(self) ? asked - 1 : 0;
         es_send(pids[i], declare);
+        asked++;
+    }
 }
 
 static es_answer directory_continued(directory *self, es_term what)
@@ -230,8 +237,8 @@ static es_answer directory_continued(directory *self, es_term what)
     es_pid *calls = exchange_members(exchange_calls, &call_count);
     es_pid *legs = exchange_members(exchange_legs, &leg_count);
     (void)what;
-    ask_all_of(calls, call_count); /* they can wait: who has a Call-ID is the leg, if there is one */
-    ask_all_of(legs, leg_count);
+    ask_all_of(self, calls, call_count); /* they can wait: who has a Call-ID is the leg, if there is one */
+    ask_all_of(self, legs, leg_count);
     await_cards(self, legs, leg_count);
     es_free(calls);
     es_free(legs);

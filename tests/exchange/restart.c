@@ -19,7 +19,7 @@
 #include "store.h"
 #include "story.h"
 
-ES_ATOMS(port, quiet, folder, directory, old_calls, find, node, neighbours, crash);
+ES_ATOMS(port, quiet, folder, directory, old_calls, find, node, neighbours, crash, declare);
 ES_ATOM(front_, "front");
 ES_ATOM(named_exchange, "exchange");
 ES_ATOM(log_, "log");
@@ -337,6 +337,39 @@ REAL_STORY(restarted_processes_neither_copy_nor_write_the_dialogs_that_are_up, 1
     close_exchange();
 }
 
+static int questions;
+
+static es_next counts_questions(void *unused, es_term message)
+{
+    (void)unused;
+    questions += es_is(message, declare);
+    return ES_CONTINUE;
+}
+
+static void silent_call(void)
+{
+    es_react(counts_questions, NULL);
+}
+
+/* While memory is short, thousands of calls would find none for their answers, and end. */
+SIMULATED_STORY(a_restarted_directory_asks_few_calls_at_a_time_and_all_in_the_end, "")
+{
+    enum { CALLS = 300 };
+    es_pid all[CALLS];
+    open_exchange_in("", "/dev/null");
+    questions = 0;
+    for (int i = 0; i < CALLS; i++)
+        EXPECT(es_join(exchange_calls, all[i] = es_spawn(silent_call)) == ES_OK);
+    kill_and_await(es_whereis(directory));
+    es_sleep(50);
+    EXPECT(questions > 0 && questions < CALLS / 2);
+    es_sleep(1000);
+    EXPECT(questions == CALLS);
+    for (int i = 0; i < CALLS; i++)
+        es_send_exit(all[i], es_am_kill);
+    close_exchange();
+}
+
 /* The clock is simulated, so the time does not depend on the machine. */
 SIMULATED_STORY(both_telephones_of_a_crashed_call_are_released_within_a_second, "")
 {
@@ -533,6 +566,7 @@ int main(void)
         cmocka_unit_test(a_full_disk_stops_no_telephone_and_what_was_not_written_is_written_later),
         cmocka_unit_test(a_call_of_before_a_restart_ends_for_both_when_one_hangs_up),
         cmocka_unit_test(restarted_processes_neither_copy_nor_write_the_dialogs_that_are_up),
+        cmocka_unit_test(a_restarted_directory_asks_few_calls_at_a_time_and_all_in_the_end),
         cmocka_unit_test(both_telephones_of_a_crashed_call_are_released_within_a_second),
         cmocka_unit_test(an_exchange_whose_root_has_ended_does_not_wait_for_its_router),
         cmocka_unit_test(a_call_that_crashed_while_there_was_no_directory_ends_for_both_when_one_hangs_up),
