@@ -7,23 +7,22 @@
  * coverage for what it is meant for. Nothing of the runtime is compiled so.
  *
  * The counter is a thread's: a process that goes on elsewhere takes up that one's, a few edges
- * more or less. */
+ * more or less. It stands in the library: in a version of an application it would use up the loader's room for
+ * static thread-locals, a little with each upgrade. */
 #include <engset/proc.h>
 
 enum { EDGES_A_LOOK = 1024 };
-
-static __thread int edges_left __attribute__((tls_model("initial-exec")));
 
 __attribute__((visibility("default"), noinline)) void __sanitizer_cov_trace_pc(void);
 
 static __attribute__((noinline, cold)) void preempt_look(void)
 {
-    edges_left = EDGES_A_LOOK;
+    esi_preempt_edges_left = EDGES_A_LOOK;
     esi_preempt_point();
 }
 
 void __sanitizer_cov_trace_pc(void)
 {
-    if (__builtin_expect(--edges_left < 0, 0))
+    if (__builtin_expect(--esi_preempt_edges_left < 0, 0))
         preempt_look();
 }

@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 static const char title[] = "exchange-passwords 1";
-static _Thread_local char sentence[400];
+static char sentence[400];
 
 #define SAY(...) (snprintf(sentence, sizeof sentence, __VA_ARGS__), sentence)
 

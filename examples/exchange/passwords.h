@@ -5,7 +5,7 @@
  *
  * A line a user: the name as a word (word.h), and what is kept of the password (digest.h). Who can read the
  * file can register in anybody's name, so it is refused when others than its owner can. No clock, no
- * processes. */
+ * processes, and one caller at a time. */
 #ifndef EXCHANGE_PASSWORDS_H
 #define EXCHANGE_PASSWORDS_H
 
@@ -24,7 +24,7 @@ struct passwords {
 };
 
 /* Reads the file at `path`. NULL: `*out` has all, until passwords_free(); else a sentence that says what is
- * wrong with the file, and `*out` is empty. The sentence is valid until the next call of the thread. */
+ * wrong with the file, and `*out` is empty. The sentence is valid until the next call. */
 const char *passwords_read(const char *path, struct passwords *out);
 
 void passwords_free(struct passwords *passwords);

@@ -130,6 +130,9 @@ ES_API es_err es_uninterrupted(size_t size_bytes, void (*function)(void *), void
  * signal handler that interrupted the runtime, and in a thread that is not a process. */
 ES_API void esi_preempt_point(void);
 
+/* The number of edges after which libengset-preempt.a calls esi_preempt_point() again in this thread. */
+ES_API extern __thread int esi_preempt_edges_left __attribute__((tls_model("initial-exec")));
+
 /* ------------------------ other processes */
 
 /* How far a process is. */

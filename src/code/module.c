@@ -91,7 +91,11 @@ static es_err module_open(const struct esi_copy *copy, void **out)
     const char *why = dlerror();
     if (strncmp(why, path, strlen(path)) == 0)
         why += strlen(path) + strspn(why + strlen(path), ": ");
-    return es_fail(ES_EINVAL, "%s cannot be loaded: %s", copy->name, why);
+    /* The loader takes back the room for static thread-locals only from the object that it has loaded last. */
+    const char *way_out = strstr(why, "static TLS")
+                              ? "; use --restart, and compile versions without -ftls-model=initial-exec"
+                              : "";
+    return es_fail(ES_EINVAL, "%s cannot be loaded: %s%s", copy->name, why, way_out);
 }
 
 /* The loader gives a module the first library with the soname that it asks for. */

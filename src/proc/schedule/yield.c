@@ -22,6 +22,8 @@ void es_yield(void)
  * millisecond. */
 enum { REDUCTIONS_A_LOOK = 25 };
 
+__thread int esi_preempt_edges_left;
+
 void esi_preempt_point(void)
 {
     struct esi_worker *w = esi_worker_now();
