@@ -24,6 +24,16 @@ static UNCHECKED void damage_a_size(void)
     free(block);
 }
 
+/* glibc says the same as about memory of es_alloc(), and the process has such memory. */
+static UNCHECKED void damage_a_size_beside_owned_memory(void)
+{
+    void *owned = es_alloc(100);
+    char *volatile block = malloc(100);
+    *(volatile size_t *)(uintptr_t)(block - sizeof(size_t)) = 0x0e49;
+    free(block);
+    es_free(owned);
+}
+
 static UNCHECKED void damage_a_free_list(void)
 {
     enum { COUNT = 64 };
@@ -49,6 +59,8 @@ CASE(a_fault_inside_printf_or_malloc_ends_the_node_at_once, 1, "CRH-05")
     end_by(print_a_bad_string);
     assert_node_ended_by(SIGSEGV, "rule: rule 7");
     end_by(damage_a_size);
+    assert_node_ended_by(SIGABRT, "rule: rule 3");
+    end_by(damage_a_size_beside_owned_memory);
     assert_node_ended_by(SIGABRT, "rule: rule 3");
     end_by(damage_a_free_list);
     assert_true(WIFSIGNALED(outcome.status) && WTERMSIG(outcome.status) != SIGALRM);

@@ -393,6 +393,43 @@ CASE(a_fault_in_a_leaf_function_of_libc_is_the_callers, 1, "CRH-04")
     assert_reported("set_a_bad_address+0x");
 }
 
+/* ---- free() in place of es_free() ---- */
+
+typedef struct {
+    int64_t numbers[2];
+} parcel;
+ES_STRUCT(parcel, numbers);
+
+static void (*volatile free_of_libc)(void *) = free; /* gcc would refuse the calls */
+static size_t free_size;
+
+static UNCHECKED void free_owned_memory(void)
+{
+    free_of_libc(es_alloc(free_size));
+    es_exit(es_am_error);
+}
+
+static UNCHECKED void free_a_received_object(void)
+{
+    es_give(es_self(), es_new(parcel));
+    es_receive
+        es_case_struct(parcel, received)
+            free_of_libc(received);
+}
+
+CASE(free_of_memory_that_a_process_owns_ends_that_process, 1, "")
+{
+    static const size_t sizes[] = {0, 1, 2, 4, 8, 16, 100, 1000, 5000, 1 << 20};
+    if (ESI_ASAN || ESI_TSAN)
+        skip_since("the sanitizers' free() is another");
+    assert_ends_as(free_a_received_object, "{signal,sigabrt,<<\"", "free_a_received_object+0x");
+    assert_reported("use es_free()");
+    for (size_t i = 0; i < sizeof sizes / sizeof *sizes; i++) {
+        free_size = sizes[i];
+        assert_ends_as(free_owned_memory, "{signal,sigabrt,<<\"", "free_owned_memory+0x");
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -404,6 +441,7 @@ int main(void)
         cmocka_unit_test(an_endless_recursion_is_told_apart),
         cmocka_unit_test(an_array_that_jumps_over_the_guard_is_caught),
         cmocka_unit_test(a_fault_in_a_leaf_function_of_libc_is_the_callers),
+        cmocka_unit_test(free_of_memory_that_a_process_owns_ends_that_process),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -33,6 +33,7 @@
 #include "proc/fault/module_kind.h"
 #include "proc/fault/report.h"
 #include "proc/fault/error_trace.h"
+#include "proc/fault/wrong_free.h"
 #include "proc/process/memory.h"
 #include "proc/schedule/schedule.h"
 
@@ -125,6 +126,17 @@ static void fault_find_place(struct found *found, struct esi_process *p, const s
     f->caller = found->caller.pc ? esi_module_kind_of(found->caller.pc) : ESI_MODULE_NONE;
 }
 
+static void fault_find_wrong_free(struct found *found, struct esi_process *p)
+{
+    struct esi_fault_facts *f = &found->facts;
+    found->span = esi_span_of(p);
+    if (!esi_wrong_free_find(p, found->at, found->span, &found->caller))
+        return;
+    f->is_wrong_free = f->at_leaf = true;
+    f->at = ESI_MODULE_LIBC;
+    f->caller = esi_module_kind_of(found->caller.pc);
+}
+
 static struct found fault_gather(const siginfo_t *info, const void *context, struct esi_worker *w,
                                  struct esi_process *p, bool is_nested)
 {
@@ -143,6 +155,8 @@ static struct found fault_gather(const siginfo_t *info, const void *context, str
         return found;
     if (info->si_code > 0)
         fault_find_place(&found, p, info);
+    else if (info->si_signo == SIGABRT && f->is_ours)
+        fault_find_wrong_free(&found, p);
     if (info->si_code > 0 || (info->si_signo == SIGABRT && f->is_ours))
         f->is_for_loader = esi_loader_calls(found.caller.pc ? found.caller : found.at, esi_span_of(p));
     return found;
@@ -263,6 +277,10 @@ static void on_fault(int signo, siginfo_t *info, void *context)
     fault->pc = found.at.pc;
     fault->text[0] = '\0';
     note_frames(fault, &found);
+    if (found.facts.is_wrong_free) { /* the report begins at the call, not in abort() */
+        fault->frame_count = esi_unwind(found.caller, found.span, fault->frames, ESI_FAULT_FRAMES);
+        fault->pc = fault->frames[0] = found.caller.pc - 1;
+    }
     fault_leave(w);
 }
 
@@ -346,6 +364,7 @@ static es_atom fault_atom_of(enum esi_fault_kind kind)
     case ESI_FAULT_ILL:
         return es_am_sigill;
     case ESI_FAULT_ABORT:
+    case ESI_FAULT_WRONG_FREE:
         return es_am_sigabrt;
     case ESI_FAULT_TRAP:
         return es_am_sigtrap;
@@ -543,6 +562,7 @@ es_err esi_fault_start(void)
     }
     esi_leaves_start();
     esi_loader_start();
+    esi_wrong_free_start();
     esi_dump_start();
     esi_panic_hook = on_panic;
     esi_fiber_on_abandon = esi_panic_on_abandon;

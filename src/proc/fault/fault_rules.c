@@ -17,7 +17,7 @@ static enum esi_fault_kind fault_rules_kind_of(const struct esi_fault_facts *f)
     case SIGTRAP:
         return ESI_FAULT_TRAP;
     case SIGABRT:
-        return ESI_FAULT_ABORT;
+        return f->is_wrong_free ? ESI_FAULT_WRONG_FREE : ESI_FAULT_ABORT;
     default:
         return ESI_FAULT_OTHER;
     }
@@ -48,7 +48,7 @@ static enum esi_fault_rule rule_of(const struct esi_fault_facts *f)
         return ESI_RULE_RUNTIME;
     if (f->is_for_loader)
         return ESI_RULE_LOADER;
-    if (f->signo == SIGABRT)
+    if (f->signo == SIGABRT && !f->is_wrong_free)
         return ESI_RULE_ABORT;
     return rule_of_place(f);
 }

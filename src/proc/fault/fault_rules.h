@@ -19,6 +19,7 @@ struct esi_fault_facts {
     bool is_for_loader; /* the dynamic loader called the function, or one of its callers: loader.h */
     bool is_overflow;   /* the process's stack is used up, and the process accessed the guard area */
     bool is_jump;       /* the address accessed is the pc itself: a call or jump to an address without code */
+    bool is_wrong_free; /* free() has refused memory of the process; `at_leaf` is set: wrong_free.h */
     enum esi_module_kind at;     /* the kind of the code that was interrupted */
     bool at_leaf;                /* ... in one of libc's leaf functions */
     enum esi_module_kind caller; /* the kind of its caller (leaf functions and jumps only) */
@@ -52,6 +53,7 @@ enum esi_fault_kind {
     ESI_FAULT_FPE,
     ESI_FAULT_ILL,
     ESI_FAULT_ABORT,
+    ESI_FAULT_WRONG_FREE,
     ESI_FAULT_TRAP,
     ESI_FAULT_STACK_OVERFLOW,
 };

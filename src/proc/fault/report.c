@@ -368,6 +368,10 @@ static void add_fault_hint(struct esi_report_text *r, struct esi_process *p, con
         esi_report_text_finish(r, "hint");
         return;
     }
+    if (fault->kind == ESI_FAULT_WRONG_FREE) {
+        esi_report_text_say(r, "hint", "free() got memory of es_new() or es_alloc(): use es_free()");
+        return;
+    }
     const char *hint = add_gift(r, fault) ? NULL : hint_for_address(p, fault);
     if (hint)
         esi_report_text_say(r, "hint", hint);
@@ -424,6 +428,8 @@ static const char *report_hint_for(es_term reason)
         return "es_give() made it the receiver's: keep what is needed before";
     if (es_is(head, es_am_not_owner))
         return "the memory belongs to another process, or was given away with es_give()";
+    if (es_is(head, es_am_protocol))
+        return "a step that the contract does not allow; stale_state: each step makes the old state invalid";
     if (es_is(head, es_am_message_limit))
         return "it got messages faster than it handles them: .message_limit_policy, es_send_wait() at the "
                "senders, "

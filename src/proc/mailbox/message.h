@@ -7,6 +7,7 @@
 #ifndef PROC_MAILBOX_MESSAGE_H
 #define PROC_MAILBOX_MESSAGE_H
 
+#include <stddef.h>
 #include <stdint.h>
 #include <engset/term.h>
 #include <engset/struct.h>
@@ -17,15 +18,19 @@ struct esi_process;
 struct esi_signal_kind;
 struct esi_offheap;
 
-/* The state of a block. The runtime checks it wherever user code gives a block back. */
+/* The state of a block. The runtime checks it wherever user code gives a block back.
+ *
+ * Each value ends with the bits 1001, and begins the word before the payload. glibc's free() takes that word
+ * for the size of a chunk of its main arena, which is no multiple of 16, and aborts before it changes
+ * anything: proc/fault/wrong_free.h. */
 enum esi_block_state {
-    ESI_BLOCK_SENT = 0x5e17, /* in an inbox or in a mailbox */
+    ESI_BLOCK_SENT = 0x5e19, /* in an inbox or in a mailbox */
     /* in a mailbox; a receive shows it to its clauses, and no other code takes it out */
-    ESI_BLOCK_SHOWN = 0x5e37,
-    ESI_BLOCK_OWNED = 0x0e4d, /* belongs to a process: on its `memory` list */
+    ESI_BLOCK_SHOWN = 0x5e39,
+    ESI_BLOCK_OWNED = 0x0e49, /* belongs to a process: on its `memory` list */
     /* also on that list, but a receive or a call uses it: user code cannot free it */
-    ESI_BLOCK_HELD = 0x4e1d,
-    ESI_BLOCK_FREED = 0xdead,
+    ESI_BLOCK_HELD = 0x4e19,
+    ESI_BLOCK_FREED = 0xdea9,
 };
 
 /* What the header of a timer's message holds until the timer fires (link/timer_book.h). */
@@ -56,7 +61,7 @@ struct esi_message {
         struct esi_offheap *offheap;             /* shared binaries that the words refer to */
         const struct es_struct_descriptor *type; /* of a typed message (term is none) */
     };
-    uint32_t tag;             /* esi_term_tag() of the term */
+    size_t size_bytes;        /* of the whole block, as allocated */
     uint16_t state;           /* enum esi_block_state */
     uint8_t is_typed;         /* `type` is valid, not `offheap` */
     uint8_t is_counted : 1;   /* counts against the message limit; of an owned block: it is an answer held */
@@ -64,10 +69,11 @@ struct esi_message {
     uint8_t is_trapped : 1;   /* has pages of its own: trap.h */
     uint8_t is_to_free : 1;   /* of an owned block: proc/process/tentative.h */
     uint8_t was_typed : 1;    /* the tuple of a typed message: typed.h */
-    size_t size_bytes;        /* of the whole block, as allocated */
+    uint32_t tag;             /* esi_term_tag() of the term */
     uint64_t words[];
 };
 _Static_assert(sizeof(struct esi_message) == 64, "a header is one cache line");
+_Static_assert(offsetof(struct esi_message, state) == 56, "free() reads the state as a size");
 
 /* May a block go from one state to the other? */
 static inline bool esi_block_may_become(unsigned from, unsigned to)
