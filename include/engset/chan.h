@@ -245,7 +245,8 @@ static inline bool esi_alt_is(struct esi_alt *alt)
 #define es_alt_recv_if(condition, c, place) \
     ESI_ALT_GUARD(ESI_GUARD_RECV, (condition) ? ESI_CHAN_MAY_RECV(c) : NULL, ESI_CHAN_PLACE(c, place), 0)
 
-/* Sends `*place`, which must live until the block ends. */
+/* Sends a copy of `*place`, which must live until the block ends. It gives nothing away: on a channel that
+ * es_chan_give() has used, the process ends with {badarg, alt}. */
 #define es_alt_send(c, place) es_alt_send_if(true, c, place)
 #define es_alt_send_if(condition, c, place) \
     ESI_ALT_GUARD(ESI_GUARD_SEND, (condition) ? ESI_CHAN_MAY_SEND(c) : NULL, ESI_CHAN_SOURCE(c, place), 0)
@@ -256,7 +257,7 @@ static inline bool esi_alt_is(struct esi_alt *alt)
 #define es_alt_writable(fd) ESI_ALT_GUARD(ESI_GUARD_WRITABLE, NULL, NULL, (fd))
 
 /* Ready when the endpoint of a conversation (engset/contract.h) has a message, or the other side is gone. The
- * statement receives it. */
+ * statement receives it. NULL is never ready. An old state ends the process with {protocol, stale_state}. */
 #define es_alt_talk(endpoint) ESI_ALT_GUARD(ESI_GUARD_TALK, (endpoint), NULL, 0)
 
 /* Ready when a message is in the mailbox. The statement receives it. */

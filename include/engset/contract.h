@@ -201,9 +201,10 @@ ES_API unsigned esi_talk_recv(void *endpoint, const struct es_contract_place *pl
  * esi_talk_send() it is dropped, if it is optional, and otherwise ends the caller with {protocol, …}. */
 ES_API bool esi_talk_knows(const void *endpoint, const struct es_contract_place *place, unsigned step);
 
-/* Begins a conversation with the server `to`, a pid, a local name or ES_AT(name, node), which accepts it by
- * esi_talk_accept(). Returns the client's end, or NULL with es_last_error(): as es_try_call(); ES_EPROTO: they
- * have no version of the contract in common, or the server refuses. */
+/* Begins a conversation with the server `to`, which accepts it by esi_talk_accept(). `to` is a term: es_lend()
+ * of a pid, of a local name, or of ES_TUPLE(name, node). Returns the client's end, or NULL with
+ * es_last_error(): as es_try_call(); ES_EPROTO: they have no version of the contract in common, or the server
+ * refuses. */
 ES_API void *esi_talk_connect(const struct es_contract *contract, es_term to, int64_t timeout_ms);
 
 /* Accepts the call `request` of a client, and answers it. Returns the server's end; NULL: the request is no such

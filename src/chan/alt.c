@@ -13,6 +13,7 @@
 #include "chan/exchange.h"
 #include "chan/endpoint.h"
 #include "chan/ready.h"
+#include "chan/talk.h"
 #include "chan/usual.h"
 #include "platform/clock.h"
 #include "platform/poller.h"
@@ -57,8 +58,11 @@ void esi_alt_add(struct esi_alt *alt, int kind, void *chan, void *value, int64_t
 {
     if (alt->count == alt->room)
         more_room(alt);
-    if (kind == ESI_GUARD_TALK)
+    if (kind == ESI_GUARD_TALK && chan) {
         chan = esi_endpoint_receives(chan);
+        if (!chan)
+            esi_talk_stale();
+    }
     alt->guards[alt->count++] = (struct esi_guard){chan, value, kind, (int)timeout_ms};
     if (kind != ESI_GUARD_AFTER)
         return;

@@ -85,5 +85,5 @@ void esi_endpoint_free(const void *endpoint)
 void *esi_endpoint_receives(const void *endpoint)
 {
     struct esi_chan *in = esi_chan_of(endpoint);
-    return endpoint && esi_endpoint_is_current(in, endpoint) ? esi_chan_handle(in, ESI_CHAN_IN) : NULL;
+    return esi_endpoint_is_current(in, endpoint) ? esi_chan_handle(in, ESI_CHAN_IN) : NULL;
 }

@@ -85,7 +85,7 @@ static bool send_on(struct relay *r)
     if (step == ESI_TALK_NOTHING)
         return true;
     if (step >= ESI_TALK_GONE)
-        es_exit(ES_TUPLE(es_am_shutdown, es_peer_reason())); /* the other relay hears why */
+        es_exit(es_peer_reason()); /* the other side gets the same reason as in one node */
     es_err error = esi_wire_write(r->contract, r->ref, r->message, &term);
     esi_talk_drop(r->contract, r->message);
     if (error != ES_OK) /* esi_talk_send() has refused endpoints */
@@ -101,11 +101,8 @@ static bool pass_in(struct relay *r, es_term term)
     struct es_contract_place place = esi_talk_place(r->end, r->contract, r->side);
     int number = esi_wire_number(r->contract, term);
     int step = number < 0 ? -1 : esi_talk_step(&place, (unsigned)number);
-    if (step < 0 || esi_wire_read(r->contract, number, term, r->message) != ES_OK) {
-        char got[200];
-        es_print(got, sizeof got, es_tuple_get(term, 2));
-        esi_talk_breach(&place, got);
-    }
+    if (step < 0 || esi_wire_read(r->contract, number, term, r->message) != ES_OK)
+        esi_talk_breach(&place, es_tuple_get(term, 2));
     r->end = esi_talk_send(r->end, &place, (unsigned)step, r->message);
     return r->end != NULL;
 }

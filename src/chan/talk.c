@@ -1,19 +1,28 @@
 /* talk.c - conversations: two channels whose messages follow a contract. */
 #include "chan/talk.h"
 
+#include <engset/build.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include "base/assert.h"
-#include "base/text.h"
 #include "chan/exchange.h"
 #include "chan/transfer.h"
 #include "chan/usual.h"
 #include "platform/clock.h"
+#include "proc/fault/error_trace.h"
 #include "proc/process/memory.h"
 #include "proc/process/process.h"
 #include "proc/schedule/enter.h"
 #include "proc/schedule/schedule.h"
+
+static struct esi_process *enter(void)
+{
+    struct esi_process *self = esi_enter_here();
+    if (__builtin_expect(!self, 0))
+        esi_needs_process("a function of a contract");
+    return self;
+}
 
 /* ---- breaches of the contract ---- */
 
@@ -22,43 +31,49 @@ static const struct es_contract_state *state_of(const struct es_contract_place *
     return &place->contract->states[place->side][place->state];
 }
 
-static ES_NORETURN void end_with_text(const char *text)
+/* If the table of atoms is full, the caller ends with a shorter reason. */
+static es_term breach_atom(const char *name)
 {
-    es_term reason = es_none();
-    if (es_parse_term(text, &reason) != ES_OK)
+    es_atom atom;
+    if (es_atom_make(name, strlen(name), &atom) != ES_OK)
         es_exit(es_am_protocol);
-    es_exit(reason);
+    return es_from_atom(atom);
 }
 
-void esi_talk_breach(const struct es_contract_place *place, const char *got)
+void esi_talk_breach(const struct es_contract_place *place, es_term got)
 {
-    char bytes[2048];
-    struct esi_text text;
     const struct es_contract *contract = place->contract;
     const struct es_contract_state *state = state_of(place);
-    esi_text_init(&text, bytes, sizeof bytes);
-    esi_text_str(&text, "{protocol,'");
-    esi_text_str(&text, contract->name);
-    esi_text_str(&text, "','");
-    esi_text_str(&text, state->name);
-    esi_text_str(&text, "',[");
-    for (int i = 0; i < state->step_count; i++) {
-        esi_text_str(&text, i ? ",'" : "'");
-        esi_text_str(&text, contract->messages[state->steps[i].message].name);
-        esi_text_str(&text, "'");
-    }
-    esi_text_str(&text, "],'");
-    esi_text_str(&text, got);
-    esi_text_str(&text, "'}");
-    end_with_text(bytes);
+    es_builder *expected = es_builder_new();
+    es_build_list(expected);
+    for (int i = 0; i < state->step_count; i++)
+        es_build(expected, breach_atom(contract->messages[state->steps[i].message].name));
+    es_build_end(expected);
+    es_exit(ES_TUPLE(es_am_protocol, breach_atom(contract->name), breach_atom(state->name),
+                     es_builder_finish(expected), got));
 }
 
-/* The same in the runtime, which it leaves. */
+/* The end of the caller, which follows, is a crash: a report names the place. Leaves the runtime. */
+static void leave_to_crash(void)
+{
+    struct esi_process *self = enter();
+    self->is_faulted = true;
+    esi_error_trace_note(self);
+    esi_leave();
+}
+
+/* A breach by the caller itself. In the runtime, which it leaves. */
 static __attribute__((noinline)) ES_NORETURN void breach(const struct es_contract_place *place,
                                                          const char *got)
 {
-    esi_leave();
-    esi_talk_breach(place, got);
+    leave_to_crash();
+    esi_talk_breach(place, breach_atom(got));
+}
+
+void esi_talk_stale(void)
+{
+    leave_to_crash();
+    es_exit(ES_TUPLE(es_am_protocol, es_am_stale_state));
 }
 
 /* `got`: what the caller is about to do. An endpoint of another state comes from a cast, and an old one
@@ -78,14 +93,6 @@ static inline struct esi_chan *check(const void *endpoint, const struct es_contr
 }
 
 /* ---- the functions of the written code ---- */
-
-static struct esi_process *enter(void)
-{
-    struct esi_process *self = esi_enter_here();
-    if (__builtin_expect(!self, 0))
-        esi_needs_process("a function of a contract");
-    return self;
-}
 
 /* The next endpoint; NULL: the conversation is over, and the side closed. */
 static inline void *go_on(struct esi_chan *in, uint16_t next)
@@ -326,10 +333,8 @@ static struct esi_chan *enter_to_close(void *endpoint)
     esi_chan_look_at(endpoint, &(const char){0});
     struct esi_process *self = enter();
     struct esi_chan *in = esi_chan_of(endpoint);
-    if (!esi_endpoint_is_current(in, endpoint)) {
-        esi_leave_here();
-        end_with_text("{protocol,stale_state}");
-    }
+    if (!esi_endpoint_is_current(in, endpoint))
+        esi_talk_stale();
     esi_endpoint_use(self, endpoint);
     return in;
 }

@@ -6,6 +6,9 @@
 #include <engset/contract.h>
 #include "chan/endpoint.h"
 
+/* Ends the caller, which has used an old state, with {protocol, stale_state}. In the runtime, or outside. */
+ES_NORETURN void esi_talk_stale(void);
+
 /* ---- for relay.c: outside the runtime ---- */
 
 /* The state in which the endpoint is. */
@@ -16,7 +19,7 @@ struct es_contract_place esi_talk_place(const void *endpoint, const struct es_co
 int esi_talk_step(const struct es_contract_place *place, unsigned number);
 
 /* Ends the caller with {protocol, Contract, State, Expected, Got}. */
-ES_NORETURN void esi_talk_breach(const struct es_contract_place *place, const char *got);
+ES_NORETURN void esi_talk_breach(const struct es_contract_place *place, es_term got);
 
 /* Frees what the caller has received with a message. */
 void esi_talk_drop(const struct es_contract *contract, void *message);

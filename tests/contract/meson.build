@@ -12,7 +12,7 @@ foreach name, place : {'tcp': '../compile/contract', 'desk': '../compile/contrac
   written += custom_target('written_' + name, input: place / name + '.contract', output: [name + '.h', name + '.c'],
     command: [engset_command, 'contract', '-o', '@OUTDIR@', '@INPUT@'])
 endforeach
-foreach name : ['written', 'interface', 'releases', 'mistakes']
+foreach name : ['written', 'interface', 'releases', 'mistakes', 'nodes']
   module_tests += name
   module_needs += {name: declare_dependency(sources: written, include_directories: include_directories('../compile/contract', '.'))}
 endforeach

@@ -113,7 +113,8 @@ SIMULATED_STORY(a_guard_leaves_the_message_for_the_receive_and_sees_the_end_of_t
     pen = release_of(levels, 2);
     esi_talk_new(&pen, &c, &s);
     es_spawn(hints_and_exits, c);
-    EXPECT(!is_ready_within(s, 5) && is_ready_within(s, 10) && is_ready_within(s, 0));
+    EXPECT(!is_ready_within(NULL, 0) && !is_ready_within(s, 5) && is_ready_within(s, 10) &&
+           is_ready_within(s, 0));
     EXPECT(esi_talk_recv(s, &server_open, &m, &s, 0) == 1 && !is_ready_within(s, 0));
     EXPECT(is_ready_within(s, 20) && is_ready_within(s, 0));
     EXPECT(esi_talk_recv(s, &server_open, &m, &s, 0) == ESI_TALK_GONE);
@@ -212,6 +213,9 @@ static void breaks_a_rule(es_term which)
     } else if (es_match(which, 2)) {
         (void)sends(c, 1);
         esi_talk_close(c);
+    } else if (es_match(which, 3)) {
+        (void)sends(c, 1);
+        (void)is_ready_within(c, 0);
     } else {
         (void)esi_talk_recv(sends(c, 0), &client_busy, &m, &c, -2);
     }
@@ -221,10 +225,11 @@ SIMULATED_STORY(a_breach_names_the_contract_the_state_what_was_allowed_and_what_
 {
     static const char *const reasons[] = {
         "{protocol,pen,'Open',['CancelIO','HTTPHint','Big_News'],not_supported}",
-        "{protocol,pen,'Busy',['CouldNot'],'CancelIO'}", "{protocol,stale_state}", "{badarg,contract}"};
+        "{protocol,pen,'Busy',['CouldNot'],'CancelIO'}", "{protocol,stale_state}", "{protocol,stale_state}",
+        "{badarg,contract}"};
     pen = release_of(levels, 2);
     other = release_of(levels, 1);
-    for (int i = 0; i < 4; i++) {
+    for (int i = 0; i < 5; i++) {
         es_ref ref;
         es_term reason;
         es_spawn_monitor(&ref, breaks_a_rule, i);
@@ -232,6 +237,35 @@ SIMULATED_STORY(a_breach_names_the_contract_the_state_what_was_allowed_and_what_
             es_case(ES_TUPLE(es_am_DOWN, ref, ES_ANY, ES_ANY, &reason))
                 EXPECT(reads(reason, reasons[i]));
     }
+}
+
+static void uses_an_old_state(void)
+{
+    void *c, *s;
+    esi_talk_new(&pen, &c, &s);
+    (void)sends(c, 1);
+    (void)sends(c, 1);
+}
+
+SIMULATED_STORY(a_breach_lists_all_of_many_messages, "")
+{
+    static const struct es_contract_step steps[1000] = {[1] = {HINT, OPEN, false}};
+    static const struct es_contract_state wide = {"Open", steps, 1000, OPEN, 0};
+    es_term expected, name;
+    es_ref ref;
+    int count = 0;
+    pen = release_of(levels, 2);
+    pen.states[ESI_CLIENT] = &wide;
+    es_spawn_monitor(&ref, uses_an_old_state);
+    es_receive {
+        es_case(ES_TUPLE(es_am_DOWN, ref, ES_ANY, ES_ANY,
+                         ES_TUPLE(es_am_protocol, ES_ANY, ES_ANY, &expected, es_am_stale_state)))
+            while (es_get_cons(expected, &name, &expected))
+                count++;
+        es_case(ES_ANY)
+            count = -1;
+    }
+    EXPECT(count == 1000);
 }
 
 /* ---- messages as terms ---- */
@@ -337,6 +371,7 @@ int main(void)
         cmocka_unit_test(an_optional_message_that_the_peer_does_not_know_is_dropped),
         cmocka_unit_test(a_server_that_is_late_or_missing_gives_no_conversation),
         cmocka_unit_test(a_breach_names_the_contract_the_state_what_was_allowed_and_what_happened),
+        cmocka_unit_test(a_breach_lists_all_of_many_messages),
         cmocka_unit_test(a_message_has_its_name_in_erlangs_way_and_its_fields_in_order),
         cmocka_unit_test(a_term_that_does_not_fit_its_message_is_refused),
         cmocka_unit_test(an_endpoint_on_which_another_process_waits_is_not_used),
