@@ -4,6 +4,7 @@
 #define ES_NO_STRICT
 #include <engset.h>
 #include "story.h"
+#include "proc/fault/report.h"
 #include "proc/mailbox/quarantine.h"
 #include "desk.h"
 #include "post.h"
@@ -13,6 +14,7 @@
 #pragma GCC diagnostic ignored "-Wpragmas"
 #pragma GCC diagnostic ignored "-Wunknown-warning-option"
 #pragma GCC diagnostic ignored "-Wfree-nonheap-object"
+#pragma GCC diagnostic ignored "-Wmismatched-dealloc"
 #pragma GCC diagnostic ignored "-Wmissing-prototypes"
 #pragma GCC diagnostic ignored "-Wnonnull"
 #pragma GCC diagnostic ignored "-Wunused-result"
@@ -32,6 +34,12 @@
 #define server next_state_used_twice
 #include "../compile/contract/next_state_used_twice.c"
 #undef server
+#define client object_offered_after_it_was_given
+#include "../compile/contract/object_offered_after_it_was_given.c"
+#undef client
+#define client object_sent_after_it_was_given
+#include "../compile/contract/object_sent_after_it_was_given.c"
+#undef client
 #define client object_used_after_a_step
 #include "../compile/contract/object_used_after_a_step.c"
 #undef client
@@ -53,6 +61,12 @@
 #define server state_of_the_last_round
 #include "../compile/contract/state_of_the_last_round.c"
 #undef server
+#define client state_offered_after_a_step
+#include "../compile/contract/state_offered_after_a_step.c"
+#undef client
+#define client state_offered_with_an_object_after_a_step
+#include "../compile/contract/state_offered_with_an_object_after_a_step.c"
+#undef client
 #define server state_received_after_a_step
 #include "../compile/contract/state_received_after_a_step.c"
 #undef server
@@ -70,6 +84,9 @@
 #undef server
 #define f alias_used_after_give
 #include "../compile/ownership/alias_used_after_give.c"
+#undef f
+#define f freed_by_free
+#include "../compile/ownership/freed_by_free.c"
 #undef f
 #define f given_in_a_loop
 #include "../compile/ownership/given_in_a_loop.c"
@@ -178,6 +195,8 @@ static tcp_server_Connected *connected_server(void)
     X(conversation_not_ended, (new_client(), true), "normal")                                                \
     X(next_state_not_used, (called_server()), "normal")                                                      \
     X(next_state_used_twice, (called_server()), STALE)                                                       \
+    X(object_offered_after_it_was_given, (NEW_CLIENT(large_shop), taker, es_new(form)), "{use_after_give,")  \
+    X(object_sent_after_it_was_given, (NEW_CLIENT(desk), taker, es_new(form)), "{use_after_give,")           \
     X(object_used_after_a_step, (NEW_CLIENT(desk)), TOUCHED)                                                 \
     X(object_used_after_it_was_sent, (NEW_CLIENT(large_shop)), TOUCHED)                                      \
     X(request_object_used_after_a_cast, (taker, es_new(page)), TOUCHED)                                      \
@@ -185,12 +204,16 @@ static tcp_server_Connected *connected_server(void)
     X(state_in_a_struct, (&(struct caller){new_client()}), STALE)                                            \
     X(state_kept_by_a_message, (NEW_CLIENT(desk), new_client()), STALE)                                      \
     X(state_of_the_last_round, (called_server()), "{protocol,tcp,'Ready',['Connect','Close'],stale_state}")  \
+    X(state_offered_after_a_step, (NEW_CLIENT(large_shop)), "{protocol,large_shop,'Open',")                  \
+    X(state_offered_with_an_object_after_a_step, (NEW_CLIENT(large_shop), es_new(form)),                     \
+      "{protocol,large_shop,'Open',")                                                                        \
     X(state_received_after_a_step, (connected_server()), "{protocol,tcp,'Connected',['Close'],stale_state}") \
     X(state_used_after_a_step, (new_client()), STALE)                                                        \
     X(state_used_after_a_step_on_one_way, (new_client(), true), STALE)                                       \
     X(state_used_after_a_step_with_an_object, (NEW_CLIENT(desk)), "{protocol,desk,'Open',")                  \
     X(state_used_after_receiving, (connected_server()), STALE)                                               \
     X(alias_used_after_give, (taker), TOUCHED)                                                               \
+    X(freed_by_free, (), "{signal,sigabrt,")                                                                 \
     X(given_in_a_loop, (taker), "{use_after_give,")                                                          \
     X(given_on_one_way_and_used_on_all, (taker, true), TOUCHED)                                              \
     X(given_on_one_way_and_used_there, (taker, true), TOUCHED)                                               \
@@ -237,6 +260,8 @@ static void all_mistakes(void)
             continue;
         if (ESI_ASAN && is_found_by_sanitizers(i))
             continue;
+        if ((ESI_ASAN || ESI_TSAN) && mistakes[i].run == runs_freed_by_free) /* their free() is another */
+            continue;
         es_spawn_monitor(&ref, mistakes[i].run);
         es_receive
             es_case(ES_TUPLE(es_am_DOWN, ref, ES_ANY, ES_ANY, &reason))
@@ -259,10 +284,40 @@ CASE(a_mistake_that_compiles_ends_its_process_with_the_reason_of_the_check, 1, "
     }
 }
 
+static char report[4096];
+
+static void keep_report(const char *text, size_t length)
+{
+    snprintf(report, sizeof report, "%.*s", (int)length, text);
+}
+
+static void runs_one(void *mistake)
+{
+    es_ref ref;
+    es_spawn_monitor(&ref, (void (*)(void))mistake);
+    es_receive
+        es_case(ES_TUPLE(es_am_DOWN, ref, ES_ANY, ES_ANY, ES_ANY))
+            return;
+}
+
+CASE(an_old_state_is_reported_as_a_crash, 1, "")
+{
+    void (*const runs[])(void) = {runs_state_used_after_a_step, runs_state_received_after_a_step};
+    for (int i = 0; i < 2; i++) {
+        report[0] = '\0';
+        esi_report_configure(); /* no report is suppressed */
+        esi_report_set_sink(keep_report);
+        assert_int_equal(es_run(runs_one, (void *)runs[i], NULL), 0);
+        assert_non_null(strstr(report, "crashed: {protocol,"));
+        assert_non_null(strstr(report, "makes the old state invalid"));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_mistake_that_compiles_ends_its_process_with_the_reason_of_the_check),
+        cmocka_unit_test(an_old_state_is_reported_as_a_crash),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

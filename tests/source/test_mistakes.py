@@ -26,7 +26,6 @@ import source_tree
 WARNINGS = '-Wall -Wextra -Wpedantic'
 EVERYWHERE = (f'gcc -std=c17 -D_GNU_SOURCE -O0 {WARNINGS}', f'gcc -O3 {WARNINGS}', 'gcc -fanalyzer', f'clang -std=c17 -D_GNU_SOURCE -O2 {WARNINGS}', 'clang --analyze')
 FOLDERS = ('tests/compile/contract', 'tests/compile/ownership')
-NOT_RUN = ('freed_by_free.c',)  # libc's free() does not come to the runtime
 
 
 class Trial:
@@ -105,7 +104,7 @@ def must_run(file: pathlib.Path, trials: list[Trial]) -> bool:
     """Is it a mistake that one of the plain compilers lets pass? Of ownership plain clang knows nothing."""
     plain = [trial.expected for trial in trials if trial.command in ('gcc', 'clang') and trial.include == '-I']
     is_mistake = any(trial.expected != 'silent' for trial in trials)
-    return is_mistake and ('silent' in plain or file.parent.name == 'ownership') and file.name not in NOT_RUN
+    return is_mistake and ('silent' in plain or file.parent.name == 'ownership')
 
 
 def trials_of(file: pathlib.Path, text: str) -> list[Trial]:
