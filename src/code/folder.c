@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <link.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -152,6 +153,15 @@ static es_err files_read_list(const struct place *in, bool is_insecure, struct e
     return error;
 }
 
+/* The linker writes the table of sections last. The loader does not read it, and would map what is missing. */
+static bool object_is_cut_off(const void *bytes, size_t size)
+{
+    const ElfW(Ehdr) *head = bytes;
+    return size >= sizeof *head && memcmp(head->e_ident, ELFMAG, SELFMAG) == 0 &&
+           head->e_ident[EI_CLASS] == ELFCLASS64 &&
+           (head->e_shoff > size || (size_t)head->e_shnum * head->e_shentsize > size - head->e_shoff);
+}
+
 /* The hash is that of the sealed copy: what happens to the file meanwhile does not matter. */
 static es_err copy_fill(struct esi_copy *copy, const struct place *file)
 {
@@ -169,10 +179,13 @@ static es_err copy_fill(struct esi_copy *copy, const struct place *file)
     if (bytes == MAP_FAILED)
         return place_failed(file->path);
     esi_sha256(bytes, size, hash);
+    const bool is_cut_off = object_is_cut_off(bytes, size);
     (void)munmap(bytes, size); /* a whole mapping: that cannot fail */
     if (strcmp(hash, copy->hash) != 0)
         return es_fail(ES_EAUTH, "%s has another hash than %s says: copy the version again", file->path,
                        sums_name);
+    if (is_cut_off)
+        return es_fail(ES_EINVAL, "%s is cut off: copy it again, and then write %s", file->path, sums_name);
     return ES_OK;
 }
 

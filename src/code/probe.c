@@ -5,6 +5,7 @@
 #include <engset/child.h>
 #include <engset/stream.h>
 #include <limits.h>
+#include <link.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -40,6 +41,37 @@ es_err esi_probe_application(const struct esi_loaded *loaded, const char *versio
 
 /* ---- the new OS process ---- */
 
+struct objects {
+    const char *folder; /* of the release, without links */
+    int known;          /* so many at the start of the loader's list are the program's own */
+};
+
+static int objects_count(struct dl_phdr_info *info, size_t size, void *argument)
+{
+    (void)info, (void)size;
+    ((struct objects *)argument)->known++;
+    return 0;
+}
+
+/* A RUNPATH or LD_LIBRARY_PATH may lead the loader to a file of a version, in place of a checked copy. */
+static int objects_find_unchecked(struct dl_phdr_info *info, size_t size, void *argument)
+{
+    struct objects *objects = argument;
+    char path[PATH_MAX], sums[PATH_MAX + 16];
+    const size_t length = strlen(objects->folder);
+    (void)size;
+    if (objects->known-- > 0 || !realpath(info->dlpi_name, path) ||
+        strncmp(path, objects->folder, length) != 0 || path[length] != '/')
+        return ES_OK;
+    snprintf(sums, sizeof sums, "%.*s/SHA256SUMS", (int)(strrchr(path, '/') - path), path);
+    if (access(sums, F_OK) != 0)
+        return ES_OK;
+    return es_fail(
+        ES_EINVAL,
+        "it uses %s, which is not checked: put that into its folder and its SHA256SUMS, before the module",
+        path + length + 1);
+}
+
 static es_err probe_try(const char *wish)
 {
     static struct esi_loaded loaded;
@@ -48,11 +80,15 @@ static es_err probe_try(const char *wish)
     int folder_at = 0;
     if (sscanf(wish, "%64[^/]/%47[^/]/%n", hash, version, &folder_at) != 2 || folder_at == 0)
         return es_fail(ES_EINVAL, "ES_PROBE is set: unset it");
-    es_err error = esi_files_open(wish + folder_at, version, true, &loaded.files);
+    struct objects objects = {.folder = wish + folder_at};
+    dl_iterate_phdr(objects_count, &objects);
+    es_err error = esi_files_open(objects.folder, version, true, &loaded.files);
     if (error == ES_OK && strcmp(loaded.files.hash, hash) != 0)
         error = es_fail(ES_EINVAL, "its files have changed while they were read");
     if (error == ES_OK)
         error = esi_module_load(&loaded);
+    if (error == ES_OK)
+        error = (es_err)dl_iterate_phdr(objects_find_unchecked, &objects);
     if (error == ES_OK)
         error = esi_probe_application(&loaded, version, &application);
     if (error == ES_OK)
