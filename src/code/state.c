@@ -12,6 +12,7 @@
 #include "base/text.h"
 #include "base/uninterrupted.h"
 #include "platform/clock.h"
+#include "proc/fault/fault.h"
 #include "proc/process/kin.h"
 #include "proc/process/memory.h"
 #include "proc/schedule/schedule.h"
@@ -181,11 +182,27 @@ static bool is_crash(es_term reason)
            !(es_tuple_size(reason) == 2 && es_is(es_tuple_get(reason, 0), es_am_shutdown));
 }
 
+/* The innermost module of a fault need not be that of the process: an event handler and an exported function run in
+ * processes of the runtime. NULL: the process has no fault, or had it outside of all modules. */
+static struct esi_version *version_of_fault(void)
+{
+    const struct esi_worker *worker = esi_worker_self();
+    const struct esi_fault *fault = worker ? worker->fault : NULL;
+    for (int i = 0; fault && fault->is_handling && i < fault->frame_count; i++) {
+        struct esi_version *version = esi_version_at(fault->frames[i]);
+        if (version && !version->is_builtin)
+            return version;
+    }
+    return NULL;
+}
+
 void esi_release_crashed(const struct esi_process *self, es_term reason)
 {
     if (!esi_version_current || !is_crash(reason) || self->defers_frees)
         return;
-    struct esi_version *version = self->has_behaviour ? NULL : esi_version_at((uintptr_t)self->react);
+    struct esi_version *version = version_of_fault();
+    if (!version && !self->has_behaviour)
+        version = esi_version_at((uintptr_t)self->react);
     if (!version && !(version = esi_version_at((uintptr_t)self->function)))
         return;
     version->violations += es_is(reason, es_am_protocol) || es_is(es_tuple_get(reason, 0), es_am_protocol);
@@ -209,9 +226,11 @@ bool esi_release_goes_back(const void *address)
 
 void esi_release_node_crashes(void)
 {
-    const struct esi_version *version = esi_version_candidate ? esi_version_candidate : esi_version_current;
+    const struct esi_version *version = esi_version_in_loader;
     const int fd = esi_release.crashes_fd;
     char bytes[ESI_VERSION_BYTES + 32];
+    if (!version && !(version = esi_version_candidate))
+        version = esi_version_current;
     if (!version || fd < 0)
         return;
     struct esi_text text;

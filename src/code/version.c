@@ -15,7 +15,8 @@
 #include "proc/schedule/worker.h"
 
 struct esi_version esi_versions[ESI_VERSIONS];
-struct esi_version *_Atomic esi_version_current, *_Atomic esi_version_candidate;
+struct esi_version *_Atomic esi_version_current, *_Atomic esi_version_candidate,
+    *_Atomic esi_version_in_loader;
 static struct esi_version *_Atomic loading;
 
 es_err esi_fail_within(es_err error, const char *format, ...)
@@ -124,7 +125,7 @@ es_atom es_release_version(void)
 struct job {
     es_err (*run)(struct job *job);
     const es_release_options *release;
-    struct esi_version *version;
+    struct esi_version *version; /* to load or to unload; otherwise NULL */
     const char *stays;
     char name[ESI_VERSION_BYTES];
     struct esi_files files;
@@ -135,7 +136,9 @@ struct job {
 static void job_main(void *block)
 {
     struct job *job = block;
+    esi_version_in_loader = job->version;
     job->error = job->run(job);
+    esi_version_in_loader = NULL;
     snprintf(job->detail, sizeof job->detail, "%s", job->error == ES_OK ? "" : es_last_detail());
 }
 

@@ -30,6 +30,9 @@ extern struct esi_version esi_versions[ESI_VERSIONS];
 /* NULL: none. A candidate is tried by a proxy: its behaviours start as they are. */
 extern struct esi_version *_Atomic esi_version_current, *_Atomic esi_version_candidate;
 
+/* The version whose constructors or destructors may run now. NULL: none. */
+extern struct esi_version *_Atomic esi_version_in_loader;
+
 static inline struct esi_span esi_version_span(const struct esi_version *version)
 {
     uintptr_t end = version->end;
