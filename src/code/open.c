@@ -150,7 +150,8 @@ static es_err open_all(const es_release_options *options)
     esi_restart_init();
     esi_version_hooks = &version_hooks;
     esi_code_hooks.has_versions = true;
-    if ((error = open_load_first()) != ES_OK || (error = esi_successor_await_name()) != ES_OK)
+    if ((error = open_load_first()) != ES_OK ||
+        (error = esi_successor_await_name(esi_version_current->application->name)) != ES_OK)
         return error;
     if (options->node && (error = esi_release_join(options, options->node, false)) == ES_OK)
         es_log(ES_LOG_NOTICE, "release: the node %s takes commands", options->node);

@@ -132,6 +132,10 @@ static es_err restart_await(int socket, char wanted)
     char text[ESI_DETAIL_BYTES] = "";
     const int64_t got =
         esi_successor_read(socket, text, sizeof text - 1, es_now_ns() + START_MS * (int64_t)NS_PER_MS);
+    const char *application = esi_version_current->application->name;
+    if (got > 1 && text[0] == ESI_SUCCESSOR_LOADED &&
+        strncmp(text + 1, application, ESI_SUCCESSOR_NAME_LENGTH) != 0)
+        return es_fail(ES_EINVAL, "it is the application %s, and this node runs %s", text + 1, application);
     if (got > 0 && text[0] == wanted)
         return ES_OK;
     if (got > 0)

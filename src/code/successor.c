@@ -182,15 +182,16 @@ static void successor_await_end(void)
     predecessor = 0;
 }
 
-es_err esi_successor_await_name(void)
+es_err esi_successor_await_name(const char *application)
 {
-    char byte = 0;
+    char byte = 0, loaded[ESI_SUCCESSOR_NAME_LENGTH + 2];
     es_atom node;
     if (old_socket < 0)
         return ES_OK;
     if (es_atom_make(old_node, strlen(old_node), &node) != ES_OK)
         return es_fail(ES_ENOMEM, "there is no atom for %s", old_node);
-    successor_say((const char[]){ESI_SUCCESSOR_LOADED, '\0'});
+    snprintf(loaded, sizeof loaded, "%c%s", ESI_SUCCESSOR_LOADED, application);
+    successor_say(loaded);
     if (esi_successor_read(old_socket, &byte, 1, ES_INFINITY) != 1 || byte != ESI_SUCCESSOR_GO)
         return es_fail(ES_ECLOSED, "the OS process before this one has given up the restart");
     predecessor = node.w;

@@ -8,7 +8,7 @@
  *                       <---GO-----    has given up the node's name
  *   joins, and starts   ----UP---->    drains; the socket closes when it ends
  *
- * FAILED and a text may come in place of LOADED and UP. */
+ * The name of the application follows LOADED. FAILED and a text may come in place of LOADED and UP. */
 #ifndef CODE_SUCCESSOR_H
 #define CODE_SUCCESSOR_H
 
@@ -21,7 +21,8 @@ enum {
     ESI_SUCCESSOR_UP = 'U',
     ESI_SUCCESSOR_FAILED = 'F'
 };
-enum { ESI_SUCCESSOR_VARIABLE_BYTES = 1200 };
+/* A longer name of an application is cut. */
+enum { ESI_SUCCESSOR_VARIABLE_BYTES = 1200, ESI_SUCCESSOR_NAME_LENGTH = 100 };
 
 /* Reads from the socket, which no process owns. 0: it is closed. ES_ETIMEOUT, ES_ENOMEM. Process only. */
 int64_t esi_successor_read(int socket, char *out, size_t size, int64_t deadline_ns);
@@ -36,7 +37,7 @@ bool esi_successor_describe(const char *version, int socket, const char *node,
 const char *esi_successor_version(void);
 
 /* Says LOADED, and waits for GO. ES_ECLOSED. Process only. */
-es_err esi_successor_await_name(void);
+es_err esi_successor_await_name(const char *application);
 
 /* Says UP, or FAILED with es_last_detail(). Process only. */
 void esi_successor_tell(bool is_up);
