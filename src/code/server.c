@@ -104,6 +104,15 @@ static es_err session_meanwhile(es_pid client, es_ref tag, es_release_verb verb)
     return ES_OK;
 }
 
+static void session_log(es_pid client, const struct esi_order *order)
+{
+    const es_release_command *c = &order->command;
+    es_log(ES_LOG_NOTICE, "release: %s asks for: %s%s%s%s%s%s%s%s%s", node_of(client),
+           esi_order_verb_name(c->verb), *order->version ? " " : "", order->version,
+           c->dry_run ? " --dry-run" : "", c->again ? " --again" : "", c->restart ? " --restart" : "",
+           c->kill ? " --kill" : "", *order->service ? " --proxy " : "", order->service);
+}
+
 /* The name engset_release_command is the lock. */
 static es_err session_run(es_pid client, es_ref tag, es_term map)
 {
@@ -115,8 +124,7 @@ static es_err session_run(es_pid client, es_ref tag, es_term map)
     if (verb == ES_RELEASE_STATUS)
         return es_pid_is_none(es_whereis(engset_release_command)) ? esi_release_handler_ask(client, tag, map)
                                                                   : session_meanwhile(client, tag, verb);
-    es_log(ES_LOG_NOTICE, "release: %s asks for: %s%s%s", node_of(client), esi_order_verb_name(verb),
-           *order.version ? " " : "", order.version);
+    session_log(client, &order);
     if ((error = es_register(engset_release_command, es_self())) != ES_OK)
         return error == ES_ETAKEN ? session_meanwhile(client, tag, verb)
                                   : es_fail(error, "there is no memory");
