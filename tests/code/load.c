@@ -85,6 +85,19 @@ REAL_RELEASE_STORY(the_node_runs_a_copy_and_refuses_the_same_version_with_other_
            UPGRADE("3") == ES_EEXIST);
 }
 
+/* Its hash was taken after a copy that had not finished. */
+REAL_RELEASE_STORY(a_module_without_its_end_is_refused, "")
+{
+    char start[4096], hash[ESI_HASH_DIGITS + 1];
+    FILE *module = fopen(path_in("2", "shop.so"), "r"), *sums = fopen(path_in("2", "SHA256SUMS"), "w");
+    if (!module || !sums || fread(start, sizeof start, 1, module) != 1 || fclose(module) != 0)
+        abort();
+    esi_sha256(start, sizeof start, hash);
+    EXPECT(fprintf(sums, "%s  shop.so\n", hash) > 0 && fclose(sums) == 0);
+    EXPECT(truncate(path_in("2", "shop.so"), sizeof start) == 0 && UPGRADE("2") == ES_EINVAL);
+    EXPECT(SAYS("2/shop.so is cut off") && is_untouched());
+}
+
 /* ---- the record ---- */
 
 static void starts_without_its_good_version(void)
@@ -99,6 +112,36 @@ static void the_node_starts_in_the_good_version_before_one_that_cannot_be_loaded
     (void)state;
     folder_make();
     play_real(starts_without_its_good_version);
+    remove_all(folder);
+}
+
+static void ends_on_trial(void)
+{
+    EXPECT(opens() && UPGRADE("2") == ES_OK);
+}
+
+/* The link still leads to the old record if the new one has taken its place as a whole. */
+static void ends_after_a_promotion(void)
+{
+    char record[256];
+    struct stat before, after;
+    snprintf(record, sizeof record, "%s", path_in(".", "record"));
+    EXPECT(opens() && RUNS("1") && UPGRADE("2") == ES_OK && link(record, path_in(".", "old")) == 0);
+    EXPECT(DO(PROMOTE) == ES_OK && stat(path_in(".", "old"), &before) == 0 && stat(record, &after) == 0 &&
+           before.st_size < after.st_size);
+}
+
+static void starts_in_version_2(void)
+{
+    EXPECT(opens() && RUNS("2") && ANSWERS(till, edition, 2));
+}
+
+CASE(the_next_node_starts_in_a_version_only_after_its_promotion, 1, "REL-11 REL-12")
+{
+    folder_make();
+    play_real(ends_on_trial);
+    play_real(ends_after_a_promotion);
+    play_real(starts_in_version_2);
     remove_all(folder);
 }
 
@@ -190,6 +233,28 @@ REAL_RELEASE_STORY(a_library_that_a_module_brings_along_is_checked_and_loaded_fr
     EXPECT(DO(LOAD, .version = "9") == ES_EINVAL && SAYS("shop.so counts as a library"));
     put("2", "README", "odd_foreign.so");
     EXPECT(DO(LOAD, .version = "2") == ES_EINVAL && SAYS("shop.so counts as a library"));
+}
+
+/* The variable has the effect of a RUNPATH that names the folder. */
+static void finds_a_library_beside_the_module(void)
+{
+    put("9", "libodd.so", "odd_foreign.so");
+    EXPECT(remove(path_in("9", "SHA256SUMS")) == 0);
+    put("9", "shop.so", "odd_library.so");
+    EXPECT(opens() && DO(LOAD, .version = "9") == ES_EINVAL && is_untouched());
+    story_expect(SAYS("9/libodd.so, which is not checked"), said, __FILE__, __LINE__);
+}
+
+static void a_library_of_the_folder_that_is_not_in_the_list_is_refused(void **state)
+{
+    char before[4096];
+    (void)state;
+    snprintf(before, sizeof before, "%s", getenv("LD_LIBRARY_PATH") ? getenv("LD_LIBRARY_PATH") : "");
+    folder_make();
+    assert_int_equal(setenv("LD_LIBRARY_PATH", path_in("9", ""), 1), 0);
+    play_real(finds_a_library_beside_the_module);
+    assert_int_equal(setenv("LD_LIBRARY_PATH", before, 1), 0);
+    remove_all(folder);
 }
 
 /* ---- unloading ---- */
@@ -301,6 +366,23 @@ RELEASE_STORY(timers_messages_handlers_and_restarts_do_not_use_what_was_unloaded
            ANSWERS(till, edition, 2));
 }
 
+RELEASE_STORY(a_descriptor_in_a_mailbox_outlives_the_version_that_has_opened_it, "REL-03")
+{
+    int in = -1, out = -1;
+    EXPECT(ANSWERS(till, ES_TUPLE(start, piped), true));
+    EXPECT(UPGRADE("2") == ES_OK && DO(PROMOTE) == ES_OK && SOON(DO(PURGE) == ES_OK) && !is_mapped("1"));
+    EXPECT(got(ES_TUPLE(piped, &in, &out)) && got(ES_TUPLE(named("tcp"), in, "text")));
+    EXPECT(es_write(out, "more", 4, ES_INFINITY) == 4 && got(ES_TUPLE(named("tcp"), in, "more")));
+}
+
+RELEASE_STORY(an_event_handler_that_the_new_version_lacks_holds_the_old_one, "REL-03")
+{
+    EXPECT(ANSWERS(till, ES_TUPLE(start, leftover), true) && UPGRADE("2") == ES_OK && DO(PROMOTE) == ES_OK);
+    EXPECT(DO(PURGE) == ES_EBUSY && SAYS("news <") && es_event_sync_notify(news, note) == ES_OK);
+    EXPECT(DO(PURGE, .kill = true) == ES_OK && !is_mapped("1"));
+    EXPECT(SOON(es_event_sync_notify(news, note) == ES_OK));
+}
+
 static int count_mappings(void)
 {
     char line[512];
@@ -356,9 +438,18 @@ SIMULATED_RELEASE_STORY(upgrades_back_and_forth_leave_no_memory_mapping_or_proce
 
 REAL_RELEASE_STORY(a_module_that_the_loader_keeps_is_told_in_words, "")
 {
-    put_odd("odd_stays.so");
-    EXPECT(DO(LOAD, .version = "9") == ES_OK && DO(PURGE) == ES_OK &&
-           SAYS("stays in memory: it was linked with -z nodelete"));
+    const char *const modules[][2] = {
+        {"odd_stays.so", "stays in memory: it was linked with -z nodelete"},
+        {"odd_unique.so", "stays in memory: it has unique symbols"},
+        {"odd_local.so", "stays in memory: a thread has one of its thread-local variables"},
+    };
+    for (size_t i = 0; i < sizeof modules / sizeof *modules; i++) {
+        put_odd(modules[i][0]);
+        if (EXPECT(DO(LOAD, .version = "9") == ES_OK) && esi_version_named("9")->application->drain)
+            EXPECT(esi_version_named("9")->application->drain());
+        EXPECT(DO(PURGE) == ES_OK);
+        story_expect(SAYS(modules[i][1]), said, __FILE__, __LINE__);
+    }
     EXPECT(UPGRADE("2") == ES_OK && ANSWERS(till, edition, 2));
 }
 
@@ -369,12 +460,15 @@ int main(int argc, char **argv)
         cmocka_unit_test(files_that_others_may_write_are_refused_and_the_hash_is_logged),
         cmocka_unit_test(such_files_are_taken_if_the_node_is_told_so),
         cmocka_unit_test(the_node_runs_a_copy_and_refuses_the_same_version_with_other_contents),
+        cmocka_unit_test(a_module_without_its_end_is_refused),
         cmocka_unit_test(the_node_starts_in_the_good_version_before_one_that_cannot_be_loaded),
+        cmocka_unit_test(the_next_node_starts_in_a_version_only_after_its_promotion),
         cmocka_unit_test(a_promotion_or_rollback_that_fails_changes_no_verdict),
         cmocka_unit_test(a_module_that_cannot_be_loaded_is_refused_with_the_cause),
         cmocka_unit_test(a_machine_in_a_state_that_the_new_version_lacks_stops_the_upgrade),
         cmocka_unit_test(a_constructor_that_crashes_exits_or_loops_harms_only_the_probe),
         cmocka_unit_test(a_library_that_a_module_brings_along_is_checked_and_loaded_from_its_copy),
+        cmocka_unit_test(a_library_of_the_folder_that_is_not_in_the_list_is_refused),
         cmocka_unit_test(the_soft_purge_says_no_and_the_hard_one_ends_exactly_the_holders),
         cmocka_unit_test(a_return_address_on_a_stack_holds_the_version),
         cmocka_unit_test(a_destructor_a_log_handler_and_a_pointer_hold_the_version),
@@ -382,6 +476,8 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_version_on_the_way_back_stays_until_the_trial_is_over),
         cmocka_unit_test(a_thread_that_still_runs_its_function_holds_the_version),
         cmocka_unit_test(timers_messages_handlers_and_restarts_do_not_use_what_was_unloaded),
+        cmocka_unit_test(a_descriptor_in_a_mailbox_outlives_the_version_that_has_opened_it),
+        cmocka_unit_test(an_event_handler_that_the_new_version_lacks_holds_the_old_one),
         cmocka_unit_test(upgrades_back_and_forth_leave_no_memory_mapping_or_process),
         cmocka_unit_test(a_module_that_the_loader_keeps_is_told_in_words),
     };

@@ -16,7 +16,7 @@ odd_link_args = {
   'stays': module_link_args + '-Wl,-z,nodelete',
   'library': module_link_args + odd_library.full_path(), # by its path, so that the module gets no RUNPATH
 }
-foreach name : ['constructor', 'symbol', 'library', 'flags', 'other', 'lacks', 'one_way', 'size', 'fields', 'states', 'stays']
+foreach name : ['constructor', 'symbol', 'library', 'flags', 'other', 'lacks', 'one_way', 'size', 'fields', 'states', 'stays', 'unique', 'local']
   code_modules += shared_module('odd_' + name, 'odd.c', c_args: consumer_cflags + ('-DODD_' + name),
     link_args: odd_link_args.get(name, module_link_args),
     link_depends: odd_library, kwargs: code_module_options)

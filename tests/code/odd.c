@@ -74,7 +74,38 @@ static es_step gate_init(marked *self, es_term args)
 ES_STATEM(gate_machine, marked, .init = gate_init, .states = ES_STATES(shut));
 #endif
 
-#if defined(ODD_foreign)
+#if defined(ODD_unique)
+/* What g++ makes of a static variable in an inline function. */
+__asm__(".pushsection .data\n"
+        ".type odd_one, %gnu_unique_object\n"
+        ".size odd_one, 1\n"
+        "odd_one: .byte 1\n"
+        ".popsection");
+extern char odd_one __attribute__((visibility("default")));
+
+__attribute__((used)) static char *odd_uses(void)
+{
+    return &odd_one;
+}
+#endif
+
+#if defined(ODD_local)
+/* What C++ calls when a thread first uses a thread-local variable that has a destructor. */
+int odd_at_thread_exit(void (*destructor)(void *), void *object,
+                       void *module) __asm__("__cxa_thread_atexit_impl");
+
+static void forget(void *object)
+{
+    (void)object;
+}
+
+static bool uses_local(void)
+{
+    static char in_module;
+    return odd_at_thread_exit(forget, NULL, &in_module) == 0;
+}
+ES_APPLICATION(shop, .version = "9", .drain = uses_local);
+#elif defined(ODD_foreign)
 __attribute__((visibility("default"))) int of_the_library(void);
 int of_the_library(void)
 {

@@ -22,6 +22,13 @@ static void fault(void *unused)
     __builtin_trap();
 }
 
+/* The OS process that tries the module first does not see this fault. */
+__attribute__((constructor)) static void is_loaded(void)
+{
+    if (access("crashes-in-" VERSION, F_OK) == 0 && !getenv("ES_PROBE"))
+        fault(NULL);
+}
+
 static void take(line *self, const char *text, const es_address *from)
 {
     char answer[32];

@@ -97,7 +97,8 @@ typedef struct {
 
 static es_answer tally_event(tally *self, es_term event)
 {
-    (void)event;
+    if (es_is(event, crash))
+        __builtin_trap();
     self->count++;
     return es_ok();
 }
@@ -109,7 +110,9 @@ static es_answer tally_call(tally *self, es_term request, es_from from)
 }
 ES_EVENT_HANDLER(tally_handler, tally, .event = tally_event, .call = tally_call);
 
-#if VERSION == 2
+#if VERSION == 1
+ES_EVENT_HANDLER(leftover_handler, tally, .event = tally_event);
+#elif VERSION == 2
 static es_err tally_up(tally *new, const int64_t *old, es_term extra)
 {
     (void)extra;
@@ -159,6 +162,15 @@ static es_err start_nothing(es_term args, es_started *out)
     return ES_EIGNORE;
 }
 
+/* `to` gets both ends of a pipe, and the messages {tcp, In, "text"} and {piped, In, Out}. */
+static bool give_pipe(es_pid to)
+{
+    int fds[2];
+    return es_pipe(fds) == ES_OK && es_write(fds[1], "text", 4, ES_INFINITY) == 4 &&
+           es_active(fds[0], 2) == ES_OK && es_fd_give(fds[0], to) == ES_OK &&
+           es_fd_give(fds[1], to) == ES_OK && es_send(to, ES_TUPLE(piped, fds[0], fds[1])) == ES_OK;
+}
+
 static es_answer start_one(es_term what, es_pid to)
 {
     static const es_child_spec spec = {.id = "guest", .start = start_nothing};
@@ -181,6 +193,12 @@ static es_answer start_one(es_term what, es_pid to)
         (void)!es_blocking(block, NULL, 0, es_now_ns() + 20000000);
     if (es_is(what, listen_))
         return es_reply((bool)(es_event_add(news, ES_HANDLER(tally_handler), 0, NULL) == ES_OK));
+#if VERSION == 1
+    if (es_is(what, leftover))
+        return es_reply((bool)(es_event_add(news, ES_HANDLER(leftover_handler), 0, NULL) == ES_OK));
+#endif
+    if (es_is(what, piped))
+        return es_reply(give_pipe(to));
     if (es_is(what, pointer))
         *(const char **)es_alloc(sizeof(char *)) = "a text of this version";
     if (es_is(what, note))
@@ -458,6 +476,8 @@ ES_SUPERVISOR(
 static es_term tell_edition(es_term arguments)
 {
     (void)arguments;
+    if (shop_switches()->crashes_in == VERSION)
+        __builtin_trap();
     return es_keep(VERSION);
 }
 ES_EXPORT(shop, edition, 0, tell_edition);

@@ -45,10 +45,13 @@ class Node(unittest.TestCase):
         self.addCleanup(self.kill)
         os.umask(0o022)
         for version, module in enumerate(self.modules, 1):
-            folder = self.home / 'app' / str(version)
-            folder.mkdir(parents=True)
-            shutil.copy(module, folder / 'app.so')
-            subprocess.run('sha256sum app.so > SHA256SUMS', shell=True, cwd=folder, check=True)
+            self.put(version, module)
+
+    def put(self, version: int, module: str) -> None:
+        folder = self.home / 'app' / str(version)
+        folder.mkdir(parents=True)
+        shutil.copy(module, folder / 'app.so')
+        subprocess.run('sha256sum app.so > SHA256SUMS', shell=True, cwd=folder, check=True)
 
     def kill(self) -> None:
         if self.node:
@@ -89,6 +92,7 @@ class Commands(Node):
         self.soon(lambda: 'version 3 is refused, and 2 runs again' in self.log())
         self.assertRegex(self.engset('status', 'app'), r'3 +refused: .*crash')
         self.assertRegex(self.log(), r'engset_\d+@127.0.0.1 asks for: upgrade 3')
+        self.assertIn('asks for: upgrade 2 --dry-run\n', self.log())
         self.assertIn('counter_call', self.log())
         self.assertNotIn('invalid', self.log())
         self.kill()
@@ -110,13 +114,21 @@ class Commands(Node):
         self.assertIn('runs version 2', self.engset('status', 'app'))
         proves('REL-12', self)
 
+    def start_in(self, version: str) -> None:
+        """The node has loaded this version alone, and all three processes run it."""
+        def runs() -> bool:
+            status = self.engset('status', 'app')
+            self.assertRegex(status, rf'\A.*\n  {version} +current, known good +\d+ processes +0 crashes.*\n\Z')
+            return ' 3 processes' in status
+        self.start()
+        self.soon(runs)
+
     def test_after_sigkill_at_any_moment_it_runs_one_version(self) -> None:
         chance = random.Random(1)
+        good = '1'
+        self.start_in(good)
         for _ in range(max(200 // int(os.environ.get('ES_ROUNDS_DIVISOR', '1')), 8)):
-            self.start()
-            status = self.engset('status', 'app')
-            self.assertRegex(status, r'\A.*\n  [12] +current, known good +\d+ processes.*\n\Z')
-            other = '2' if 'runs version 1' in status else '1'
+            other = '2' if good == '1' else '1'
             with subprocess.Popen(['sh', '-c', f'"$0" upgrade app {other} && "$0" promote app', ENGSET], cwd=self.home, env=self.env,
                                   stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True) as commands:
                 wanted = chance.choice(('asks for: upgrade', 'is loaded, sha256 ', 'asks for: promote'))
@@ -130,6 +142,8 @@ class Commands(Node):
                 self.assertTrue(record.endswith(f'good {other}\n'))
             if 'on trial' not in said:
                 self.assertFalse(record.endswith(f'good {other}\n'))
+            good = record.split()[-1]
+            self.start_in(good)
 
     def test_only_the_nodes_on_the_list_give_commands(self) -> None:
         self.start('--operator', 'admin')
@@ -221,13 +235,37 @@ class Restarts(Node):
         self.assertIn('runs version 1', self.engset('status', 'app'))
         self.assertEqual(self.say('1 more'), old)
 
-    def test_a_version_with_which_the_node_has_crashed_is_refused(self) -> None:
+    def test_another_application_does_not_take_the_place_of_this_one(self) -> None:
+        self.put(3, COUNTERS[2])
+        self.assertIn('it is the application counter, and this node runs relay', self.engset('upgrade', 'app', '3', '--restart', status=1))
+        self.assertIn('runs version 1', self.engset('status', 'app'))
+
+    def crash_and_start(self) -> None:
         assert self.node
-        self.engset('upgrade', 'app', '2')
         self.phone.sendto(b'1 crash', ('127.0.0.1', self.port))
         self.assertNotEqual(self.node.wait(PATIENCE_S), 0)
         self.run_relay()
+
+    def test_a_version_with_which_the_node_has_crashed_is_refused(self) -> None:
+        self.engset('upgrade', 'app', '2')
+        self.crash_and_start()
         self.assertRegex(self.engset('status', 'app'), '(?s)runs version 1.*refused: the node has crashed during its trial')
+
+    def test_after_a_crash_loop_the_node_starts_in_the_good_version_before(self) -> None:
+        self.engset('upgrade', 'app', '2')
+        self.engset('promote', 'app')
+        for version in '221':
+            self.crash_and_start()
+            self.assertIn(f'starts in version {version}', self.log())
+        self.assertIn('three times within ten minutes', self.engset('upgrade', 'app', '2', status=1))
+
+    def test_a_constructor_that_crashes_only_in_the_node_ends_it_and_its_version_is_refused(self) -> None:
+        assert self.node
+        (self.home / 'crashes-in-2').touch()
+        self.engset('load', 'app', '2', status=1)
+        self.assertNotEqual(self.node.wait(PATIENCE_S), 0)
+        self.run_relay()
+        self.assertRegex(self.engset('status', 'app'), r'(?s)runs version 1.*\n  2 +refused')
 
 
 if __name__ == '__main__':

@@ -1,6 +1,7 @@
 /* tests/code/trial.c - a version becomes known good, or the node goes back; with a proxy and without. */
 #include "receipt.h"
 #include "release.h"
+#include "dist/export.h"
 #include "proc/call/call.h"
 
 static void crash_a_till(void)
@@ -28,6 +29,23 @@ RELEASE_STORY(the_node_goes_back_before_a_supervisor_gives_up, "REL-10")
     EXPECT(UPGRADE("3") == ES_OK);
     EXPECT(SOON(ANSWERS(till, ES_TUPLE(add, 1), 1)) && RUNS("1") && es_is_alive(top));
     EXPECT(DO(STATUS) == ES_OK && SAYS("a supervisor would have given up, after 3 crashes"));
+}
+
+static void calls_an_export(void)
+{
+    (void)esi_export_run(named("shop"), edition, es_nil(), &(es_term){0});
+}
+
+REAL_RELEASE_STORY(a_fault_in_an_event_handler_or_an_exported_function_counts_for_its_version, "REL-10")
+{
+    EXPECT(UPGRADE("2") == ES_OK);
+    for (int i = 0; i < 3; i++)
+        EXPECT(ANSWERS(till, ES_TUPLE(start, listen_), true) && es_event_sync_notify(news, crash) == ES_OK);
+    EXPECT(DO(STATUS) == ES_OK && SAYS(" 3 crashes"));
+    shop_switches()->crashes_in = 2;
+    for (int i = 0; i < 2; i++)
+        wait_for_end(es_spawn(calls_an_export));
+    EXPECT(DO(STATUS) == ES_OK && (SAYS(" 5 crashes") || SAYS("crashed 5 times")) && SOON(RUNS("1")));
 }
 
 RELEASE_STORY(a_state_that_cannot_go_back_costs_only_its_process, "")
@@ -508,11 +526,13 @@ static void busy_customer(void)
     }
 }
 
+static uint64_t changes_made;
+
 static void changes(void)
 {
     for (es_release_command c = {.verb = ES_RELEASE_UPGRADE, .again = true, .timeout_ms = 50};; es_sleep(2)) {
         c.version = (const char *const[]){"1", "2", "3"}[es_random() % 3];
-        (void)es_release_do(&c);
+        changes_made += es_release_do(&c) == ES_OK;
     }
 }
 
@@ -570,6 +590,7 @@ static void under_faults_all_processes_end_up_in_one_version(void **state)
     }
     remove_all(folder);
     assert_true(whole >= seeds / 2);
+    assert_true(changes_made >= seeds);
 }
 
 /* ---- the node for proxy_test.erl ---- */
@@ -595,6 +616,7 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_node_goes_back_at_the_fifth_crash_also_of_temporary_children),
         cmocka_unit_test(the_node_goes_back_before_a_supervisor_gives_up),
+        cmocka_unit_test(a_fault_in_an_event_handler_or_an_exported_function_counts_for_its_version),
         cmocka_unit_test(a_state_that_cannot_go_back_costs_only_its_process),
         cmocka_unit_test(kills_do_not_count_and_crashes_are_compared_with_those_of_the_old_version),
         cmocka_unit_test(orderly_ends_and_kills_refuse_no_version_even_if_a_supervisor_gives_up),
