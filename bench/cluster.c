@@ -182,10 +182,17 @@ double far_echo(int64_t count)
     return since(start_ns, count);
 }
 
+/* Pages that were never written would all be the same one, which stays in the cache. */
+static char *new_megabyte(void)
+{
+    char *bytes = malloc(MEGABYTE);
+    return bytes ? memset(bytes, 1, MEGABYTE) : NULL;
+}
+
 double far_binaries(int64_t count)
 {
     es_shared_bin binary;
-    char *bytes = calloc(1, MEGABYTE);
+    char *bytes = new_megabyte();
     es_pid far = start_far_node();
     expect(bytes && es_shared_bin_make(bytes, MEGABYTE, &binary) == ES_OK);
     int64_t start_ns = es_now_ns();
@@ -207,7 +214,7 @@ double tcp_binaries(int64_t count)
 {
     struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     socklen_t size = sizeof address;
-    char *bytes = calloc(1, MEGABYTE), answer;
+    char *bytes = new_megabyte(), answer;
     int listener = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0),
         fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     expect(bytes && bind(listener, (struct sockaddr *)&address, size) == 0 && listen(listener, 1) == 0 &&
