@@ -82,12 +82,21 @@ static int64_t read_some(int fd, uint8_t *to, size_t size)
     return es_read(fd, to, size, es_now_ns() + esi_tick_ms() * NS_PER_MS);
 }
 
-/* If `in` begins with a fragment of a long message of which much is missing, reads that to its place in the
- * message, and acts on it. */
+enum { HEAD = 4 + ESI_FRAGMENT_HEAD };
+
+/* Does `in` begin with a part of a fragment that is worth a read of its own? */
+static bool is_in_fragment(const uint8_t *in, size_t used)
+{
+    enum { LEAST = 16384, MOST = 2 * ESI_FRAGMENT_BYTES };
+    return used >= HEAD && length_at(in) >= LEAST && length_at(in) <= MOST &&
+           (in[5] == ESI_FRAME_FIRST || in[5] == ESI_FRAME_NEXT);
+}
+
+/* If `in` begins with a part of a later fragment, reads the rest to its place in the message, and acts on
+ * it. */
 static const char *read_fragment(int fd, struct esi_peer *peer, const uint8_t *in, size_t *used)
 {
-    enum { HEAD = 4 + ESI_FRAGMENT_HEAD, MISSING_LEAST = 16384, MOST = 2 * ESI_FRAGMENT_BYTES };
-    if (*used < HEAD || length_at(in) > MOST || 4 + length_at(in) < *used + MISSING_LEAST)
+    if (!is_in_fragment(in, *used))
         return NULL;
     size_t size = 4 + length_at(in) - HEAD, done = *used - HEAD;
     uint8_t *place = esi_receive_place(peer, in + 4, size);
@@ -153,7 +162,9 @@ static const char *read_all(int fd, struct esi_peer *peer)
     uint8_t *in = es_alloc(room);
     bool is_in_message = false; /* the next frame is probably another fragment: only its start is read here */
     for (;;) {
-        size_t wanted = is_in_message ? FIRST_BYTES : room - used;
+        size_t wanted = is_in_message ? HEAD : room - used;
+        if (is_in_fragment(in, used) && 4 + length_at(in) + HEAD < room)
+            wanted = 4 + length_at(in) + HEAD - used; /* the next fragments need not be copied from here */
         int64_t got = read_some(fd, in + used, wanted);
         if (got <= 0)
             return read_failed(got);
