@@ -28,7 +28,7 @@
 ES_ATOMS(signal_, refused, busy);
 ES_ATOM(nothing, "");
 
-enum { NS_PER_MS = 1000000 };
+enum { NS_PER_MS = 1000000, SHORT_DEPTH = 3 };
 
 static uint64_t carry_carrier(es_atom node)
 {
@@ -66,9 +66,8 @@ static bool is_short(es_term term, int depth)
 
 static int64_t weight_of(es_term message)
 {
-    enum { DEPTH = 3 };
     uint64_t size = 0;
-    if (is_short(message, DEPTH) || esi_encode_measure(message, NULL, &size) != ES_OK)
+    if (is_short(message, SHORT_DEPTH) || esi_encode_measure(message, NULL, &size) != ES_OK)
         return 0;
     return (int64_t)size;
 }
@@ -125,8 +124,12 @@ static es_err carry_to_alias(uint64_t carrier, es_ref to, es_term message, int64
 
 static es_err carry_over(uint64_t carrier, es_term to, es_term message, int64_t timeout_ms)
 {
-    es_pid pid, self = es_self();
+    es_pid pid;
     es_ref ref;
+    if (timeout_ms != 0 && es_get_pid(to, &pid) && is_short(message, SHORT_DEPTH) &&
+        esi_carrier_try_send((es_pid){carrier, 0, 0}, pid, message))
+        return ES_OK;
+    const es_pid self = es_self();
     if (es_get_pid(to, &pid) && es_pid_is_none(self)) /* a thread that is not a process */
         return carry_message(carrier, ES_TUPLE(ESI_CONTROL_SEND, nothing, pid), message, timeout_ms, false);
     if (es_get_pid(to, &pid))

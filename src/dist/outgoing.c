@@ -18,7 +18,6 @@ ES_ATOM(nothing, "");
 enum {
     FIRST_BYTES = 4096,
     KEPT_BYTES = 1 << 20, /* a larger buffer goes with its message */
-    HEAD_BYTES = 64,      /* room for the usual head of a frame */
     LENGTH_BYTES = 4
 };
 
@@ -147,13 +146,48 @@ static int64_t number_of(es_term control)
     return number;
 }
 
-/* The sender is left out only here, since the order of signals needs it. */
+/* The control message is the frame's first term, so its atoms have the same places as before. */
+static void put_last_send(struct esi_outgoing *out)
+{
+    const struct esi_last_send *last = &out->last_send;
+    for (uint32_t i = 0; i < last->atom_count; i++)
+        (void)esi_atom_cache_place(out->cache, last->atoms[i]);
+    make_room(out, sizeof last->bytes);
+    memcpy(out->bytes + out->used, last->bytes, sizeof last->bytes);
+    out->used += last->size;
+}
+
+/* The bytes from `start` on are the control message of a message between these two. */
+static void keep_last_send(struct esi_outgoing *out, size_t start, es_pid from, es_pid to)
+{
+    struct esi_last_send *last = &out->last_send;
+    const size_t size = out->used - start;
+    *last = (struct esi_last_send){.from = from, .to = to};
+    if (size > sizeof last->bytes)
+        return;
+    last->size = (uint32_t)size;
+    memcpy(last->bytes, out->bytes + start, size);
+    last->atom_count = out->cache ? out->cache->count : 0;
+    for (uint32_t i = 0; i < last->atom_count; i++)
+        last->atoms[i] = out->cache->atoms[out->cache->used[i].slot] - 1;
+}
+
 static void put_control(struct esi_outgoing *out, es_term control)
 {
-    if (out->lacks_sender && number_of(control) == ESI_CONTROL_SEND_SENDER)
-        put_term(out, es_lend(ES_TUPLE(ESI_CONTROL_SEND, nothing, es_tuple_get(control, 2))), SIZE_MAX);
-    else
+    const struct esi_last_send *last = &out->last_send;
+    const size_t start = out->used;
+    es_pid from, to;
+    if (number_of(control) != ESI_CONTROL_SEND_SENDER || !es_get_pid(es_tuple_get(control, 1), &from) ||
+        !es_get_pid(es_tuple_get(control, 2), &to)) {
         put_term(out, control, SIZE_MAX);
+    } else if (out->lacks_sender) { /* it is left out only here, since the order of signals needs it */
+        put_term(out, es_lend(ES_TUPLE(ESI_CONTROL_SEND, nothing, to)), SIZE_MAX);
+    } else if (last->size > 0 && es_pid_equal(from, last->from) && es_pid_equal(to, last->to)) {
+        put_last_send(out);
+    } else {
+        put_term(out, control, SIZE_MAX);
+        keep_last_send(out, start, from, to);
+    }
 }
 
 /* ---- frames ---- */
@@ -163,12 +197,12 @@ static bool has_header(const struct esi_outgoing *out)
     return out->has_atom_cache || out->has_fragments;
 }
 
-/* Begins a frame: the terms follow behind room for the usual head. */
+/* Begins a frame: the terms follow behind room for a head like the last one. */
 static size_t frame_begin(struct esi_outgoing *out)
 {
     size_t start = out->used;
-    make_room(out, HEAD_BYTES);
-    out->used += HEAD_BYTES;
+    make_room(out, out->head_size);
+    out->used += out->head_size;
     if (out->cache)
         esi_atom_cache_next(out->cache);
     return start;
@@ -181,10 +215,12 @@ static void frame_end(struct esi_outgoing *out, size_t start, uint8_t kind, uint
                       size_t lent)
 {
     size_t numbers = kind == ESI_FRAME_FIRST ? 16 : 0, list = out->cache ? esi_atom_list_size(out->cache) : 1,
-           head = LENGTH_BYTES + 2 + numbers + list, terms = out->used - start - HEAD_BYTES;
+           head = LENGTH_BYTES + 2 + numbers + list, terms = out->used - start - out->head_size;
     make_room(out, head);
     uint8_t *frame = out->bytes + start;
-    memmove(frame + head, frame + HEAD_BYTES, terms);
+    if (head != out->head_size)
+        memmove(frame + head, frame + out->head_size, terms);
+    out->head_size = head;
     write_u32(frame, head - LENGTH_BYTES + terms + lent);
     frame[4] = ESI_EXTERNAL_VERSION;
     frame[5] = kind;

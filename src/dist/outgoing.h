@@ -16,6 +16,14 @@ struct esi_late;
 /* How many fragments of long messages are written at once, and what they borrow at most. */
 enum { ESI_OUTGOING_FRAGMENTS = 4, ESI_OUTGOING_LENTS = 2 * ESI_OUTGOING_FRAGMENTS };
 
+/* The last control message {SEND_SENDER, From, To} as bytes: mostly the next frame has the same one. */
+struct esi_last_send {
+    es_pid from, to;
+    uint32_t atoms[2], atom_count; /* the indexes of those that begin the frame's list */
+    uint32_t size;                 /* 0: there is none */
+    uint8_t bytes[40];
+};
+
 struct esi_outgoing {
     uint8_t *bytes; /* ready to be written */
     size_t used, room;
@@ -34,6 +42,8 @@ struct esi_outgoing {
     struct esi_long *longs, **longs_end; /* the next fragment is of the first */
     struct esi_long *ended;              /* their last bytes are ready to be written */
     struct esi_late *late, **late_end;   /* signals that wait until there is no long message */
+    struct esi_last_send last_send;
+    size_t head_size; /* of the last frame, up to its terms */
     uint64_t sequences;
     int64_t weight; /* of the messages whose last byte is among `bytes` */
 };

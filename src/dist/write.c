@@ -19,12 +19,13 @@
 #include "dist/watch.h"
 #include "link/far.h"
 #include "port/stream.h"
-#include "proc/mailbox/message.h"
+#include "proc/mailbox/block.h"
 #include "proc/mailbox/room.h"
 #include "proc/mailbox/send.h"
 #include "proc/node/outside.h"
 #include "proc/process/process.h"
 #include "proc/schedule/schedule.h"
+#include "term/build.h"
 
 ES_ATOMS(signal_, watched, forgotten, refused, fired, tick, take, busy, connection);
 ES_ATOM(nothing, "");
@@ -54,6 +55,7 @@ struct writer {
     struct waiter *waiters;
     bool has_written; /* since the last tick of the other node */
     bool is_cut;      /* a write failed, perhaps within a frame: nothing may follow */
+    bool is_lost;     /* the reader has ended the connection */
 };
 
 /* Counts the message although there may be no room: processes that can wait then do. */
@@ -86,6 +88,44 @@ es_err esi_carrier_send(es_pid carrier, es_atom name, es_literal message)
 {
     return esi_carrier_tell(
         carrier, ES_TUPLE(signal_, ES_TUPLE(ESI_CONTROL_REG_SEND, es_self(), nothing, name), message));
+}
+
+enum { TRIPLE = 3, AROUND_WORDS = 2 * (1 + TRIPLE) + ESI_PID_WORDS };
+
+/* Makes the block's term {signal, {SEND_SENDER, From, To}, Term}, in its first AROUND_WORDS words. */
+static void carrier_wrap(struct esi_message *block, uint64_t from, es_pid to)
+{
+    uint64_t *free = block->words, *signal, *control;
+    const es_term message = block->term;
+    block->term = esi_put_tuple(&free, TRIPLE, &signal);
+    signal[0] = signal_.w;
+    signal[1] = esi_put_tuple(&free, TRIPLE, &control).w;
+    signal[2] = message.w;
+    control[0] = esi_word_of_small(ESI_CONTROL_SEND_SENDER);
+    control[1] = esi_from_local_pid(from).w;
+    control[2] = esi_put_pid(&free, to).w;
+    block->tag = esi_tuple_tag(TRIPLE, signal_);
+}
+
+bool esi_carrier_try_send(es_pid carrier, es_pid to, es_term message)
+{
+    enum { REDUCTIONS = 4 };
+    struct esi_process *p = esi_process_slot(carrier.id), *self = esi_enter_here();
+    struct esi_message *block;
+    if (!self)
+        return false;
+    bool is_sent = p && esi_room_has_any(p) &&
+                   esi_message_copy_behind_here(AROUND_WORDS * sizeof(uint64_t), message, &block) == ES_OK;
+    if (is_sent) {
+        carrier_wrap(block, self->id, to);
+        is_sent = esi_room_take(p, carrier.id) == ESI_ROOM_TAKEN;
+        block->is_counted = is_sent;
+        if (!is_sent || !esi_signal_push_at(p, carrier.id, block))
+            esi_message_free(block);
+        esi_charge(self, REDUCTIONS);
+    }
+    esi_leave_here();
+    return is_sent;
 }
 
 /* ---- monitors ---- */
@@ -238,48 +278,53 @@ static void wait_until_encrypted(void)
     }
 }
 
+/* Acts on one of the rarer messages of write.h. False: the connection ends. */
+static __attribute__((noinline)) bool write_take_other(struct writer *w, es_term message)
+{
+    es_term control, payload, object, from;
+    es_pid watcher;
+    es_ref here, there;
+    int late;
+    int64_t weight;
+    if (es_match(message, ES_TUPLE(signal_, &control, &payload, &weight)))
+        esi_outgoing_add(&w->out, control, payload, weight);
+    else if (es_match(message, ES_TUPLE(signal_, &control)))
+        esi_outgoing_add(&w->out, control, es_none(), 0);
+    else if (es_match(message, ES_TUPLE(fired, &here, &payload)))
+        fire(here, payload);
+    else if (es_is(message, tick))
+        return answer_tick(w);
+    else if (es_match(message, ES_TUPLE(watched, &here, &watcher, &there, &object)))
+        esi_watch_add(&w->watches, here, watcher, there, object);
+    else if (es_match(message, ES_TUPLE(forgotten, &there)))
+        forget(w, there);
+    else if (es_match(message, ES_TUPLE(refused, &there, &payload)))
+        refuse(w, there, payload);
+    else if (es_match(message, ES_TUPLE(es_am_DOWN, &here, ES_ANY, ES_ANY, &payload)))
+        down(w, here, payload);
+    else if (es_match(message, ES_TUPLE(take, &late, ES_ANY, ES_ANY)))
+        es_close(late); /* the other node has called, too */
+    else if (es_match(message, ES_TUPLE(es_am_gen_call, &from, busy)))
+        wants_to_go_on(w, from);
+    else if (es_match(message, ES_TUPLE(es_am_EXIT, ES_ANY, &payload))) {
+        w->is_lost = es_match(payload, ES_TUPLE(connection, ES_ANY)); /* read.h */
+        return false;
+    }
+    return true;
+}
+
 void esi_write_signals(int fd, es_atom node, uint64_t flags, const struct esi_alias *alias)
 {
     struct writer w = {.fd = fd, .node = node, .said_ns = es_now_ns() - SAY_AGAIN_NS};
-    bool is_up = true, is_lost = false;
+    bool is_up = true;
     esi_outgoing_init(&w.out, flags, alias);
     while (is_up) {
-        es_term control, payload, object, from;
-        es_pid watcher;
-        es_ref here, there;
-        int late;
-        int64_t weight;
+        es_term control, payload, message;
         es_receive {
             es_case(ES_TUPLE(signal_, &control, &payload))
                 esi_outgoing_add(&w.out, control, payload, 0);
-            es_case(ES_TUPLE(signal_, &control, &payload, &weight))
-                esi_outgoing_add(&w.out, control, payload, weight);
-            es_case(ES_TUPLE(signal_, &control))
-                esi_outgoing_add(&w.out, control, es_none(), 0);
-            es_case(ES_TUPLE(fired, &here, &payload))
-                fire(here, payload);
-            es_case(tick)
-                is_up = answer_tick(&w);
-            es_case(ES_TUPLE(watched, &here, &watcher, &there, &object))
-                esi_watch_add(&w.watches, here, watcher, there, object);
-            es_case(ES_TUPLE(forgotten, &there))
-                forget(&w, there);
-            es_case(ES_TUPLE(refused, &there, &payload))
-                refuse(&w, there, payload);
-            es_case(ES_TUPLE(es_am_DOWN, &here, ES_ANY, ES_ANY, &payload))
-                down(&w, here, payload);
-            es_case(ES_TUPLE(es_am_EXIT, ES_ANY, ES_TUPLE(connection, ES_ANY))) { /* read.h */
-                is_up = false;
-                is_lost = true;
-            }
-            es_case(ES_TUPLE(es_am_EXIT, ES_ANY, ES_ANY))
-                is_up = false;
-            es_case(ES_TUPLE(take, &late, ES_ANY, ES_ANY))
-                es_close(late); /* the other node has called, too */
-            es_case_call(from, busy)
-                wants_to_go_on(&w, from);
-            es_case(ES_ANY) {
-            }
+            es_case(&message)
+                is_up = write_take_other(&w, message);
             es_after(w.out.used || w.out.longs ? 0 : esi_tick_ms() / TICKS)
                 is_up = w.out.used || w.out.longs ? write_out(&w) : write_tick(&w);
         }
@@ -293,6 +338,6 @@ void esi_write_signals(int fd, es_atom node, uint64_t flags, const struct esi_al
         es_log(ES_LOG_WARNING,
                "the connection to %s ends: there is no memory, or 1,000,000 signals wait for it",
                es_atom_text(node));
-    if (is_up && !is_lost && esi_self()->encrypt && es_shutdown(fd, SHUT_WR) == ES_OK)
+    if (is_up && !w.is_lost && esi_self()->encrypt && es_shutdown(fd, SHUT_WR) == ES_OK)
         wait_until_encrypted();
 }

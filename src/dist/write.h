@@ -30,6 +30,11 @@ es_err esi_carrier_tell(es_pid carrier, es_literal message);
  * Process only. */
 es_err esi_carrier_send(es_pid carrier, es_atom name, es_literal message);
 
+/* Sends `message` from the calling process to `to`, a process of the other node, in less time than
+ * es_send_wait() takes for the same signal. False: nothing was sent, for whatever reason, as that the carrier
+ * has no room. Any thread, outside the runtime. */
+bool esi_carrier_try_send(es_pid carrier, es_pid to, es_term message);
+
 /* Writes signals to `fd` until the connection is lost or the node stops. The caller is the carrier, traps
  * exits, and is linked to the process that reads. `flags` are those that both nodes have sent in the
  * handshake. `alias` is NULL, or that of an isolated child. */

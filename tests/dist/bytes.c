@@ -296,6 +296,29 @@ SHORT_STORY(a_signal_of_an_unknown_sender_waits_for_all_long_messages)
     EXPECT(are_frames(&out, "W", 0));
 }
 
+/* ---- messages between the same two processes ---- */
+
+SHORT_STORY(a_frame_is_the_same_whether_its_control_message_is_repeated_or_written_anew)
+{
+    const es_pid near = es_self(), far = pid_there(), other = pid_at(other_name, 7);
+    const es_pid pairs[][2] = {{near, far},  {near, far},  {near, other}, {near, other},
+                               {far, other}, {far, other}, {near, far},   {near, far}};
+    const uint64_t all_flags[] = {ESI_NODE_OURS, ESI_NODE_FRAGMENTS, 0};
+    for (size_t f = 0; f < sizeof all_flags / sizeof *all_flags; f++) {
+        struct esi_outgoing repeats, forgets;
+        esi_outgoing_init(&repeats, all_flags[f], NULL);
+        esi_outgoing_init(&forgets, all_flags[f], NULL);
+        for (size_t i = 0; i < sizeof pairs / sizeof *pairs; i++) {
+            const es_literal control = ES_TUPLE(22, pairs[i][0], pairs[i][1]);
+            const es_term payload = es_from_atom(i % 3 ? hello : other_name);
+            forgets.last_send.size = 0;
+            esi_outgoing_add(&forgets, es_lend(control), payload, 0);
+            esi_outgoing_add(&repeats, es_lend(control), payload, 0);
+        }
+        EXPECT(repeats.used == forgets.used && memcmp(repeats.bytes, forgets.bytes, forgets.used) == 0);
+    }
+}
+
 int main(void)
 {
     be_quiet();
@@ -316,6 +339,7 @@ int main(void)
         cmocka_unit_test(each_kind_of_signal_waits_for_a_long_message_of_its_sender),
         cmocka_unit_test(an_unlink_of_another_process_passes_a_long_message),
         cmocka_unit_test(a_signal_of_an_unknown_sender_waits_for_all_long_messages),
+        cmocka_unit_test(a_frame_is_the_same_whether_its_control_message_is_repeated_or_written_anew),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
