@@ -142,7 +142,9 @@ REAL_STORY(a_call_that_crashed_is_told_of_once_and_goodbye_is_said_for_both_legs
     open_exchange();
     begin_call("1@here");
     EXPECT(es_members(exchange_calls, &call, 1) == 1);
-    await_line("begun call 1@here"); /* from now on the journal monitors the call */
+    await_line("begun call 1@here");
+    /* When the directory answers, it monitors the call. Otherwise it would learn no reason. */
+    EXPECT(!es_pid_is_none(process_with("1@here")));
     es_send(call, ES_TUPLE(crash, (int)BUG_ABORT));
     await_line("releasing out b.1@here");
     await_line("begun farewell b.1@here");
@@ -271,12 +273,16 @@ static void notes(es_term starter)
 
 REAL_STORY(no_line_is_lost_with_the_journal, 1, "")
 {
+    enum { MOST_KILLS = 8 };
     char text[32];
     bool is_done = false;
     open_exchange();
     es_spawn(notes, es_lend(es_self()));
-    while (!is_done) {
-        es_send_exit(es_whereis(journal), es_am_kill);
+    for (int kills = 0; !is_done;) {
+        /* The root waits before each restart, twice as long each time. Meanwhile there is no journal. */
+        const es_pid pid = es_whereis(journal);
+        if (!es_pid_is_none(pid) && kills++ < MOST_KILLS)
+            es_send_exit(pid, es_am_kill);
         es_receive {
             es_case(noted)
                 is_done = true;
