@@ -20,8 +20,8 @@ PATIENCE_S = 60
 PR_SET_CHILD_SUBREAPER = 36
 
 
-def free_port(kind: socket.SocketKind) -> int:
-    with socket.socket(socket.AF_INET, kind) as s:
+def free_udp_port() -> int:
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as s:
         s.bind(('127.0.0.1', 0))
         return int(s.getsockname()[1])
 
@@ -40,7 +40,11 @@ class Node(unittest.TestCase):
     def setUp(self) -> None:
         self.home = pathlib.Path(tempfile.mkdtemp())
         self.addCleanup(shutil.rmtree, self.home)
-        self.env = {**os.environ, 'HOME': str(self.home), 'ERL_EPMD_PORT': str(free_port(socket.SOCK_STREAM))}
+        holder = socket.socket()  # keeps the port from other programs; it does not listen, so the node can
+        self.addCleanup(holder.close)
+        holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        holder.bind(('127.0.0.1', 0))
+        self.env = {**os.environ, 'HOME': str(self.home), 'ERL_EPMD_PORT': str(holder.getsockname()[1])}
         self.node: Optional[subprocess.Popen[bytes]] = None
         self.addCleanup(self.kill)
         os.umask(0o022)
@@ -179,7 +183,7 @@ class Restarts(Node):
 
     def setUp(self) -> None:
         super().setUp()
-        self.port = free_port(socket.SOCK_DGRAM)
+        self.port = free_udp_port()
         self.phone = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
         self.addCleanup(self.phone.close)
         self.phone.settimeout(PATIENCE_S)

@@ -29,10 +29,16 @@ from typing import Any
 LIMIT_S = 120
 
 
+port_holders: list[socket.socket] = []
+
+
 def free_port() -> int:
-    with socket.socket() as s:
-        s.bind(("127.0.0.1", 0))
-        return int(s.getsockname()[1])
+    """A socket holds the port, so the system gives it to no other program. The socket does not listen, so a mapper can."""
+    holder = socket.socket()
+    holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    holder.bind(("127.0.0.1", 0))
+    port_holders.append(holder)
+    return int(holder.getsockname()[1])
 
 
 def wait_for_listener(port: int) -> None:

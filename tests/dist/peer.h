@@ -11,6 +11,7 @@
 #include "dist/address.h"
 #include "dist/epmd.h"
 #include "dist/handshake.h"
+#include "mapper_port.h"
 #include "quiet.h"
 #include "story.h"
 #include "term/atom.h"
@@ -57,7 +58,7 @@ static inline void finish(void)
 {
     EXPECT(is_up());
     es_send(echo, stop);
-    EXPECT(es_node_leave(1000) == ES_OK);
+    EXPECT(es_node_leave(STORY_PATIENCE_MS) == ES_OK);
 }
 
 /* ---- the peer ---- */
@@ -189,20 +190,6 @@ static inline bool is_closed_within(int fd, int64_t time_ms)
     while ((got_bytes = es_read(fd, rest, sizeof rest, deadline_ns)) > 0) {
     }
     return got_bytes != ES_ETIMEOUT;
-}
-
-/* The node of the test is its own port mapper, at a port that is free. */
-static inline void choose_mapper_port(void)
-{
-    struct sockaddr_in any = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    socklen_t size = sizeof any;
-    char port[8];
-    int fd = socket(AF_INET, SOCK_STREAM, 0);
-    assert_int_equal(bind(fd, (struct sockaddr *)&any, size), 0);
-    assert_int_equal(getsockname(fd, (struct sockaddr *)&any, &size), 0);
-    close(fd);
-    snprintf(port, sizeof port, "%d", ntohs(any.sin_port));
-    setenv("ERL_EPMD_PORT", port, 1);
 }
 
 #endif

@@ -108,7 +108,7 @@ STORY(a_node_for_messages_keeps_its_leaders_and_runs_no_function, "SEC-08")
     EXPECT(es_pid_equal(es_group_leader(), before));
     EXPECT(returns_like(fd, es_am_erlang, es_am_node, ES_NIL, ES_TUPLE(es_am_badrpc, notsup)));
     es_close(fd);
-    EXPECT(es_node_leave(1000) == ES_OK);
+    EXPECT(es_node_leave(STORY_PATIENCE_MS) == ES_OK);
 }
 
 STORY(a_node_for_messages_drops_what_pretends_to_come_from_itself, "SEC-08")
@@ -133,7 +133,7 @@ STORY(a_node_for_messages_drops_what_pretends_to_come_from_itself, "SEC-08")
         es_case(&first)
             EXPECT(es_match(first, honest));
     es_close(fd);
-    EXPECT(es_node_leave(1000) == ES_OK);
+    EXPECT(es_node_leave(STORY_PATIENCE_MS) == ES_OK);
 }
 
 /* ---- rex ---- */
