@@ -12,6 +12,7 @@
 #include <unistd.h>
 #include "bugs.h"
 #include "exchange.h"
+#include "mapper_port.h"
 #include "passwords.h"
 #include "registrar.h"
 #include "saved.h"
@@ -58,6 +59,8 @@ struct phone {
     int fd;
     struct sip_address address;
     char heard[4000];
+    uint64_t hashes[32]; /* of the messages that it has received */
+    size_t count;
 };
 
 static struct phone new_phone(void)
@@ -73,13 +76,31 @@ static struct phone new_phone(void)
     return p;
 }
 
-/* Waits for the next message. Does it begin with `beginning`? */
+/* Notes the last message. Has it come before? The exchange repeats a message when no answer comes in 500 ms,
+ * and the test may wait that long for a core. */
+static bool is_repeated(struct phone *p)
+{
+    uint64_t hash = 0;
+    for (const char *at = p->heard; *at; at++)
+        hash = (hash ^ (uint8_t)*at) * UINT64_C(1099511628211);
+    for (size_t i = 0; i < p->count; i++)
+        if (p->hashes[i] == hash)
+            return true;
+    if (EXPECT(p->count < sizeof p->hashes / sizeof *p->hashes))
+        p->hashes[p->count++] = hash;
+    return false;
+}
+
+/* Waits for the next new message. Does it begin with `beginning`? */
 static bool hears(struct phone *p, const char *beginning)
 {
     es_address from;
-    const int64_t length = es_recvfrom(p->fd, p->heard, sizeof p->heard - 1, &from,
-                                       es_now_ns() + STORY_PATIENCE_MS * INT64_C(1000000));
-    p->heard[length > 0 ? length : 0] = '\0';
+    const int64_t deadline_ns = es_now_ns() + STORY_PATIENCE_MS * INT64_C(1000000);
+    int64_t length;
+    do {
+        length = es_recvfrom(p->fd, p->heard, sizeof p->heard - 1, &from, deadline_ns);
+        p->heard[length > 0 ? length : 0] = '\0';
+    } while (length > 0 && is_repeated(p));
     return strncmp(p->heard, beginning, strlen(beginning)) == 0;
 }
 
@@ -484,16 +505,7 @@ REAL_STORY(the_goodbye_of_an_old_call_is_not_repeated_when_it_is_answered, 1, ""
 /* The node has a port mapper and a cookie of its own. */
 static void open_exchange_as_node(void)
 {
-    char mapper[8];
-    es_address local;
-    struct sockaddr_in in = {0};
-    EXPECT(es_address_parse("127.0.0.1:0", &local) == ES_OK);
-    const int fd = (int)es_listen(&local, NULL);
-    EXPECT(fd >= 0 && es_local_address(fd, &local) == ES_OK);
-    es_close(fd);
-    memcpy(&in, &local.storage, sizeof in);
-    snprintf(mapper, sizeof mapper, "%u", ntohs(in.sin_port));
-    EXPECT(setenv("ERL_EPMD_PORT", mapper, 1) == 0 && setenv("HOME", office, 1) == 0);
+    EXPECT(setenv("HOME", office, 1) == 0);
     EXPECT(es_application_set_env("exchange", node, "exchange@127.0.0.1") == ES_OK);
     open_exchange();
 }
@@ -576,6 +588,7 @@ int main(void)
         cmocka_unit_test(the_neighbours_of_a_node_that_has_joined_start_without_a_file),
     };
     signal(SIGXFSZ, SIG_IGN);
+    choose_mapper_port();
     int failed = mkdtemp(office) ? cmocka_run_group_tests(tests, NULL, NULL) : 1;
     for (const char *const *name =
              (const char *const[]){"store", "calls.log", "passwords", "journal", ".erlang.cookie", "", NULL};
