@@ -75,8 +75,9 @@ static const struct es_contract_message messages[] = {
 static const struct es_contract_step open_steps[] = {
     {DEPOSIT, ANSWERS, false}, {PASS, OPEN, false}, {LEAVE, ESI_CONTRACT_END, false}};
 static const struct es_contract_step answers_steps[] = {{BALANCE, OPEN, false}};
-static const struct es_contract_state states[] = {{"Open", open_steps, 3, OPEN, 0},
-                                                  {"Answers", answers_steps, 1, ANSWERS, 50}};
+/* Only the test of the time limit shortens it: a teller's thread may wait long for a core. */
+static struct es_contract_state states[] = {{"Open", open_steps, 3, OPEN, 0},
+                                            {"Answers", answers_steps, 1, ANSWERS, STORY_PATIENCE_MS}};
 static const struct es_contract_level levels[] = {{"bank", 1, 1}};
 static const struct es_contract bank = {"bank", messages, {states, states},
                                         levels, 4,        {2, 2},
@@ -414,9 +415,11 @@ STORY(a_state_has_a_time_limit, "")
     bank_message m;
     esi_talk_new(&bank, &c, &s);
     c = deposit(c, 1);
+    states[ANSWERS].timeout_ms = 50;
     EXPECT(esi_talk_recv(c, &client_answers, &m, &next, 1) == ESI_TALK_NOTHING && next);
     c = next;
     EXPECT(esi_talk_recv(c, &client_answers, &m, &next, ES_INFINITY) == ESI_TALK_TIMEOUT && next);
+    states[ANSWERS].timeout_ms = STORY_PATIENCE_MS;
     int chosen = 0;
     es_alt {
         es_alt_talk(s) chosen = 1;
