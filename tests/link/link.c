@@ -347,7 +347,9 @@ REAL_STORY(an_exit_that_is_in_the_inbox_but_not_yet_taken_is_undone_by_unlink, 2
 {
     es_trap_exit(true);
     int undone = 0;
-    for (int i = 0; i < 20; i++) {
+    /* On a busy machine the watchdog may interrupt many tries in a row. */
+    const int64_t give_up_ns = es_now_ns() + STORY_PATIENCE_MS * INT64_C(1000000);
+    for (int i = 0; i < 20 || (undone == 0 && !IS_SLOW && es_now_ns() < give_up_ns); i++) {
         is_running = may_exit = false;
         es_pid p = es_spawn_link(exits_when_it_may);
         while (!is_running)

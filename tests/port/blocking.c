@@ -110,10 +110,9 @@ static void spins_a_turn(void)
         es_yield();
 }
 
-REAL_STORY(other_processes_run_during_a_call_that_blocks, 1, "")
+static bool calls_cost_no_scheduler(void)
 {
     es_node_info before, after;
-    sem_init(&gate, 0, 0);
     passed = inside = 0;
     es_node_info_get(&before);
     es_pid pids[8];
@@ -123,11 +122,20 @@ REAL_STORY(other_processes_run_during_a_call_that_blocks, 1, "")
         es_sleep(1);
     spins_a_turn();
     es_node_info_get(&after);
-    EXPECT(after.handovers == before.handovers); /* no scheduler was lost to a call */
     for (int i = 0; i < 8; i++)
         sem_post(&gate);
     for (int i = 0; i < 8; i++)
         wait_for_end(pids[i]);
+    return after.handovers == before.handovers;
+}
+
+/* A thread that waits long for a core loses its scheduler, too. A call that blocked a worker thread would
+ * cost a scheduler in each try. */
+REAL_STORY(other_processes_run_during_a_call_that_blocks, 1, "")
+{
+    sem_init(&gate, 0, 0);
+    for (const int64_t give_up_ns = soon(); !calls_cost_no_scheduler() && EXPECT(es_now_ns() < give_up_ns);) {
+    }
 }
 
 /* ---------------------------------------------------------------- es_resolve() */

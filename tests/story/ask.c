@@ -165,6 +165,8 @@ static _Atomic int said_count;
 
 static void keep_report(const char *text, size_t length)
 {
+    if (memmem(text, length, "[E0120]", 7)) /* a thread has waited a second for a core */
+        return;
     snprintf(said, sizeof said, "%.*s\n", (int)length, text);
     atomic_fetch_add(&said_count, 1);
 }

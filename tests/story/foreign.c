@@ -16,12 +16,11 @@ static int64_t handovers(void)
     return atomic_load_explicit(&esi_node.handovers, memory_order_relaxed);
 }
 
-/* Computes until the watchdog has given this thread's scheduler away. Then the process goes on in another
- * thread, if it may. */
+/* Computes until the watchdog has given this thread's scheduler away, which it may have done already. Then
+ * the process goes on in another thread, if it may. */
 static void compute_until_handed_over(void)
 {
-    int64_t before = handovers();
-    while (handovers() == before) {
+    while (atomic_load(&esi_worker_self()->holds)) {
     }
 }
 

@@ -145,16 +145,11 @@ static void test_so_does_any_other_end_there(void **state)
 
 /* ---- waiting, kills and crashes ---- */
 
-static int64_t handovers(void)
-{
-    return atomic_load_explicit(&esi_node.handovers, memory_order_relaxed);
-}
-
-/* Computes until this process would go on in another thread, if it may. */
+/* Computes until this process would go on in another thread, if it may. The thread may have lost its
+ * scheduler already, in the loader. */
 static void waits_for_its_turn(void)
 {
-    int64_t before = handovers();
-    while (handovers() == before) {
+    while (atomic_load(&esi_worker_self()->holds)) {
     }
     es_yield();
 }
