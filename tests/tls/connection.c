@@ -108,8 +108,8 @@ static bool refused_as(const char *name, const char *host, int64_t client, const
     es_address at;
     es_tls *tls;
     int listener = listen_any(&at);
-    es_pid pid = echo_server(listener, server_as(name), 5000);
-    es_err error = es_tls_connect((int)es_connect(&at, in_ms(5000)), host, client, in_ms(5000), &tls);
+    es_pid pid = echo_server(listener, server_as(name), STORY_PATIENCE_MS);
+    es_err error = es_tls_connect((int)es_connect(&at, soon()), host, client, soon(), &tls);
     bool is_said = detail_has(words) && detail_has(host) && detail_has("tls_connect: ");
     EXPECT(shaken_by(pid) != ES_OK);
     EXPECT(es_close(listener) == ES_OK);
