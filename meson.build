@@ -29,6 +29,10 @@ if get_option('b_sanitize') != 'none'
   add_project_arguments(cc.get_supported_arguments('-fno-var-tracking'), language: 'c')
 endif
 
+# With a sanitizer, optimizing doubles the compiler's time. A short test run does not optimize the code that its tests seldom run.
+is_short_sanitized_run = get_option('b_sanitize') != 'none' and get_option('tests').enabled() and get_option('rounds') > 1
+cold_options = is_short_sanitized_run ? ['optimization=0'] : []
+
 public_include = include_directories('include')
 source_include = include_directories('src')
 

@@ -5,6 +5,9 @@ module_names = ['base', 'platform', 'term', 'backtrace', 'proc', 'link', 'log', 
 # A debug build poisons what was freed or given away: proc/mailbox/quarantine.h.
 debug_args = get_option('buildtype') == 'debug' ? ['-DESI_DEBUG_BUILD'] : []
 
+# The tests of ThreadSanitizer seldom run these. Those of AddressSanitizer would lose more time than the compiler saves.
+cold_modules = get_option('b_sanitize') == 'thread' ? ['behaviour', 'supervise', 'dist'] : []
+
 lower_layers = []           # the modules that stand so far, as libraries
 module_dependencies = {}  # module -> what its tests link: itself and the layers below it
 module_files = {}      # module -> its sources, for who compiles them in another way (tests/fuzz)
@@ -16,6 +19,7 @@ foreach module : module_names
     c_args: ['-DESI_RUNTIME'] + debug_args, # engset/match.h: terms are not checked again
     include_directories: [public_include, source_include],
     dependencies: threads,
+    override_options: module in cold_modules ? cold_options : [],
     pic: true)
   lower_layers += library
   module_dependencies += {module: declare_dependency(

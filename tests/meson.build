@@ -40,6 +40,12 @@ compiler_test_optimization = is_optimized ? [] : ['optimization=0']
 if is_optimized and cc.get_id() == 'gcc' and get_option('optimization') in ['2', '3']
   compiler_test_optimization = ['optimization=1']
 endif
+test_args = consumer_cflags
+if is_short_sanitized_run and get_option('b_sanitize').contains('address') and cc.get_id() == 'clang'
+  # A test compiles in three quarters of the time. AddressSanitizer makes the same checks by calls. Pointer arithmetic that
+  # overflows fails no test (scripts/test.sh); it is still reported in the library.
+  test_args += cc.get_supported_arguments('-fsanitize-address-outline-instrumentation', '-fno-sanitize=pointer-overflow')
+endif
 cmocka = dependency('cmocka', required: get_option('tests'))
 thread_test_programs = []
 compiler_test_programs = [smoke]
@@ -73,7 +79,7 @@ if cmocka.found()
       depends_on_compiler = name in module_compiler_tests or folder in ['torture', 'tls']
       program = executable('test_' + folder + '_' + name, folder / name + '.c',
         include_directories: [source_include, test_support_include],
-        c_args: consumer_cflags,
+        c_args: test_args,
         link_args: test_link_args,
         override_options: depends_on_compiler ? compiler_test_optimization : ['optimization=0'],
         dependencies: [layers_here, cmocka, dependencies_beside.get(folder, []), module_needs.get(name, [])])

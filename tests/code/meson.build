@@ -4,11 +4,11 @@ code_module_options = {'include_directories': public_include, 'name_prefix': '',
 receipt_contract = custom_target('receipt_contract', input: 'receipt.contract', output: ['receipt.h', 'receipt.c'],
   command: [engset_command, 'contract', '-o', '@OUTDIR@', '@INPUT@'])
 foreach version : ['1', '2', '3', '10']
-  code_modules += shared_module('shop_' + version, 'shop.c', receipt_contract, c_args: consumer_cflags + ('-DVERSION=' + version),
+  code_modules += shared_module('shop_' + version, 'shop.c', receipt_contract, c_args: test_args + ('-DVERSION=' + version),
     link_args: module_link_args, kwargs: code_module_options)
 endforeach
 # Its file has another name than its soname, so that only a release folder has it.
-odd_library = shared_module('odd_foreign', 'odd.c', c_args: consumer_cflags + '-DODD_foreign',
+odd_library = shared_module('odd_foreign', 'odd.c', c_args: test_args + '-DODD_foreign',
   link_args: module_link_args + '-Wl,-soname,libodd.so', kwargs: code_module_options)
 code_modules += odd_library
 odd_link_args = {
@@ -17,12 +17,12 @@ odd_link_args = {
   'library': module_link_args + odd_library.full_path(), # by its path, so that the module gets no RUNPATH
 }
 foreach name : ['constructor', 'symbol', 'library', 'flags', 'other', 'lacks', 'one_way', 'size', 'fields', 'states', 'stays', 'unique', 'local']
-  code_modules += shared_module('odd_' + name, 'odd.c', c_args: consumer_cflags + ('-DODD_' + name),
+  code_modules += shared_module('odd_' + name, 'odd.c', c_args: test_args + ('-DODD_' + name),
     link_args: odd_link_args.get(name, module_link_args),
     link_depends: odd_library, kwargs: code_module_options)
 endforeach
 
-code_args = consumer_cflags + ['-DMODULES="@0@"'.format(meson.current_build_dir()), '-DSAMPLES="@0@"'.format(meson.current_source_dir())]
+code_args = test_args + ['-DMODULES="@0@"'.format(meson.current_build_dir()), '-DSAMPLES="@0@"'.format(meson.current_source_dir())]
 code_more_sources = {'builtin': ['shop.c', receipt_contract], 'trial': receipt_contract}
 code_programs = {}
 foreach name : ['upgrade', 'load', 'trial', 'record', 'builtin']

@@ -12,9 +12,16 @@ foreach name, place : {'tcp': '../compile/contract', 'desk': '../compile/contrac
   written += custom_target('written_' + name, input: place / name + '.contract', output: [name + '.h', name + '.c'],
     command: [engset_command, 'contract', '-o', '@OUTDIR@', '@INPUT@'])
 endforeach
+written_include = include_directories('../compile/contract', '.')
+written_library = static_library('written', written, include_directories: [written_include, public_include], c_args: test_args,
+  override_options: ['optimization=0'])
+written_headers = []
+foreach pair : written
+  written_headers += pair[0]
+endforeach
 foreach name : ['written', 'interface', 'releases', 'mistakes', 'nodes']
   module_tests += name
-  module_needs += {name: declare_dependency(sources: written, include_directories: include_directories('../compile/contract', '.'))}
+  module_needs += {name: declare_dependency(sources: written_headers, link_whole: written_library, include_directories: written_include)}
 endforeach
 
 subdir('examples')

@@ -28,4 +28,5 @@ contract_files = files(
 )
 contract_include = include_directories('..')
 contract_dep = declare_dependency(include_directories: contract_include,
-  link_with: static_library('contract', contract_files, include_directories: contract_include, build_by_default: false))
+  link_with: static_library('contract', contract_files, include_directories: contract_include, override_options: cold_options,
+    build_by_default: false))
