@@ -75,11 +75,18 @@ if has_fuzzer
   is_long = get_option('rounds') == 1
   fuzz_script = find_program('fuzz.sh')
   patch_program = find_program('patch', required: false)
+  # No fuzzer links these folders and files of src/dist. A fuzzer that comes to need one gets no coverage of it while it stands here.
+  not_fuzzed = ['discover', 'global', 'pg', 'appmon.c', 'confine.c', 'cookie.c', 'dashboard.c', 'dictionary.c', 'format.c', 'inside.c', 'inspect.c',
+    'join.c', 'mapper.c', 'node.c', 'observer.c', 'outside.c', 'ready.c', 'registrar.c', 'spawn_link.c', 'statistics.c', 'user.c']
   covered_libraries = []
   foreach modules : [['link', 'dist'], ['term']]
     sources = []
     foreach module : modules
-      sources += module_files[module]
+      foreach source : module_files[module]
+        if fs.name(source) not in not_fuzzed and fs.name(fs.parent(source)) not in not_fuzzed
+          sources += source
+        endif
+      endforeach
     endforeach
     covered_libraries += static_library('covered_' + modules[0], sources, include_directories: [public_include, source_include],
       dependencies: threads, c_args: [covered, '-DESI_RUNTIME'], build_by_default: false)
