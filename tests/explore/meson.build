@@ -59,6 +59,8 @@ if (not get_option('tests').disabled() and not get_option('house').disabled() an
   explorer_library = static_library('explorer', 'hooks.c', 'memory.c', 'report.c', 'search.c', 'world.c',
     include_directories: [public_include, source_include, test_support_include],
     c_args: ['-fno-builtin', '-O2'], build_by_default: false)
+  stage = static_library('stage', 'stage.c', include_directories: [public_include, source_include, test_support_include],
+    c_args: explore_args, dependencies: threads, build_by_default: false).extract_objects('stage.c')
   explore_stand_ins = ['malloc', 'calloc', 'realloc', 'free', 'aligned_alloc', 'mmap', 'mmap64', 'munmap', 'madvise', 'memcpy', 'memmove', 'memset',
     'pthread_mutex_lock', 'pthread_mutex_trylock', 'pthread_mutex_unlock',
     'pthread_spin_lock', 'pthread_spin_trylock', 'pthread_spin_unlock', 'syscall', 'pause', 'clock_gettime']
@@ -67,7 +69,7 @@ if (not get_option('tests').disabled() and not get_option('house').disabled() an
     foreach function : explore_stand_ins + stand_ins
       wraps += '-Wl,--wrap=' + function
     endforeach
-    program = executable('explore_' + name, name + '.c', 'stage.c',
+    program = executable('explore_' + name, name + '.c', objects: stage,
       include_directories: [public_include, source_include, test_support_include],
       c_args: explore_args, link_args: wraps, link_whole: explorer_library, link_with: explored_library, dependencies: threads)
     # Three seconds for each script would be half a minute here. The long run gives all the same time.
@@ -78,7 +80,7 @@ if (not get_option('tests').disabled() and not get_option('house').disabled() an
       faulty = custom_target(fault, input: ['../../src' / file, 'bugs' / fault + '.patch'], output: fault + (is_header ? '.h' : '.c'),
         command: [patch, '--silent', '--output=@OUTPUT@', '@INPUT0@', '@INPUT1@'])
       faulty_program = executable('explore_' + fault, is_header ? [name + '.c', 'stage.c'] : [], faulty,
-        objects: is_header ? [] : program.extract_objects(name + '.c', 'stage.c'),
+        objects: is_header ? [] : [program.extract_objects(name + '.c'), stage],
         include_directories: [public_include, source_include], build_by_default: false,
         c_args: [explore_args, is_header ? ['-include', faulty.full_path()] : []], link_args: wraps,
         link_whole: explorer_library, link_with: explored_library, dependencies: threads)
