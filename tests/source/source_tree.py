@@ -48,6 +48,8 @@ def have(*programs):
 
 def run(*command, **options):
     """Runs it; (status, what it said)."""
+    if str(command[0]).startswith('clang'):  # with large pages for malloc() it takes a seventh less time
+        options.setdefault('env', dict(os.environ, GLIBC_TUNABLES='glibc.malloc.hugetlb=1'))
     done = subprocess.run([str(word) for word in command], stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                           text=True, errors='replace', **options)
     return done.returncode, done.stdout
