@@ -12,8 +12,8 @@
 #   check    gcc; the tests of what processes and       build/check
 #            modules do, after a change of a line
 #
-# Without a BUILD: all but `check`, whose tests the others run too. While one build is tested, the next one is compiled
-# with what the tests leave of the processor.
+# Without a BUILD: all but `check`, whose tests the others run too. The later builds are compiled with what the first
+# build and the tests leave of the processor.
 # ES_TEST_ROUNDS=N  runs 1/N of the repetitions that the cases name (100; 1 is the long run).
 # build/cases.tsv   tells afterwards which semantic case was proved by which test in which build; a case that no
 #                   test proved counts as a failure (scripts/cases-missing).
@@ -56,6 +56,15 @@ if [ -f /etc/debian_version ] && [ -n "$(gcc -print-multiarch)" ]; then
     library_folder=(-Dlibdir="lib/$(gcc -print-multiarch)")
 fi
 
+# Of the debug information, reports need the lines alone.
+lines='-g1 -gno-column-info'
+
+# lld links a test in a fifth less time if it starts no threads, merges no strings and computes no build ID.
+lld_args=
+if command -v ld.lld >/dev/null; then
+    lld_args='-fuse-ld=lld -Wl,--threads=1,-O0,--build-id=none' # Meson's checks link without CC_LD
+fi
+
 configure() { # BUILD OPTION...
     local build=$1
     shift
@@ -82,10 +91,10 @@ describe() { # BUILD
     case $build in
         gcc)
             options=("${library_folder[@]}" -Drounds="$rounds" -Dtests=enabled -Dhouse=enabled
-                '-Dc_args=-g1 -fno-var-tracking') ;;
+                "-Dc_args=$lines -fno-var-tracking") ;;
         clang)
             compiler=clang
-            options+=(-Dtests=enabled -Dexamples=disabled -Dc_args=-g1)
+            options+=(-Dtests=enabled -Dexamples=disabled "-Dc_args=$lines")
             targets=(compiler_tests)
             for suite in compiler source; do select+=(--suite "$suite"); done
             if [ "$rounds" = 1 ]; then
@@ -96,12 +105,13 @@ describe() { # BUILD
             compiler=clang
             options+=(-Dtests=enabled -Dexamples=disabled '-Db_sanitize=address,undefined' -Db_lundef=false -Doptimization=1
                 # NULL + 0 is left to pass.
-                '-Dc_args=-g1 -fno-sanitize-recover=undefined -fsanitize-recover=pointer-overflow'
+                "-Dc_args=$lines -fno-sanitize-recover=undefined -fsanitize-recover=pointer-overflow"
                 # Hundreds of programs link faster without a copy of the sanitizer in each.
-                "-Dc_link_args=-shared-libasan -Wl,-rpath,$(clang -print-runtime-dir)") ;;
+                "-Dc_link_args=-shared-libasan -Wl,-rpath,$(clang -print-runtime-dir) $lld_args") ;;
         tsan)
             compiler=clang
-            options+=(-Dtests=enabled -Dexamples=disabled -Db_sanitize=thread -Db_lundef=false -Dc_args=-g1)
+            options+=(-Dtests=enabled -Dexamples=disabled -Db_sanitize=thread -Db_lundef=false "-Dc_args=$lines"
+                "-Dc_link_args=$lld_args")
             select=(--suite threads) targets=(thread_tests) wrap=("${plain_addresses[@]}") ;;
         minimal)
             write_program
@@ -129,7 +139,7 @@ make_build() { # BUILD
     rm -rf "build/log/$build.broken" "build/log/$build.cases" "build/$build/meson-logs/testlog.json" \
         "build/$build/meson-logs/"*-surroundings.json
     printf '%s\n' "$label" >"build/log/$build.label"
-    if [ $compiler = clang ] && command -v ld.lld >/dev/null; then
+    if [ $compiler = clang ] && [ -n "$lld_args" ]; then
         export CC_LD=lld
     else
         unset CC_LD
@@ -162,24 +172,31 @@ test_build() { # BUILD
 for name in "${builds[@]}"; do
     describe "$name" # an unknown name ends the run here
 done
-printf '== %s: build\n' "${builds[0]}"
-(make_build "${builds[0]}") # its environment is not that of the tests
-compiling=
+# All builds but the first are compiled in the background, one after the other. Each writes a line to the pipe when it is made.
+rm -f build/.made
+mkfifo build/.made
+set -m # a process group of its own, so that it can be ended as a whole
+(
+    renice -n 19 "$BASHPID" >/dev/null
+    for name in "${builds[@]:1}"; do
+        (make_build "$name")
+        echo "$name"
+    done
+) >build/.made &
+set +m
+compiling=$!
 trap '[ -z "$compiling" ] || kill -- "-$compiling" 2>/dev/null' EXIT
 trap 'exit 130' INT TERM
+exec 8<build/.made
 for ((i = 0; i < ${#builds[@]}; i++)); do
-    next=${builds[i + 1]:-}
-    if [ -n "$next" ]; then
-        set -m # a process group of its own, so that it can be ended as a whole
-        (renice -n 19 "$BASHPID" >/dev/null; make_build "$next") &
-        set +m
-        compiling=$!
+    printf '== %s: build\n' "${builds[i]}"
+    if [ "$i" = 0 ]; then
+        (make_build "${builds[0]}") # its environment is not that of the tests
+    elif ! read -r -u 8; then
+        echo "scripts/test.sh ${builds[i]}" >"build/log/${builds[i]}.broken"
     fi
     test_build "${builds[i]}"
-    if [ -n "$next" ]; then
-        printf '== %s: build\n' "$next"
-        wait "$compiling"
-        compiling=
-    fi
 done
+wait "$compiling"
+compiling=
 scripts/test-results "${builds[@]}"
