@@ -27,6 +27,7 @@ void __tsan_init(void)
 void __tsan_func_entry(void *pc)
 {
     (void)pc;
+    world_touch_stack();
 }
 void __tsan_func_exit(void)
 {

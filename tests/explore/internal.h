@@ -81,6 +81,8 @@ bool may_be_late(int thread); /* once a run: else who sleeps with a deadline wou
 /* ------------------------------------------------------------ memory.c */
 
 void memory_reset(bool is_weak);
+void memory_keep(void);  /* for a mark: world_keep() of all that is not kept when it changes */
+void memory_go_on(void); /* the run goes on from a mark */
 bool memory_is_weak(void);
 uint64_t memory_load(uintptr_t at, int size, int order);
 void memory_store(uintptr_t at, int size, uint64_t value, int order);

@@ -25,6 +25,7 @@ struct value {
 struct object {
     uintptr_t at;
     uint32_t run;
+    uint64_t stretch; /* in which it was last kept */
     uint16_t index;
     uint8_t count, last_seq_cst; /* values; the index of the last one that was stored so */
     int8_t owner;                /* of a lock */
@@ -44,9 +45,10 @@ enum access_kind { PLAIN_READ, PLAIN_WRITE, ATOMIC_READ, ATOMIC_WRITE, ACCESS_KI
 
 struct word {
     uintptr_t at;
-    uint32_t run;
-    uint8_t users;  /* threads that touched it, a bit each */
-    bool is_atomic; /* there are objects in it */
+    uint64_t stretch; /* in which it was made or last kept */
+    uint16_t slot;    /* in `word_of` */
+    uint8_t users;    /* threads that touched it, a bit each */
+    bool is_atomic;   /* there are objects in it */
     struct access by[EXPLORE_THREADS][ACCESS_KINDS];
     uintptr_t pc[EXPLORE_THREADS]; /* of the last plain one */
 };
@@ -54,10 +56,12 @@ struct word {
 static struct {
     uint32_t run;
     bool is_weak;
-    int object_count;
+    uint64_t stretch; /* counts the parts of runs between marks: the journal needs one copy in each */
     struct object objects[TABLE];
-    struct word words[WORDS];
-    int word_count;
+    struct word words[WORDS / 2];
+    uint16_t word_of[WORDS]; /* a hash table. A slot is in use if its word is, and names the slot */
+    /* From here on memory_keep() copies all. */
+    int object_count, word_count;
     struct view of[EXPLORE_THREADS];
     struct view acquired[EXPLORE_THREADS]; /* by relaxed loads: an acquire fence joins it */
     struct view fenced[EXPLORE_THREADS];   /* at the last release fence */
@@ -94,6 +98,16 @@ void memory_reset(bool is_weak)
     __real_memset(m->sleeper, 0, sizeof m->sleeper);
     for (int i = 0; i < EXPLORE_THREADS; i++)
         m->of[i].clock[i] = 1;
+}
+
+void memory_keep(void)
+{
+    world_keep(&m->object_count, (size_t)((char *)(m + 1) - (char *)&m->object_count));
+}
+
+void memory_go_on(void)
+{
+    m->stretch++;
 }
 
 bool memory_is_weak(void)
@@ -141,9 +155,16 @@ static void tick(int thread)
 
 static uint64_t bits_at(uintptr_t at, int size)
 {
-    uint64_t bits = 0;
-    __real_memcpy(&bits, (void *)at, (size_t)size);
-    return bits;
+    switch (size) {
+    case 1:
+        return *(uint8_t *)at;
+    case 2:
+        return *(uint16_t *)at;
+    case 4:
+        return *(uint32_t *)at;
+    default:
+        return *(uint64_t *)at;
+    }
 }
 
 static void write_bits(uintptr_t at, int size, uint64_t bits)
@@ -161,9 +182,19 @@ static struct object *find_object(uintptr_t at)
     return object;
 }
 
+static void object_keep(struct object *object)
+{
+    if (object->stretch == m->stretch)
+        return;
+    size_t count = object->run == m->run ? object->count : 0;
+    world_keep(object, offsetof(struct object, values) + count * sizeof *object->values);
+    object->stretch = m->stretch;
+}
+
 static struct object *object_at(uintptr_t at)
 {
     struct object *object = find_object(at);
+    object_keep(object);
     if (object->run == m->run)
         return object;
     if (m->object_count == OBJECTS)
@@ -251,18 +282,24 @@ static void put(int thread, struct object *object, int size, uint64_t bits, int 
 
 static struct word *word_at(uintptr_t at)
 {
-    struct word *word = &m->words[(at / 8 * 0x9e3779b97f4a7c15u) >> 49];
-    while (word->run == m->run && word->at != at)
-        word = word == &m->words[WORDS - 1] ? m->words : word + 1;
-    if (word->run == m->run)
-        return word;
-    if (++m->word_count == WORDS / 2)
+    uint16_t slot = (uint16_t)((at / 8 * 0x9e3779b97f4a7c15u) >> 49);
+    for (; m->word_of[slot] < m->word_count; slot = (slot + 1) % WORDS) {
+        struct word *word = &m->words[m->word_of[slot]];
+        if (word->slot != slot)
+            break;
+        if (word->at == at)
+            return word;
+    }
+    if (m->word_count == WORDS / 2)
         violation("a run touches more words than are provided for");
+    m->word_of[slot] = (uint16_t)m->word_count;
+    struct word *word = &m->words[m->word_count++];
     word->at = at;
-    word->run = m->run;
-    __real_memset(word->by, 0, sizeof word->by);
+    word->stretch = m->stretch;
+    word->slot = slot;
     word->users = 0;
     word->is_atomic = false;
+    __real_memset(word->by, 0, sizeof word->by);
     return word;
 }
 
@@ -274,8 +311,9 @@ static bool clash(enum access_kind a, enum access_kind b)
 
 static void look_for_race(int thread, struct word *word, enum access_kind kind, uint8_t bytes, uintptr_t pc)
 {
+    unsigned others = word->users & ~(1u << thread);
     for (int other = 0; other < EXPLORE_THREADS; other++)
-        for (int their = 0; other != thread && their < ACCESS_KINDS; their++) {
+        for (int their = 0; (others >> other & 1) && their < ACCESS_KINDS; their++) {
             struct access *access = &word->by[other][their];
             if ((access->bytes & bytes) && access->clock > m->of[thread].clock[other] &&
                 clash(kind, (enum access_kind)their))
@@ -294,8 +332,10 @@ static void forget_values(uintptr_t word, uint8_t bytes)
 {
     for (unsigned i = 0; i < 8; i++) {
         struct object *object = find_object(word + i);
-        if ((bytes >> i & 1) && object->run == m->run && object->owner == NOBODY)
+        if ((bytes >> i & 1) && object->run == m->run && object->owner == NOBODY) {
+            object_keep(object);
             object->count = 0;
+        }
     }
 }
 
@@ -306,6 +346,9 @@ static void note_word(int thread, uintptr_t at, enum access_kind kind, uint8_t b
     uint32_t now = m->of[thread].clock[thread];
     if (mine->clock == now && (mine->bytes & bytes) == bytes)
         return;
+    if (word->stretch != m->stretch)
+        world_keep(word, sizeof *word);
+    word->stretch = m->stretch;
     word->is_atomic = word->is_atomic || kind >= ATOMIC_READ;
     if (m->is_weak && word->is_atomic && kind == PLAIN_WRITE)
         forget_values(at, bytes);

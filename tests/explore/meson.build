@@ -72,8 +72,8 @@ if (not get_option('tests').disabled() and not get_option('house').disabled() an
     program = executable('explore_' + name, name + '.c', objects: stage,
       include_directories: [public_include, source_include, test_support_include],
       c_args: explore_args, link_args: wraps, link_whole: explorer_library, link_with: explored_library, dependencies: threads)
-    # Three seconds for each script would be half a minute here. The long run gives all the same time.
-    time = name in ['chan', 'par'] and get_option('rounds') > 1 ? ['--seconds', '1'] : []
+    # Two seconds for each script would be half a minute here. The long run gives all the same time.
+    time = name in ['chan', 'par'] and get_option('rounds') > 1 ? ['--seconds', '0.55'] : []
     test('explore/' + name, program, args: time, suite: 'explore', env: test_env, timeout: 2 * test_timeout)
     foreach fault, file : patch.found() ? explored_bugs.get(name, {}) : {}
       is_header = file.endswith('.h')

@@ -9,7 +9,7 @@
 #include "internal.h"
 #include "rounds.h"
 
-enum { SHORT_SECONDS = 3, LONG_SECONDS = 200, PREEMPTIONS_MAX = 6 };
+enum { SHORT_SECONDS = 2, LONG_SECONDS = 200, PREEMPTIONS_MAX = 6, BRIEF_PART = 32, MUST_FIND_TIMES = 2 };
 
 static struct {
     const char *program;
@@ -198,6 +198,19 @@ static bool try_script(const struct plan *plan)
     exit(2);
 }
 
+/* Tries all scripts, or number `only`. Gives whether something was found. */
+static bool try_scripts(const struct explore_script *scripts, int count, int only, const struct plan *plan)
+{
+    bool is_found = false;
+    for (int i = 0; i < count && !(is_found && now.must_find); i++) {
+        now.script = &scripts[i];
+        now.number = i;
+        if (only < 0 || only == i)
+            is_found |= try_script(plan);
+    }
+    return is_found;
+}
+
 /* ------------------------------------------------------------ options */
 
 static const char usage[] =
@@ -223,7 +236,7 @@ static int number(const char *text)
 int explore_main(int argc, char **argv, const struct explore_script *scripts, int count)
 {
     struct plan plan = {.preemptions = FOR_EVER, .seconds = rounds(100) > 1 ? LONG_SECONDS : SHORT_SECONDS};
-    int only = -1, found = 0;
+    int only = -1;
     now.program = argv[0];
     for (int i = 1; i < argc; i++) {
         const char *option = argv[i], *value = i + 1 < argc ? argv[i + 1] : NULL;
@@ -236,7 +249,7 @@ int explore_main(int argc, char **argv, const struct explore_script *scripts, in
         else if (!strcmp(option, "--preemptions") && ++i)
             plan.preemptions = number(value);
         else if (!strcmp(option, "--seconds") && ++i)
-            plan.seconds = number(value);
+            plan.seconds = value ? atof(value) : 0;
         else if (!strcmp(option, "--script") && ++i)
             only = number(value);
         else if (!strcmp(option, "--replay") && ++i)
@@ -245,13 +258,11 @@ int explore_main(int argc, char **argv, const struct explore_script *scripts, in
             return printf(usage, argv[0]), strcmp(option, "--help") != 0;
     }
     now.is_weak = plan.is_weak;
-    for (int i = 0; i < count; i++) {
-        now.script = &scripts[i];
-        now.number = i;
-        if (only < 0 || only == i)
-            found += try_script(&plan);
-        if (found && now.must_find)
-            return 0;
-    }
-    return now.must_find || found > 0;
+    if (!now.must_find)
+        return try_scripts(scripts, count, only, &plan);
+    /* One script shows the bug, mostly at once. The scripts before it must not use up their time first. */
+    struct plan brief = plan;
+    brief.seconds /= BRIEF_PART;
+    plan.seconds *= MUST_FIND_TIMES;
+    return !try_scripts(scripts, count, only, &brief) && !try_scripts(scripts, count, only, &plan);
 }

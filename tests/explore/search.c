@@ -7,7 +7,10 @@
  * source sets: Abdulla, Aronis, Jonsson, Sagonas, POPL 2014); and a thread whose step was tried at a node sleeps below it until something runs
  * that does not commute with that step (sleep sets: Godefroid 1996). reduction.c tries whether anything is lost by that.
  *
- * With a bound on preemptions there is no such reduction: every order with at most that many switches away from a thread that could go on. */
+ * With a bound on preemptions there is no such reduction: every order with at most that many switches away from a thread that could go on.
+ *
+ * Most steps of a run are those of the run before. A run leaves marks (world.c) while it repeats them, and the next one begins at the last mark
+ * before its first new step. */
 #include "internal.h"
 
 #include <errno.h>
@@ -20,7 +23,8 @@
 #include "platform/context.h"
 #include "world.h"
 
-enum { OBJECTS = 2048 };
+/* A mark takes about as long as STEPS_PER_MARK steps. Reading the clock is a system call. */
+enum { OBJECTS = 2048, STEPS_PER_MARK = 16, RUNS_PER_CLOCK = 16 };
 
 /* How far a thread, or whoever changed an object, knows each thread's steps: by what does not commute. Not memory.c's views. */
 struct clock {
@@ -43,24 +47,30 @@ struct touched {
     struct clock changed, used; /* behind its last change; behind all uses */
 };
 
-enum outcome { COMPLETE, REDUNDANT };
+enum outcome { COMPLETE, REDUNDANT, WANTS_MARK };
 
 static struct {
     const struct explore_script *script;
     struct plan plan;
     struct node nodes[STEPS_MAX + 1];
-    int depth;   /* steps of this run */
-    int planned; /* so many of its choices are made already */
-    int longest;
+    int planned; /* so many choices of this run are made already */
     int running; /* a logical thread, or NOBODY */
-    int last;    /* who ran the last step */
     uint32_t run;
-    struct op next[EXPLORE_THREADS];
-    void *sp[EXPLORE_THREADS], *main_sp;
-    struct clock knows[EXPLORE_THREADS], all;
+    void *main_sp;
     struct touched objects[OBJECTS];
-    int object_count;
+    struct {
+        int depth;
+        struct world_mark world;
+    } marks[STEPS_MAX / STEPS_PER_MARK + 1];
+    int mark_count;
     enum outcome outcome;
+    /* From here on search_keep() copies all. */
+    int depth; /* steps of this run */
+    int last;  /* who ran the last step */
+    struct op next[EXPLORE_THREADS];
+    void *sp[EXPLORE_THREADS];
+    struct clock knows[EXPLORE_THREADS], all;
+    int object_count;
 } * x;
 
 __attribute__((constructor(102))) static void search_open(void)
@@ -120,6 +130,7 @@ static struct touched *touched_at(uintptr_t at)
     struct touched *object = &x->objects[(at * 0x9e3779b97f4a7c15u) >> 53];
     while (object->run == x->run && object->at != at)
         object = object == &x->objects[OBJECTS - 1] ? x->objects : object + 1;
+    world_keep(object, sizeof *object);
     if (object->run == x->run)
         return object;
     if (++x->object_count == OBJECTS)
@@ -136,9 +147,8 @@ static void learn(struct clock *clock, const struct clock *from)
 }
 
 /* The step that was chosen at `depth` is run now. */
-static void note_step(struct node *node, int thread, const struct op *op)
+static void note_step(struct node *node, int thread, const struct op *op, struct touched *object)
 {
-    struct touched *object = touched_at(op->at);
     struct clock *clock = &x->knows[thread];
     learn(clock, only_looks(op) ? &object->changed : &object->used);
     learn(clock, &x->all);
@@ -209,6 +219,16 @@ static void try_before(int step, int thread, const struct op *next)
         node->to_try |= (uint8_t)(1u << thread);
     else
         node->to_try |= can ? can & -can : node->enabled;
+}
+
+/* Does `thread` know of all steps that do not commute with `next`? That is so for most steps. */
+static bool knows_of_all(int thread, const struct op *next, const struct touched *object)
+{
+    const struct clock *clock = only_looks(next) ? &object->changed : &object->used;
+    bool knows = next->kind != OP_BARRIER;
+    for (int i = 0; i < EXPLORE_THREADS; i++)
+        knows &= clock->steps[i] <= x->knows[thread].steps[i] && x->all.steps[i] <= x->knows[thread].steps[i];
+    return knows;
 }
 
 /* `thread` does `next` now: with which steps could it have changed places? Of each other thread's the last that it does not know of. */
@@ -383,9 +403,11 @@ static int next_thread(void)
         follow_schedule(node);
     if (!(enabled >> node->chosen & 1))
         violation("the same choices led to another state: something got in from outside");
-    if (x->depth + 1 >= x->planned && !is_bounded())
-        note_races(node->chosen, &x->next[node->chosen]);
-    note_step(node, node->chosen, &x->next[node->chosen]);
+    const struct op *op = &x->next[node->chosen];
+    struct touched *object = touched_at(op->at);
+    if (x->depth + 1 >= x->planned && !is_bounded() && !knows_of_all(node->chosen, op, object))
+        note_races(node->chosen, op);
+    note_step(node, node->chosen, op, object);
     x->depth++;
     x->last = node->next[node->chosen].kind == OP_BEGIN ? NOBODY : node->chosen;
     return node->chosen;
@@ -397,11 +419,20 @@ static void switch_to(int thread)
     if (from == thread)
         return;
     int error = errno;
+    world_touch_stack();
     world_save_locals(from);
     world_load_locals(thread);
     x->running = thread;
-    esi_context_switch(from == NOBODY ? &x->main_sp : &x->sp[from], x->sp[thread]);
+    esi_context_switch(from == NOBODY ? &x->main_sp : &x->sp[from],
+                       thread == NOBODY ? x->main_sp : x->sp[thread]);
     errno = error;
+}
+
+/* Only a step that is planned can have a mark before it: the run does not end there. */
+static bool wants_mark(void)
+{
+    return x->depth < x->planned && x->depth >= x->marks[x->mark_count - 1].depth + STEPS_PER_MARK &&
+           world_may_mark();
 }
 
 void point(struct op op)
@@ -409,7 +440,7 @@ void point(struct op op)
     if (!x || x->running == NOBODY)
         return;
     x->next[x->running] = op;
-    switch_to(next_thread());
+    switch_to(wants_mark() ? NOBODY : next_thread());
 }
 
 int choose_value(int count)
@@ -421,8 +452,7 @@ int choose_value(int count)
 
 ES_NORETURN void explore_stop(void)
 {
-    x->next[x->running] = (struct op){.kind = OP_NONE};
-    switch_to(next_thread());
+    point((struct op){.kind = OP_NONE});
     __builtin_unreachable();
 }
 
@@ -432,10 +462,22 @@ static void **thread_main(void *number)
     explore_stop();
 }
 
-static void run(void)
+static void search_keep(void)
+{
+    world_keep(&x->depth, (size_t)((char *)(x + 1) - (char *)&x->depth));
+    memory_keep();
+}
+
+static void add_mark(void)
+{
+    x->marks[x->mark_count].depth = x->depth;
+    x->marks[x->mark_count++].world = world_mark(search_keep);
+}
+
+/* Makes the state before the first step, and the first mark. */
+static void begin_search(void)
 {
     world_restore();
-
     memory_reset(x->plan.is_weak);
     x->depth = x->object_count = 0;
     x->last = NOBODY;
@@ -445,9 +487,26 @@ static void run(void)
     for (int i = 0; i < EXPLORE_THREADS; i++) {
         /* Its first step is to begin, on an object of its own. */
         x->next[i] = (struct op){.kind = x->script->threads[i] ? OP_BEGIN : OP_NONE, .at = (uintptr_t)i + 1};
+        world_touch((uintptr_t)world_stack_top(i) - 1, 1);
         x->sp[i] = esi_context_make(world_stack_low(i), world_stack_top(i), thread_main, (void *)(intptr_t)i);
     }
-    switch_to(next_thread());
+    x->mark_count = 0;
+    add_mark();
+}
+
+static void run(void)
+{
+    while (x->mark_count > 1 && x->marks[x->mark_count - 1].depth >= x->planned)
+        x->mark_count--;
+    world_go_back(x->marks[x->mark_count - 1].world);
+    for (;;) {
+        memory_go_on();
+        x->outcome = WANTS_MARK; /* unless leave_run() is called */
+        switch_to(next_thread());
+        if (x->outcome != WANTS_MARK)
+            break;
+        add_mark();
+    }
     world_load_locals(NOBODY);
 }
 
@@ -467,6 +526,7 @@ struct result explore(const struct explore_script *script, const struct plan *pl
     x->plan = *plan;
     x->running = NOBODY;
     x->planned = 0;
+    begin_search();
     do {
         run();
         if (x->outcome == COMPLETE && script->check)
@@ -475,9 +535,10 @@ struct result explore(const struct explore_script *script, const struct plan *pl
         result.redundant += x->outcome == REDUNDANT;
         if (x->depth > result.longest)
             result.longest = x->depth;
-        result.seconds = now() - start;
-        result.is_cut_off = result.seconds > plan->seconds;
+        if ((result.runs + result.redundant) % RUNS_PER_CLOCK == 0)
+            result.is_cut_off = now() - start > plan->seconds;
     } while (!plan->schedule && !result.is_cut_off && plan_next());
+    result.seconds = now() - start;
     x->depth = 0; /* no run */
     world_compare();
     return result;

@@ -2,6 +2,7 @@
 #ifndef TESTS_EXPLORE_WORLD_H
 #define TESTS_EXPLORE_WORLD_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>
@@ -12,6 +13,24 @@ void *world_own(size_t bytes);
 
 /* Somebody is about to write there. */
 void world_touch(uintptr_t at, size_t bytes);
+
+/* The caller's frame is new. The compiler does not tell of most writes to a stack. */
+void world_touch_stack(void);
+
+/* The explorer is about to change these bytes of its own: world_go_back() and world_restore() undo that. */
+void world_keep(void *at, size_t bytes);
+
+/* A state in the middle of a run: a part of the journal. */
+struct world_mark {
+    size_t begin, end;
+};
+
+/* Notes the state, while no logical thread runs. `keep_more` adds to it by world_keep(). */
+bool world_may_mark(void);
+struct world_mark world_mark(void (*keep_more)(void));
+
+/* Brings back the state of `mark`. All later marks are void afterwards. */
+void world_go_back(struct world_mark mark);
 
 void world_set_now_ns(uint64_t now_ns);
 
