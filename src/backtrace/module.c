@@ -88,7 +88,7 @@ static int add_module(struct dl_phdr_info *info, size_t size, void *argument)
     module->phdrs_hash = esi_phdrs_hash(info->dlpi_phdr, info->dlpi_phnum * sizeof(ElfW(Phdr)));
     module->phdr_count = info->dlpi_phnum;
     module->is_lasting = is_executable;
-    copy_cut(module->path, sizeof module->path, is_executable ? "/proc/self/exe" : info->dlpi_name);
+    copy_cut(module->path, sizeof module->path, is_executable ? ESI_MODULE_EXECUTABLE : info->dlpi_name);
     copy_cut(module->name, sizeof module->name,
              is_executable ? program_invocation_short_name : last_part(info->dlpi_name));
     name_after_copy(module);

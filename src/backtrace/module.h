@@ -10,6 +10,8 @@
 #include <stdint.h>
 #include <engset/base.h>
 
+#define ESI_MODULE_EXECUTABLE "/proc/self/exe"
+
 /* Immutable once published; lives until esi_modules_free(). */
 struct esi_module {
     uintptr_t base;              /* the difference between an address in memory and in the file */
@@ -20,7 +22,7 @@ struct esi_module {
     uint8_t kind;    /* for the caller's own use; 0 unless its esi_module_describe sets it */
     bool is_loader;  /* the dynamic loader itself */
     bool is_lasting; /* it is never unloaded, or the table is built again when it is */
-    char path[256];  /* of its file; of the executable: /proc/self/exe */
+    char path[256];  /* of its file; of the executable: ESI_MODULE_EXECUTABLE */
     char name[48];   /* the last part of the path, "libkv.so" */
 };
 

@@ -9,6 +9,7 @@
 #include "backtrace/line.h"
 #include "backtrace/module.h"
 #include "base/alloc.h"
+#include "base/fail.h"
 
 enum { FILES_MAX = 64, LINES_CACHED = 256, LINES_TRIED = 4 };
 
@@ -29,13 +30,15 @@ struct file {
     struct esi_line_tables lines;
     struct esi_line_index line_index;
     bool has_tried_lines;
+    bool lacks_lines; /* the line tables could not be read, perhaps only at that time */
 };
 
 /* The lock guards the variables below. */
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct file files[FILES_MAX];
 static int file_count;
-static unsigned generation; /* esi_modules_generation() when the files were read */
+static bool is_from_earlier_node; /* no address was looked up since esi_symbols_trim() */
+static unsigned generation;       /* esi_modules_generation() when the files were read */
 static struct cached_line {
     uintptr_t pc;
     char file[128];
@@ -141,12 +144,14 @@ static void symbol_find_function(const struct file *file, uint64_t address, stru
 
 /* ---- lines ---- */
 
-static struct esi_bytes take_section(const struct esi_elf *elf, const char *name)
+static struct esi_bytes take_section(struct file *file, const struct esi_elf *elf, const char *name)
 {
     const ElfW(Shdr) *section = esi_elf_section(elf, name);
     struct esi_bytes bytes = {section ? esi_elf_read(elf, section) : NULL, 0};
     if (bytes.data)
         bytes.size = section->sh_size;
+    else if (section)
+        file->lacks_lines = true;
     return bytes;
 }
 
@@ -154,13 +159,15 @@ static void symbol_read_lines(struct file *file, const struct esi_module *module
 {
     struct esi_elf elf;
     file->has_tried_lines = true;
-    if (!esi_elf_open(module, &elf))
+    file->lacks_lines = !esi_elf_open(module, &elf);
+    if (file->lacks_lines)
         return;
-    file->lines.lines = take_section(&elf, ".debug_line");
-    file->lines.line_strings = take_section(&elf, ".debug_line_str");
-    file->lines.strings = take_section(&elf, ".debug_str");
+    file->lines.lines = take_section(file, &elf, ".debug_line");
+    file->lines.line_strings = take_section(file, &elf, ".debug_line_str");
+    file->lines.strings = take_section(file, &elf, ".debug_str");
     esi_elf_close(&elf);
-    (void)esi_line_index_build(&file->lines, &file->line_index); /* without memory there are no lines */
+    if (!esi_line_index_build(&file->lines, &file->line_index))
+        file->lacks_lines = true;
 }
 
 /* Returns the slot of `pc`, or the one to use for it: its own, or a free one close behind. */
@@ -193,17 +200,36 @@ static void symbol_find_line(struct file *file, const struct esi_module *module,
 
 /* ---- called by other files ---- */
 
-static void symbol_forget(void)
+enum kept { KEEP_NONE, KEEP_EXECUTABLE, KEEP_ALL };
+
+/* A file that was not read completely is never kept: the next attempt may have the memory or the descriptor. */
+static bool file_is_kept(const struct file *file, enum kept kept)
 {
+    if (file->count == 0 || file->lacks_lines)
+        return false;
+    return kept == KEEP_ALL || (kept == KEEP_EXECUTABLE && strcmp(file->path, ESI_MODULE_EXECUTABLE) == 0);
+}
+
+static void file_fini(struct file *file)
+{
+    esi_free(file->entries);
+    esi_free(file->names);
+    esi_free((void *)(uintptr_t)file->lines.lines.data);
+    esi_free((void *)(uintptr_t)file->lines.line_strings.data);
+    esi_free((void *)(uintptr_t)file->lines.strings.data);
+    esi_free(file->line_index.sequences);
+}
+
+static void symbol_forget(enum kept kept)
+{
+    int count = 0;
     for (int i = 0; i < file_count; i++) {
-        esi_free(files[i].entries);
-        esi_free(files[i].names);
-        esi_free((void *)(uintptr_t)files[i].lines.lines.data);
-        esi_free((void *)(uintptr_t)files[i].lines.line_strings.data);
-        esi_free((void *)(uintptr_t)files[i].lines.strings.data);
-        esi_free(files[i].line_index.sequences);
+        if (file_is_kept(&files[i], kept))
+            files[count++] = files[i];
+        else
+            file_fini(&files[i]);
     }
-    file_count = 0;
+    file_count = count;
     memset(lines_cached, 0, sizeof lines_cached);
 }
 
@@ -216,8 +242,13 @@ void esi_symbol_find(uintptr_t pc, bool wants_line, struct esi_symbol *out)
     memcpy(out->module, module->name, sizeof out->module);
     out->offset = pc - module->base;
     pthread_mutex_lock(&lock);
-    if (generation != esi_modules_generation())
-        symbol_forget();
+    /* A seed decides which allocations of a simulated world fail. So their number must not depend on an
+     * earlier world. */
+    if (is_from_earlier_node && esi_fail_is_armed())
+        symbol_forget(KEEP_NONE);
+    else if (generation != esi_modules_generation())
+        symbol_forget(KEEP_EXECUTABLE);
+    is_from_earlier_node = false;
     generation = esi_modules_generation();
     struct file *file = file_of(module);
     if (file) {
@@ -258,9 +289,17 @@ void esi_symbol_text_and_line(const struct esi_symbol *symbol, uintptr_t pc, str
     esi_text_char(text, ')');
 }
 
+void esi_symbols_trim(void)
+{
+    pthread_mutex_lock(&lock);
+    symbol_forget(KEEP_ALL);
+    is_from_earlier_node = true;
+    pthread_mutex_unlock(&lock);
+}
+
 void esi_symbols_stop(void)
 {
     pthread_mutex_lock(&lock);
-    symbol_forget();
+    symbol_forget(KEEP_NONE);
     pthread_mutex_unlock(&lock);
 }

@@ -33,6 +33,10 @@ void esi_symbol_text(const struct esi_symbol *symbol, uintptr_t pc, struct esi_t
 /* As esi_symbol_text(), and appends " (src/kv.c:41)" if the line is known. */
 void esi_symbol_text_and_line(const struct esi_symbol *symbol, uintptr_t pc, struct esi_text *text);
 
+/* Called when a node stops. Frees the cached tables that are incomplete. The others stay for the next node,
+ * because reading them takes longer than a short simulated world. Any thread. */
+void esi_symbols_trim(void);
+
 /* Frees the cached tables. Any thread. */
 void esi_symbols_stop(void);
 

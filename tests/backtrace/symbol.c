@@ -2,6 +2,7 @@
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <sys/resource.h>
 #include "as_written.h"
 #include "case.h"
 #include "tables.h"
@@ -95,6 +96,48 @@ static void test_cached_lines_are_forgotten_when_a_module_is_unloaded(void **sta
     assert_true(esi_modules_build(NULL));
     esi_symbol_find(here, true, &symbol);
     assert_int_equal(symbol.line, line);
+}
+
+/* Returns the line of `pc`, while no file can be opened. */
+static int line_without_descriptors(uintptr_t pc)
+{
+    struct esi_symbol symbol;
+    struct rlimit before;
+    assert_int_equal(getrlimit(RLIMIT_NOFILE, &before), 0);
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &(struct rlimit){0, before.rlim_max}), 0);
+    esi_symbol_find(pc, true, &symbol);
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &before), 0);
+    return symbol.line;
+}
+
+static void test_complete_tables_of_the_program_are_read_once(void **state)
+{
+    (void)state;
+    struct esi_symbol symbol;
+    uintptr_t here = call_of_this() - 1;
+    int line = __LINE__ - 1;
+    esi_symbols_stop();
+    assert_int_equal(line_without_descriptors(here), 0);
+    esi_symbols_trim();
+    esi_symbol_find(here, true, &symbol);
+    assert_int_equal(symbol.line, line);
+    esi_symbols_trim();
+    assert_int_equal(line_without_descriptors(here), line);
+    dlclose(dlopen("libBrokenLocale.so.1", RTLD_NOW));
+    assert_true(esi_modules_build(NULL));
+    assert_int_equal(line_without_descriptors(here), line);
+}
+
+static void test_an_earlier_node_does_not_change_which_allocation_fails(void **state)
+{
+    (void)state;
+    struct esi_symbol symbol;
+    esi_symbol_find((uintptr_t)&call_of_this, true, &symbol);
+    esi_symbols_trim();
+    esi_fail_after(1);
+    esi_symbol_find((uintptr_t)&call_of_this, true, &symbol);
+    assert_true(esi_fail_stop());
+    esi_symbols_stop();
 }
 
 static void test_without_memory_a_place_has_its_module_alone(void **state)
@@ -236,6 +279,8 @@ int main(void)
         cmocka_unit_test(test_the_first_function_of_a_file_has_a_name_too),
         cmocka_unit_test(test_a_function_of_an_unloaded_module_still_has_its_name),
         cmocka_unit_test(test_cached_lines_are_forgotten_when_a_module_is_unloaded),
+        cmocka_unit_test(test_complete_tables_of_the_program_are_read_once),
+        cmocka_unit_test(test_an_earlier_node_does_not_change_which_allocation_fails),
         cmocka_unit_test(test_without_memory_a_place_has_its_module_alone),
         cmocka_unit_test(test_a_damaged_line_table_is_read_within_its_bytes),
         cmocka_unit_test(test_each_part_of_a_place_is_shown_if_it_is_known),

@@ -613,6 +613,6 @@ void esi_fault_stop(void)
     struct sigaction after = kill_action_of_after();
     sigaction(esi_fault_kill_signal(), &after, NULL);
     esi_panic_hook = NULL;
-    esi_symbols_stop();
+    esi_symbols_trim();
     esi_module_kinds_stop();
 }
