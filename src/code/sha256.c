@@ -32,23 +32,29 @@ static void sha256_expand(const uint8_t *block, uint32_t w[ROUNDS])
                (rotate(w[i - 2], 17) ^ rotate(w[i - 2], 19) ^ w[i - 2] >> 10);
 }
 
+/* The working variables have the names of FIPS 180-4. They are no array, so that they stay in registers. */
 static void sha256_block(uint32_t state[WORDS], const uint8_t *block)
 {
-    uint32_t w[ROUNDS], v[WORDS];
+    uint32_t w[ROUNDS];
+    uint32_t a = state[0], b = state[1], c = state[2], d = state[3];
+    uint32_t e = state[4], f = state[5], g = state[6], h = state[7];
     sha256_expand(block, w);
-    memcpy(v, state, sizeof v);
     for (size_t i = 0; i < ROUNDS; i++) {
-        uint32_t first = v[7] + (rotate(v[4], 6) ^ rotate(v[4], 11) ^ rotate(v[4], 25)) +
-                         ((v[4] & v[5]) ^ (~v[4] & v[6])) + constants[i] + w[i];
-        uint32_t second = (rotate(v[0], 2) ^ rotate(v[0], 13) ^ rotate(v[0], 22)) +
-                          ((v[0] & v[1]) ^ (v[0] & v[2]) ^ (v[1] & v[2]));
-        for (size_t k = WORDS - 1; k > 0; k--)
-            v[k] = v[k - 1];
-        v[4] += first;
-        v[0] = first + second;
+        uint32_t first =
+            h + (rotate(e, 6) ^ rotate(e, 11) ^ rotate(e, 25)) + ((e & f) ^ (~e & g)) + constants[i] + w[i];
+        uint32_t second = (rotate(a, 2) ^ rotate(a, 13) ^ rotate(a, 22)) + ((a & b) ^ (a & c) ^ (b & c));
+        h = g;
+        g = f;
+        f = e;
+        e = d + first;
+        d = c;
+        c = b;
+        b = a;
+        a = first + second;
     }
+    const uint32_t sums[WORDS] = {a, b, c, d, e, f, g, h};
     for (size_t i = 0; i < WORDS; i++)
-        state[i] += v[i];
+        state[i] += sums[i];
 }
 
 void esi_sha256(const void *data, size_t size, char out[static ESI_HASH_DIGITS + 1])
