@@ -31,7 +31,7 @@ static void expect_hold(void (*holder)(void), const char *reason)
     EXPECT(UPGRADE("2") == ES_OK && DO(PROMOTE) == ES_OK && DO(PURGE) == ES_EBUSY && is_mapped("1"));
     story_expect(SAYS(reason), said, __FILE__, __LINE__);
     es_send_exit(pid, es_am_kill);
-    EXPECT(SOON(!is_mapped("1")));
+    EXPECT(is_unmapped_soon("1"));
 }
 
 static void forget(void *unused)

@@ -302,7 +302,7 @@ RELEASE_STORY(a_return_address_on_a_stack_holds_the_version, "REL-03")
     EXPECT(ANSWERS(pid, edition, ES_ANY) && UPGRADE("2") == ES_OK && DO(PROMOTE) == ES_OK);
     EXPECT(DO(PURGE) == ES_EBUSY && SAYS("has 1 holders") && ANSWERS(pid, edition, ES_TUPLE(1, 2, ES_NIL)));
     es_send(pid, change);
-    EXPECT(SOON(!is_mapped("1")) && ANSWERS(pid, edition, ES_TUPLE(2, 2, ES_ANY)));
+    EXPECT(is_unmapped_soon("1") && ANSWERS(pid, edition, ES_TUPLE(2, 2, ES_ANY)));
 }
 
 RELEASE_STORY(a_destructor_a_log_handler_and_a_pointer_hold_the_version, "REL-03")

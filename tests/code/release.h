@@ -24,11 +24,29 @@ static inline const char *path_in(const char *version, const char *name)
     return path;
 }
 
+/* Returns the hash of `bytes`, which are the module `built` with `size` bytes. Each world has the same modules,
+ * and with a sanitizer a hash takes longer than most stories. */
+static inline const char *hash_of(const char *built, const char *bytes, size_t size)
+{
+    static struct {
+        char built[64], hash[ESI_HASH_DIGITS + 1];
+        size_t size;
+    } known[32];
+    size_t i = 0;
+    while (i < 31 && known[i].size && (known[i].size != size || strcmp(known[i].built, built) != 0))
+        i++;
+    if (known[i].size != size || strcmp(known[i].built, built) != 0)
+        esi_sha256(bytes, size, known[i].hash);
+    known[i].size = size;
+    snprintf(known[i].built, sizeof known[i].built, "%s", built);
+    return known[i].hash;
+}
+
 /* Copies a module of the build to a version, with `more` zeros at its end, and adds it to the list there. */
 static inline void put_longer(const char *version, const char *name, const char *built, size_t more)
 {
     static char bytes[8 << 20];
-    char from[512], hash[ESI_HASH_DIGITS + 1];
+    char from[512];
     snprintf(from, sizeof from, "%s/%s", MODULES, built);
     (void)mkdir(path_in(version, ""), 0755);
     FILE *in = fopen(from, "r"), *out = fopen(path_in(version, name), "w"),
@@ -37,7 +55,7 @@ static inline void put_longer(const char *version, const char *name, const char 
         abort();
     const size_t size = fread(bytes, 1, sizeof bytes - more, in) + more;
     memset(bytes + size - more, 0, more);
-    esi_sha256(bytes, size, hash);
+    const char *hash = hash_of(built, bytes, size);
     if (fwrite(bytes, 1, size, out) != size || fprintf(sums, "%s  %s\n", hash, name) < 0 || fclose(in) ||
         fclose(out) || fclose(sums))
         abort();
@@ -125,6 +143,18 @@ static inline bool is_mapped(const char *version)
     if (maps)
         (void)fclose(maps);
     return is_there;
+}
+
+/* Waits until that version has left the memory. Reading the mappings takes too long for each millisecond. */
+static inline bool is_unmapped_soon(const char *version)
+{
+    enum { STEP_MS = 10 };
+    for (int waited_ms = 0; waited_ms < STORY_PATIENCE_MS; waited_ms += STEP_MS) {
+        if (!is_mapped(version))
+            return true;
+        es_sleep(STEP_MS);
+    }
+    return false;
 }
 
 static void (*release_body)(void);

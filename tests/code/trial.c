@@ -19,7 +19,7 @@ RELEASE_STORY(the_node_goes_back_at_the_fifth_crash_also_of_temporary_children, 
     crash_a_till();
     EXPECT(SOON(RUNS("1")) && ANSWERS(till, total, ES_TUPLE(3, 0, true)));
     EXPECT(DO(STATUS) == ES_OK && SAYS("refused: it has crashed 5 times") && UPGRADE("2") == ES_EINVAL);
-    EXPECT(SOON(!is_mapped("2")));
+    EXPECT(is_unmapped_soon("2"));
 }
 
 RELEASE_STORY(the_node_goes_back_before_a_supervisor_gives_up, "REL-10")
@@ -197,7 +197,7 @@ SIMULATED_RELEASE_STORY(old_conversations_finish_on_the_old_version_and_new_ones
     es_pid new = es_whereis(till);
     EXPECT(!es_pid_equal(new, proxy) && ANSWERS(new, edition, 2) && ANSWERS(proxy, edition, 2));
     EXPECT(DO(STATUS) == ES_OK && SAYS("proxy of till: callers 1") && DO(PROMOTE) == ES_OK &&
-           SOON(!is_mapped("1")));
+           is_unmapped_soon("1"));
     es_ref ref = es_monitor(proxy);
     es_send_exit(new, es_am_kill);
     EXPECT(got_down(ref, proxy, es_am_killed) &&
@@ -240,7 +240,7 @@ static void is_refused_by_the_proxy(_Atomic int *fault, const char *why)
     begin_proxy((es_release_proxy){.steps = half, .step_calls = 200});
     EXPECT(visit_until_it_ends() == ES_EPROTO && SAYS(why) && RUNS("1") &&
            es_pid_equal(es_whereis(till), old));
-    EXPECT(UPGRADE("2") == ES_EINVAL && SAYS(why) && SOON(!is_mapped("2")));
+    EXPECT(UPGRADE("2") == ES_EINVAL && SAYS(why) && is_unmapped_soon("2"));
 }
 
 RELEASE_STORY(the_proxy_goes_back_for_crashes, "")
