@@ -98,9 +98,8 @@ static const struct {
     {"locked", "DNS:localhost", -1, 30, 0, "sesame"},
 };
 
-static inline int make_certificates(void **state)
+static inline int make_identities_in_folder(bool with_rsa)
 {
-    (void)state;
     snprintf(folder, sizeof folder, "/tmp/engset-tls-XXXXXX");
     if (!mkdtemp(folder))
         return -1;
@@ -109,6 +108,8 @@ static inline int make_certificates(void **state)
     write_pem("ca", &ca, NULL);
     write_pem("other_ca", &other, NULL);
     for (size_t i = 0; i < sizeof identities / sizeof *identities; i++) {
+        if (!with_rsa && strcmp(identities[i].name, "rsa") == 0)
+            continue;
         struct authority one = certify(identities[i].name, identities[i].hosts, identities[i].from_days,
                                        identities[i].to_days, identities[i].is_others ? &other : &ca);
         write_pem(identities[i].name, &one, identities[i].password);
@@ -117,6 +118,19 @@ static inline int make_certificates(void **state)
     forget_authority(&ca);
     forget_authority(&other);
     return 0;
+}
+
+/* All but rsa, whose key takes up to a second. */
+static inline int make_certificates(void **state)
+{
+    (void)state;
+    return make_identities_in_folder(false);
+}
+
+static inline int make_certificates_with_rsa(void **state)
+{
+    (void)state;
+    return make_identities_in_folder(true);
 }
 
 static inline int remove_certificates(void **state)

@@ -864,5 +864,5 @@ int main(void)
         cmocka_unit_test(a_process_needs_no_large_stack),
         cmocka_unit_test(test_outside_a_process_it_is_refused),
     };
-    return cmocka_run_group_tests(tests, make_certificates, remove_certificates);
+    return cmocka_run_group_tests(tests, make_certificates_with_rsa, remove_certificates);
 }
