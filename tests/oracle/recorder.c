@@ -83,8 +83,11 @@ static const char *text_of_atom(es_term term)
 static void name_process(es_term pid, es_term role)
 {
     char name[NAME_SIZE];
+    int earlier = 0; /* they have the lower numbers */
+    for (int i = 0; i < r.process_count; i++)
+        earlier += es_equal(r.processes[i].role, role);
     snprintf(name, sizeof name, "%s", text_of_atom(role));
-    for (int i = 2; has_name(name); i++)
+    for (int i = earlier > 0 ? earlier + 1 : 2; has_name(name); i++)
         snprintf(name, sizeof name, "%s.%d", text_of_atom(role), i);
     add_name(pid, name);
 }
