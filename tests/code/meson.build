@@ -14,7 +14,8 @@ code_modules += odd_library
 odd_link_args = {
   'flags': [],
   'stays': module_link_args + '-Wl,-z,nodelete',
-  'unique': module_link_args + '-Wl,--export-dynamic-symbol=odd_one', # else lld binds it, and the loader never sees it
+  # lld would bind the symbol, and the loader never see it. With this option GNU's linker forgets -Bsymbolic.
+  'unique': module_link_args + (cc.get_linker_id() == 'ld.lld' ? ['-Wl,--export-dynamic-symbol=odd_one'] : []),
   'library': module_link_args + odd_library.full_path(), # by its path, so that the module gets no RUNPATH
 }
 foreach name : ['constructor', 'symbol', 'library', 'flags', 'other', 'lacks', 'one_way', 'size', 'fields', 'states', 'stays', 'unique', 'local']

@@ -9,6 +9,7 @@ import source_tree
 from test_exports import exported
 
 OF_ITS_OWN = 'sweep.c'  # rows that are wrong on purpose
+VARIABLES = {'esi_preempt_edges_left'}  # only functions have rows
 
 
 def rows(root, left_out):
@@ -28,7 +29,7 @@ def rows(root, left_out):
 
 if __name__ == '__main__':
     top, build = source_tree.arguments()
-    shown = exported(build / 'src' / 'libengset.so')
+    shown = exported(build / 'src' / 'libengset.so') - VARIABLES
     tls = build / 'src' / 'tls' / 'libengset-tls.so'
     if tls.exists():
         shown |= exported(tls)
