@@ -48,8 +48,9 @@ if (not get_option('tests').disabled() and not get_option('house').disabled() an
     'door': {'door-order': 'proc/node/outside.c', 'door-keeper': 'proc/node/outside.c'},
   }
   weak_bugs = ['enter-barrier', 'sleep-order']
-  explored_modules = []
-  foreach module : ['base', 'platform', 'term', 'backtrace', 'proc', 'link', 'log', 'port', 'chan']
+  # Of the module port, the programs link only what channels need to wait for a descriptor.
+  explored_modules = files('../../src/port/descriptor.c', '../../src/port/fd.c', '../../src/port/pause.c', '../../src/port/stream_state.c')
+  foreach module : ['base', 'platform', 'term', 'backtrace', 'proc', 'link', 'chan']
     explored_modules += module_files[module]
   endforeach
   explored_library = static_library('explored', explored_modules,
