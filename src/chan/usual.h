@@ -16,7 +16,9 @@
 /* Most values are one or two words, for which a call of memcpy() takes longer than the copy. */
 ESI_USUAL void esi_usual_copy(void *to, const void *from, uint32_t size)
 {
-    if (size - 8 <= 8) {
+    if (__builtin_expect(size == 8, 1)) {
+        memcpy(to, from, 8);
+    } else if (size - 8 <= 8) {
         memcpy(to, from, 8);
         memcpy((char *)to + size - 8, (const char *)from + size - 8, 8);
     } else if (size == 4) {
@@ -64,9 +66,9 @@ ESI_USUAL void esi_usual_enter(struct esi_chooser *chooser, struct esi_chan *cha
     clause->end = end;
     clause->is_waiting = clause->is_usual = true;
     clause->only_looks = false;
+    esi_list_push_back(&chan->waiting[end], &clause->in_waiting);
     if (end == ESI_CHAN_OUT)
         esi_usual_copy(clause->value, value, chan->size);
-    esi_list_push_back(&chan->waiting[end], &clause->in_waiting);
 }
 
 /* As esi_transfer() without a deadline; what is sent has no cargo. `*cargo`: what the received value has.
