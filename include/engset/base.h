@@ -51,6 +51,13 @@
 #define ES_API     __attribute__((visibility("default")))
 #define ES_CHECKED __attribute__((warn_unused_result))
 
+/* Marks a function that is called for each message: the call takes no jump through the table of the loader. */
+#if defined(__GNUC__) && !defined(__clang__)
+#define ESI_OFTEN __attribute__((noplt))
+#else
+#define ESI_OFTEN
+#endif
+
 /* Marks a function that frees its argument number `n`, or gives it away. clang's analyser reads it. */
 #if defined(__clang__)
 #define ESI_TAKES(n) __attribute__((ownership_takes(malloc, n)))

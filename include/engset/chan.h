@@ -55,8 +55,8 @@ struct esi_chan_out;
 enum { ESI_CHAN_IN, ESI_CHAN_OUT, ESI_CHAN_WHOLE };
 
 ES_API void *esi_chan_new(size_t size, int64_t capacity);
-ES_API es_err esi_chan_send(void *chan, const void *value, int64_t timeout_ms);
-ES_API es_err esi_chan_recv(void *chan, void *value, int64_t timeout_ms);
+ES_API ESI_OFTEN es_err esi_chan_send(void *chan, const void *value, int64_t timeout_ms);
+ES_API ESI_OFTEN es_err esi_chan_recv(void *chan, void *value, int64_t timeout_ms);
 ES_API es_err esi_chan_close(void *chan, es_term reason);
 ES_API es_term esi_chan_reason(void *chan);
 ES_API es_err esi_chan_share(void *chan);

@@ -176,9 +176,9 @@ ES_API void esi_talk_new(const struct es_contract *contract, void **client, void
 /* Sends `message`, of the type `sent`, by the step `taken` of the state. Returns the next endpoint; NULL: the
  * conversation is over. Does not wait, and does not tell whether the other side is gone: the next receive
  * does. */
-ES_API void *esi_talk_post(void *endpoint, const struct es_contract_place *place,
-                           const struct es_contract_step *taken, const struct es_contract_message *sent,
-                           void *message);
+ES_API ESI_OFTEN void *esi_talk_post(void *endpoint, const struct es_contract_place *place,
+                                     const struct es_contract_step *taken,
+                                     const struct es_contract_message *sent, void *message);
 
 /* The same by the number of the step. Inline, so that the compiler reads the tables. */
 static inline __attribute__((always_inline)) void *
@@ -194,8 +194,8 @@ enum { ESI_TALK_GONE = 0x10000, ESI_TALK_TIMEOUT, ESI_TALK_NOTHING };
  *   ESI_TALK_GONE     PEER_GONE; `*next` is NULL
  *   ESI_TALK_TIMEOUT  the time of the contract is over
  *   ESI_TALK_NOTHING  `timeout_ms` is over; `*next` is in the same state */
-ES_API unsigned esi_talk_recv(void *endpoint, const struct es_contract_place *place, void *message,
-                              void **next, int64_t timeout_ms);
+ES_API ESI_OFTEN unsigned esi_talk_recv(void *endpoint, const struct es_contract_place *place, void *message,
+                                        void **next, int64_t timeout_ms);
 
 /* Does the other side know the message of this step? A message that it does not know is not sent: by
  * esi_talk_send() it is dropped, if it is optional, and otherwise ends the caller with {protocol, …}. */

@@ -27,6 +27,9 @@
 esi_context_switch:
         .cfi_startproc
         _CET_ENDBR
+        /* These are slow, so they begin first. They store to the red zone, at the place of the layout. */
+        stmxcsr -56(%rsp)
+        fnstcw  -52(%rsp)
         pushq   %rbp
         .cfi_def_cfa_offset 16
         .cfi_offset rbp, -16
@@ -47,8 +50,6 @@ esi_context_switch:
         .cfi_offset r15, -56
         subq    $8, %rsp
         .cfi_def_cfa_offset 64
-        stmxcsr (%rsp)
-        fnstcw  4(%rsp)
         movl    (%rsp), %eax
         movzwl  4(%rsp), %ecx
         movq    %rsp, (%rdi)
