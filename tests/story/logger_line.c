@@ -130,13 +130,29 @@ static void speaks(void)
     close_file();
 }
 
+/* A thread that was joined stays in /proc for a moment, with the kernel's flag for one that exits. */
+static bool is_running(const char *thread)
+{
+    enum { EXITING = 4, FIELDS_BEFORE_FLAGS = 7 };
+    char text[512];
+    snprintf(text, sizeof text, "/proc/self/task/%s/stat", thread);
+    FILE *file = fopen(text, "re");
+    const char *at = file && fgets(text, sizeof text, file) ? strrchr(text, ')') : NULL;
+    if (file)
+        (void)fclose(file);
+    for (int i = 0; at && i < FIELDS_BEFORE_FLAGS; i++)
+        at = strchr(at + 1, ' ');
+    return at && !(strtoul(at, NULL, 10) & EXITING);
+}
+
 static int threads_now(void)
 {
     int count = 0;
     DIR *folder = opendir("/proc/self/task");
-    while (folder && readdir(folder))
-        count++;
+    for (const struct dirent *entry; folder && (entry = readdir(folder));)
+        count += entry->d_name[0] != '.' && is_running(entry->d_name);
     closedir(folder);
+    assert_true(count > 0);
     return count;
 }
 
