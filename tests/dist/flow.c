@@ -53,6 +53,29 @@ SIMULATED_STORY(a_sender_goes_on_when_its_busy_connection_ends, "DST-16")
     finish();
 }
 
+enum { SHORT_ONES = 100000 };
+
+static void sends_short_ones(es_term to)
+{
+    for (sent = 0; sent < SHORT_ONES; sent++)
+        es_send(to, sent);
+}
+
+/* A short message to a pid has a way of its own: esi_carrier_try_send(). */
+SIMULATED_STORY(a_sender_of_short_messages_to_a_pid_waits_for_a_busy_connection, "DST-16")
+{
+    es_ref ref;
+    begin();
+    int fd = meet_and_wait(ESI_NODE_OURS);
+    es_pid sender = es_spawn_monitor(&ref, sends_short_ones, pid_there());
+    es_sleep(1000);
+    EXPECT(sent > 0 && sent < SHORT_ONES);
+    es_send_exit(sender, es_am_kill);
+    EXPECT(got(ES_TUPLE(es_am_DOWN, ref, ES_ANY, ES_ANY, es_am_killed)));
+    es_close(fd);
+    finish();
+}
+
 /* Reads frames until one has the message `stop`; false: the bytes are no frames. */
 static bool reads_until_stop(int fd)
 {
@@ -339,6 +362,7 @@ int main(void)
     choose_mapper_port();
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_sender_goes_on_when_its_busy_connection_ends),
+        cmocka_unit_test(a_sender_of_short_messages_to_a_pid_waits_for_a_busy_connection),
         cmocka_unit_test(a_waiting_sender_is_killed_and_the_stream_stays_whole),
         cmocka_unit_test(the_first_fragment_may_have_no_bytes_of_the_message),
         cmocka_unit_test(fragments_of_two_messages_may_alternate),
