@@ -126,7 +126,8 @@ static es_err carry_over(uint64_t carrier, es_term to, es_term message, int64_t 
 {
     es_pid pid;
     es_ref ref;
-    if (timeout_ms != 0 && es_get_pid(to, &pid) && is_short(message, SHORT_DEPTH) &&
+    const bool may_wait = timeout_ms > 0 || timeout_ms == ES_INFINITY;
+    if (may_wait && es_get_pid(to, &pid) && is_short(message, SHORT_DEPTH) &&
         esi_carrier_try_send((es_pid){carrier, 0, 0}, pid, message))
         return ES_OK;
     const es_pid self = es_self();
