@@ -9,7 +9,11 @@
  * Between nodes each side has a relay: a process that talks to its own side as the other side would, and
  * sends the messages as terms (wire.h) to the other relay: Client and Server are their pids. An Erlang
  * process can stand for one of them. Each relay monitors the other, and ends with it. An Erlang process lives
- * on when it closes its end, and sends {Name, Ref, '$closed'}. */
+ * on when it closes its end, and sends {Name, Ref, '$closed'}.
+ *
+ * A monitor that comes after the end tells `noproc` in place of the reason. So the server answers only when
+ * its relay monitors the client. The client's monitor follows that answer, so the server's relay also sends
+ * its reason in a message: {Name, Ref, '$closed', Reason}. */
 #include <engset/build.h>
 #include <engset/call.h>
 #include <engset/contract.h>
@@ -84,8 +88,11 @@ static bool send_on(struct relay *r)
     r->end = next;
     if (step == ESI_TALK_NOTHING)
         return true;
-    if (step >= ESI_TALK_GONE)
-        es_exit(es_peer_reason()); /* the other side gets the same reason as in one node */
+    if (step >= ESI_TALK_GONE) { /* the other side gets the same reason as in one node */
+        if (r->side == ESI_CLIENT)
+            es_send(r->peer, ES_TUPLE(r->contract->name, r->ref, closed, es_peer_reason()));
+        es_exit(es_peer_reason());
+    }
     es_err error = esi_wire_write(r->contract, r->ref, r->message, &term);
     esi_talk_drop(r->contract, r->message);
     if (error != ES_OK) /* esi_talk_send() has refused endpoints */
@@ -120,16 +127,18 @@ static bool receive_one(struct relay *r, es_ref monitor)
                 return true;
             if (!es_is(es_tuple_get(message, 2), closed))
                 return pass_in(r, message);
-            esi_talk_close(r->end);
+            if (es_tuple_size(message) > 3)
+                esi_talk_close_with(r->end, es_tuple_get(message, 3));
+            else
+                esi_talk_close(r->end);
             return false;
         }
     }
     return true;
 }
 
-static void relay_until_end(struct relay *r)
+static void relay_until_end(struct relay *r, es_ref monitor)
 {
-    es_ref monitor = es_monitor(r->peer);
     bool goes_on = true;
     while (goes_on) {
         enum { OWN_SIDE = 1, OTHER_NODE } ready = OWN_SIDE;
@@ -141,34 +150,43 @@ static void relay_until_end(struct relay *r)
     }
 }
 
-/* Begins with its end of the conversation. The rest comes as a message from the process that started it. */
+/* Begins with its end of the conversation. The rest comes as a call from the process that started it. */
 static void relay_main(void *end)
 {
     struct relay r = {.end = end};
     uint64_t contract, side;
-    es_term ref;
+    es_term ref, from;
     es_info info;
     es_label("relay of a conversation");
     es_ref maker = es_monitor(es_process_info(es_self(), &info) ? info.parent : ES_NO_PID);
     es_receive {
-        es_case(ES_TUPLE(start, &contract, &side, &r.peer, &ref))
+        es_case_call(from, ES_TUPLE(start, &contract, &side, &r.peer, &ref)) {
             r.ref = es_keep(ref);
+            from = es_keep(from);
+        }
         es_case(ES_TUPLE(es_am_DOWN, maker, ES_ANY, ES_ANY, ES_ANY))
             return;
     }
     es_demonitor(maker, ES_DEMONITOR_FLUSH);
+    es_ref monitor = es_monitor(r.peer);
+    es_reply_to(from, es_am_ok);
+    es_drop(from);
     r.contract = (const struct es_contract *)(uintptr_t)contract;
     r.side = (uint16_t)side;
     uint32_t size = r.contract->size[ESI_CLIENT];
     if (size < r.contract->size[ESI_SERVER])
         size = r.contract->size[ESI_SERVER];
     r.message = es_alloc(size);
-    relay_until_end(&r);
+    relay_until_end(&r, monitor);
 }
 
+/* Returns when the relay monitors `peer`. A relay that has ended has closed its end, which tells the caller. */
 static void start_relay(es_pid relay, const struct es_contract *contract, int side, es_pid peer, es_term ref)
 {
-    es_send(relay, ES_TUPLE(start, (uint64_t)(uintptr_t)contract, side, peer, ref));
+    es_term answer = es_none();
+    (void)!es_try_call(relay, ES_TUPLE(start, (uint64_t)(uintptr_t)contract, side, peer, ref), ES_INFINITY,
+                       &answer);
+    es_drop(answer);
 }
 
 /* ---- offers: ends that clients of this node have ready for their servers ----

@@ -16,19 +16,25 @@ struct world {
     char client[200], server[200]; /* how each side has ended */
 };
 
-static void (*client_does)(void);
+static void (*client_does)(void), (*server_does)(void);
 static struct {
     const char *client, *server;
 } expected;
 
-/* Ends with the number of the form, or with the reason of its client. */
-static void serves(void)
+static desk_server_Open *accepts(void)
 {
     es_term from, request;
     desk_server_Open *s = NULL;
     es_receive
         es_case_call(from, &request)
             s = desk_accept(from, request);
+    return s;
+}
+
+/* Ends with the number of the form, or with the reason of its client. */
+static void serves(void)
+{
+    desk_server_Open *s = accepts();
     desk_server_Open_RECV(s, m)
         ES_ON(Fill)
             es_exit(m.Fill.filled->number);
@@ -54,7 +60,7 @@ static void runs_a_side(void *shared)
     es_ref ref;
     join();
     es_sleep(is_client ? 1000 : 0); /* simulated time: the server is there then */
-    es_spawn_opt(ES_WITH(.name = "clerk", .monitor = &ref), is_client ? client_does : serves);
+    es_spawn_opt(ES_WITH(.name = "clerk", .monitor = &ref), is_client ? client_does : server_does);
     es_receive
         es_case(ES_TUPLE(es_am_DOWN, ref, ES_ANY, ES_ANY, &reason))
             es_print(is_client ? w->client : w->server, sizeof w->client, reason);
@@ -65,12 +71,20 @@ static void runs_a_side(void *shared)
     }
 }
 
-static void assert_ends(void (*does)(void), const char *client, const char *server)
+static void assert_both_end(void (*client_side)(void), void (*server_side)(void), const char *client,
+                            const char *server)
 {
-    client_does = does;
+    client_does = client_side;
+    server_does = server_side;
     expected.client = client;
     expected.server = server;
-    assert_int_equal(es_simulate_cluster(2, runs_a_side, sizeof(struct world), NULL), 0);
+    for (es_simulation how = {.seed = 1}; how.seed <= 3; how.seed++)
+        assert_int_equal(es_simulate_cluster(2, runs_a_side, sizeof(struct world), &how), 0);
+}
+
+static void assert_ends(void (*does)(void), const char *client, const char *server)
+{
+    assert_both_end(does, serves, client, server);
 }
 
 static void fills_a_form(void)
@@ -100,6 +114,61 @@ CASE(the_other_side_gets_the_same_reason_as_in_one_node, 1, "")
 {
     assert_ends(closes, "normal", "normal");
     assert_ends(exits, "{why,1}", "{why,1}");
+}
+
+/* Ends with the number of monitors that its relay has. */
+static void accepts_and_counts(void)
+{
+    es_pid all[200];
+    es_info info;
+    desk_server_Open *s = accepts();
+    int64_t monitors = -1;
+    for (int64_t i = es_processes(all, 200); i-- > 0;)
+        if (es_process_info(all[i], &info) && es_pid_equal(info.parent, es_self()))
+            monitors = info.monitors;
+    desk_server_Open_close(s);
+    es_exit(monitors);
+}
+
+static void closes_later(void)
+{
+    desk_client_Open *s = connects();
+    es_sleep(100);
+    desk_client_Open_close(s);
+}
+
+/* A client may end as soon as it has the answer. A monitor that is made later gets `noproc`. */
+CASE(the_client_is_monitored_when_the_server_has_answered, 1, "")
+{
+    assert_both_end(closes_later, accepts_and_counts, "normal", "1");
+}
+
+static void accepts_and_exits(void)
+{
+    es_term from, request;
+    es_receive
+        es_case_call(from, &request)
+            if (tcp_accept(from, request))
+                es_exit(ES_TUPLE(why, 2));
+}
+
+static void waits_for_an_answer(void)
+{
+    tcp_client_Ready *s = tcp_connect(es_lend(ES_TUPLE(clerk, node_of(1))), 5000);
+    tcp_client_ConnResult *asked = tcp_client_Ready_send_Connect(s, 1, 80);
+    tcp_client_ConnResult_RECV(asked, m)
+        ES_ON(OK, next)
+            tcp_client_Connected_close(next);
+        ES_ON(CouldNot, next)
+            tcp_client_Ready_close(next);
+        ES_ON(PEER_GONE)
+            es_exit(es_peer_reason());
+    ES_ON_END
+}
+
+CASE(the_reason_of_a_server_that_ends_at_once_reaches_the_client, 1, "")
+{
+    assert_both_end(waits_for_an_answer, accepts_and_exits, "{why,2}", "{why,2}");
 }
 
 static void sends_an_endpoint(void)
@@ -160,6 +229,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_object_arrives_on_another_node),
         cmocka_unit_test(the_other_side_gets_the_same_reason_as_in_one_node),
+        cmocka_unit_test(the_client_is_monitored_when_the_server_has_answered),
+        cmocka_unit_test(the_reason_of_a_server_that_ends_at_once_reaches_the_client),
         cmocka_unit_test(an_endpoint_is_refused_and_both_sides_get_the_reason),
         cmocka_unit_test(an_unknown_message_is_named_to_both_sides),
         cmocka_unit_test(a_lost_connection_is_a_peer_that_is_gone),
