@@ -17,12 +17,14 @@
 #include "proc/process/process.h"
 #include "proc/schedule/worker.h"
 
-ES_ATOMS(moves);
+ES_ATOMS(moves, engset_release_command);
 
 enum {
     NS_PER_MS = 1000000,
     START_MS = 30000,
     LEAVE_MS = 2000,
+    REACH_MS = 10000,
+    REACH_AGAIN_MS = 100,
     DRAIN_MS = 600000,
     DRAIN_LOOK_MS = 100,
     NODE_BYTES = 256
@@ -32,6 +34,7 @@ static char program[PATH_MAX];
 static struct {
     bool has_begun, is_over;
     es_pid process;
+    es_pid session; /* of the command: it ends when its client has the result */
     int64_t deadline_ns;
 } drain;
 
@@ -159,6 +162,8 @@ bool esi_restart_drains(void)
     es_info info;
     if (!drain.has_begun || drain.is_over)
         return drain.has_begun;
+    if (es_process_info(drain.session, &info))
+        return true;
     const bool is_late = es_now_ns() >= drain.deadline_ns;
     if (is_late || (!es_pid_is_none(drain.process) && !es_process_info(drain.process, &info))) {
         esi_release_tell("this OS process ends: %s",
@@ -188,6 +193,15 @@ static es_err restart_check(const struct esi_order *order)
                : es_fail(ES_ENOTFOUND, "\"%s\" is no version", order->version);
 }
 
+/* The connection to the client has ended with the name. The client may not be in the port mapper for a moment,
+ * and a line that is sent then is lost. */
+static void restart_await_client(void)
+{
+    const int64_t give_up_ns = es_now_ns() + REACH_MS * (int64_t)NS_PER_MS;
+    while (!esi_release_reaches(esi_release.client) && es_now_ns() < give_up_ns)
+        es_sleep(REACH_AGAIN_MS);
+}
+
 /* Gives up the name, and takes it back if the new OS process does not come up. */
 static es_err restart_hand_over(int socket, struct launch *l)
 {
@@ -208,6 +222,7 @@ static es_err restart_hand_over(int socket, struct launch *l)
          tries < 20 && esi_release_join(&esi_release.options, esi_release.options.node, false) != ES_OK;
          tries++)
         es_sleep(DRAIN_LOOK_MS); /* the port mapper may still know the other one */
+    restart_await_client();
     return es_fail(error, "%s", why);
 }
 
@@ -235,6 +250,7 @@ es_err esi_restart(const struct esi_order *order)
         return es_fail(error, "%s", why);
     }
     drain.has_begun = true;
+    drain.session = es_whereis(engset_release_command);
     drain.process = es_spawn(drain_main);
     drain.deadline_ns =
         es_now_ns() + (order->command.timeout_ms ? order->command.timeout_ms : DRAIN_MS) * NS_PER_MS;
@@ -242,6 +258,7 @@ es_err esi_restart(const struct esi_order *order)
     esi_release.is_on_trial = false;
     if (esi_ready_hand_over(l.pid) != ES_OK)
         esi_release_tell("systemd cannot be told of the new main process");
+    restart_await_client();
     esi_release_tell("version %s runs in the OS process %d; the old one, %d, drains as %s", order->version,
                      (int)l.pid, (int)getpid(), old_name);
     return ES_OK;

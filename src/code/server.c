@@ -114,7 +114,7 @@ static void session_log(es_pid client, const struct esi_order *order)
 }
 
 /* The name engset_release_command is the lock. */
-static es_err session_run(es_pid client, es_ref tag, es_term map)
+static es_err session_run(es_pid client, es_ref tag, es_term map, bool *has_restarted)
 {
     struct esi_order order;
     es_err error = client_check(client, tag);
@@ -130,6 +130,7 @@ static es_err session_run(es_pid client, es_ref tag, es_term map)
                                   : es_fail(error, "there is no memory");
     error = esi_release_handler_ask(client, tag, map);
     (void)!es_unregister(engset_release_command);
+    *has_restarted = error == ES_OK && order.command.restart;
     return error;
 }
 
@@ -140,11 +141,14 @@ static void session_main(es_term message)
     es_ref tag = {0};
     es_term map = es_none();
     (void)!es_match(message, ES_TUPLE(command, &client, &tag, &map));
-    const es_err error = session_run(client, tag, map);
+    bool has_restarted = false;
+    const es_err error = session_run(client, tag, map, &has_restarted);
     snprintf(why, sizeof why, "%s", error == ES_OK ? "" : es_last_detail());
     if (error != ES_OK)
         es_log(ES_LOG_WARNING, "release: a command of %s has failed: %s", node_of(client), why);
     ESI_RETRY(es_send(client, ES_TUPLE(tag, ES_TUPLE(done, (int)error, why))));
+    if (has_restarted)
+        (void)esi_release_reaches(client); /* this OS process ends no sooner than this process */
 }
 
 /* ---- the server ---- */

@@ -2,7 +2,9 @@
 #include "code/state.h"
 
 #include <engset/file.h>
+#include <engset/link.h>
 #include <engset/logger.h>
+#include <engset/receive.h>
 #include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -17,10 +19,11 @@
 #include "proc/process/memory.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/worker.h"
+#include "term/atom.h"
 
-ES_ATOMS(line, trouble);
+ES_ATOMS(line, trouble, engset_release_nobody);
 
-enum { LINE_BYTES = 512, CRASHES_READ_BYTES = 8192 };
+enum { LINE_BYTES = 512, CRASHES_READ_BYTES = 8192, ANSWER_MS = 10000 };
 
 struct esi_release esi_release = {.crashes_fd = -1};
 
@@ -153,6 +156,22 @@ void esi_release_tell(const char *format, ...)
     memcpy(last_line, text, sizeof text);
     esi_uninterrupted_unlock(&last_lock, before);
     state_send(text);
+}
+
+/* No process has the name, so the other node answers the monitor at once. */
+bool esi_release_reaches(es_pid client)
+{
+    es_term reason;
+    if (!client.node)
+        return true;
+    const es_ref monitor = es_monitor(ES_AT(engset_release_nobody, esi_atom_of_index(client.node)));
+    es_receive {
+        es_case(ES_TUPLE(es_am_DOWN, monitor, ES_ANY, ES_ANY, &reason))
+            return es_is(reason, es_am_noproc);
+        es_after(ANSWER_MS)
+            es_demonitor(monitor, ES_DEMONITOR_FLUSH);
+    }
+    return false;
 }
 
 void esi_release_last_line(char *out, size_t size)

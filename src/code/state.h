@@ -55,6 +55,10 @@ void esi_release_forget_crashes(void);
 void esi_release_say(const char *format, ...) __attribute__((format(printf, 1, 2)));
 void esi_release_tell(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
+/* Returns true when the node of `client` has received all that the caller has sent there since it was last
+ * connected. False: no connection comes about, or it has ended. Any process. */
+bool esi_release_reaches(es_pid client);
+
 /* Copies the last line that was logged. Any process. */
 void esi_release_last_line(char *out, size_t size);
 

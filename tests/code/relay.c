@@ -27,6 +27,8 @@ __attribute__((constructor)) static void is_loaded(void)
 {
     if (access("crashes-in-" VERSION, F_OK) == 0 && !getenv("ES_PROBE"))
         fault(NULL);
+    while (access("waits", F_OK) == 0)
+        usleep(1000);
 }
 
 static void take(line *self, const char *text, const es_address *from)

@@ -204,6 +204,9 @@ class Restarts(Node):
 
     def restart(self, *options: str) -> int:
         self.engset('upgrade', 'app', '2', '--restart', *options)
+        return self.successor()
+
+    def successor(self) -> int:
         new = int(self.systemd.recv(100).removeprefix(b'MAINPID='))
 
         def end() -> None:
@@ -230,6 +233,22 @@ class Restarts(Node):
         self.say('1 begin')
         self.restart('--timeout', '0.05')
         self.assertEqual(self.node.wait(PATIENCE_S), 0)
+
+    def test_the_old_one_ends_only_when_a_slow_command_has_the_result(self) -> None:
+        assert self.node
+        (self.home / 'waits').touch()
+        with subprocess.Popen([ENGSET, 'upgrade', 'app', '2', '--restart'], cwd=self.home, env=self.env, stdout=subprocess.PIPE, text=True) as command:
+            self.soon(lambda: 'asks for: upgrade' in self.log())
+            command.send_signal(signal.SIGSTOP)
+            try:
+                (self.home / 'waits').unlink()
+                self.successor()
+                with self.assertRaises(subprocess.TimeoutExpired):
+                    self.node.wait(0.2)
+            finally:
+                command.send_signal(signal.SIGCONT)
+            self.assertIn('version 2 runs in the OS process', command.communicate()[0])
+        self.assertEqual((command.returncode, self.node.wait(PATIENCE_S)), (0, 0))
 
     def test_the_old_one_goes_on_if_the_new_one_does_not_come_up(self) -> None:
         old = self.say('1 begin')
