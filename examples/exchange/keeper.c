@@ -14,7 +14,7 @@
 
 ES_ATOMS(keep, fetch, registrar, board, hand_over, keeper, folder, rewrite);
 
-enum { TOGETHER_MAX = 256, COMPLAIN_S = 60, WRITTEN_MAX = 16 * STORE_LINE_MAX };
+enum { TOGETHER_MAX = 256, COMPLAIN_S = 60, WRITTEN_MAX = 16 * STORE_LINE_MAX, ASK_MS = 1000, AGAIN_MS = 10 };
 
 typedef struct {
     struct store store;
@@ -60,6 +60,27 @@ static bool append(keeper_state *self)
            (self->told == 0 || es_file_sync(self->fd) == ES_OK);
 }
 
+/* Whether the store is that of a new OS process. Waits until its keeper answers, or this node has its name back:
+ * until then a change that is sent there is lost. */
+static bool has_successor(void)
+{
+    while (handover_is_old()) {
+        if (es_try_ask(ES_AT(keeper, exchange->node), ES_TUPLE(fetch, board), ASK_MS, ES_ANY) == ES_OK)
+            return true;
+        es_sleep(AGAIN_MS);
+    }
+    return false;
+}
+
+static void pass_on_changes(const keeper_state *self)
+{
+    es_bin name, text;
+    const char *line = self->bytes, *const last = line + self->length;
+    for (const char *end; (end = memchr(line, '\n', (size_t)(last - line))); line = end + 1)
+        if (store_read_change(line, (size_t)(end - line), &name, &text))
+            es_cast(ES_AT(keeper, exchange->node), ES_TUPLE(keep, name, text));
+}
+
 static es_answer write_changes(keeper_state *self)
 {
     es_bin bytes;
@@ -69,6 +90,9 @@ static es_answer write_changes(keeper_state *self)
         if (self->is_behind && !write_anew(self))
             complain(self);
     }
+    /* Also what has just been written: the new OS process may have read the file before. */
+    if (self->length > 0 && has_successor())
+        pass_on_changes(self);
     self->length = 0;
     while (self->told > 0) {
         es_term change = self->waiting[--self->told];
@@ -188,8 +212,6 @@ static es_answer keeper_init(keeper_state *self, es_term args)
 
 static es_answer on_change(keeper_state *self, es_term message, es_bin name, es_bin text)
 {
-    if (handover_is_old())
-        es_cast(ES_AT(keeper, exchange->node), ES_TUPLE(keep, name, text));
     if (store_change(&self->store, name, text))
         self->length += store_write_change(&self->store, name, self->bytes + self->length);
     if (es_tuple_size(message) > 3)

@@ -159,21 +159,30 @@ char *store_list(const struct store *store, const char *beginning, size_t *lengt
 
 /* ---- reading ---- */
 
-/* Does what the line says. False: it is not as it was written. */
-static bool apply(struct store *store, const char *line, size_t length)
+bool store_read_change(const char *line, size_t length, es_bin *name, es_bin *text)
 {
     char sum[9];
-    const char *name = line + 11, *end = line + length;
     if (length < 12 || length >= STORE_LINE_MAX || line[8] != ' ' || line[10] != ' ')
         return false;
     snprintf(sum, sizeof sum, "%08x", hash_of(line + 9, length - 9));
     if (memcmp(sum, line, 8) != 0)
         return false;
-    const char *is = line[9] == '+' ? memmem(name, (size_t)(end - name), " = ", 3) : end;
+    const char *begin = line + 11, *end = line + length;
+    const char *is = line[9] == '+' ? memmem(begin, (size_t)(end - begin), " = ", 3) : end;
     if (!is)
         return false;
-    store_change(store, es_bytes(name, (size_t)(is - name)),
-                 is < end ? es_bytes(is + 3, (size_t)(end - is - 3)) : es_bytes("", 0));
+    *name = es_bytes(begin, (size_t)(is - begin));
+    *text = is < end ? es_bytes(is + 3, (size_t)(end - is - 3)) : es_bytes("", 0);
+    return true;
+}
+
+/* Does what the line says. False: it is not as it was written. */
+static bool apply(struct store *store, const char *line, size_t length)
+{
+    es_bin name, text;
+    if (!store_read_change(line, length, &name, &text))
+        return false;
+    store_change(store, name, text);
     return true;
 }
 

@@ -74,6 +74,9 @@ void store_sweep(struct store *store, bool (*is_stale)(const struct store_entry 
 /* Writes the change that made `name` what it is now into `out`, and counts it. Gives its length. */
 size_t store_write_change(struct store *store, es_bin name, char out[static STORE_LINE_MAX]);
 
+/* Reads a change, without its line's end. `*name` and `*text` point into `line`. False: it is damaged. */
+bool store_read_change(const char *line, size_t length, es_bin *name, es_bin *text);
+
 /* Is the file much longer than it must be? */
 bool store_is_long(const struct store *store);
 

@@ -20,7 +20,9 @@
 #include "store.h"
 #include "story.h"
 
-ES_ATOMS(port, quiet, folder, directory, old_calls, find, node, neighbours, crash, declare);
+ES_ATOMS(port, quiet, folder, directory, old_calls, find, node, neighbours, crash, declare, keeper, fetch);
+ES_ATOM(registrar_, "registrar");
+ES_ATOM(new_node, "exchange@10.0.0.2");
 ES_ATOM(front_, "front");
 ES_ATOM(named_exchange, "exchange");
 ES_ATOM(log_, "log");
@@ -521,6 +523,36 @@ REAL_STORY(the_neighbours_of_a_node_that_has_joined_start_without_a_file, 1, "")
     EXPECT(es_node_leave(STORY_PATIENCE_MS) == ES_OK);
 }
 
+/* ------------------------------------------------------------ a new OS process */
+
+/* Machine 0 is the old OS process: the exchange's name is no longer that of its node. Machine 1 is the new one,
+ * and comes up late. */
+static void hands_over(void *unused)
+{
+    const es_join_options options = {.cookie = "secret", .insecure_cleartext = true};
+    const bool is_new = es_simulated_machine() == 1;
+    es_bin users;
+    (void)unused;
+    es_sleep(is_new ? 10000 : 0);
+    if (es_node_join(is_new ? "exchange@10.0.0.2" : "old@10.0.0.1", &options) != ES_OK)
+        es_exit(es_am_error);
+    open_exchange_in("", "/dev/null");
+    if (is_new)
+        es_sleep(ES_INFINITY);
+    ((struct exchange *)exchange)->node = new_node;
+    keeper_keep("user anna", "4000000000 10.0.0.7:5060 sip:anna@10.0.0.7");
+    es_sleep(30000);
+    if (!es_get_bin(es_call(ES_AT(keeper, new_node), ES_TUPLE(fetch, registrar_), 5000), &users) ||
+        !memmem(users.data, users.size, "sip:anna@", strlen("sip:anna@")))
+        es_exit(es_am_error);
+    close_exchange();
+}
+
+CASE(a_change_of_the_old_os_process_waits_until_the_new_one_is_up, 1, "")
+{
+    assert_int_equal(es_simulate_cluster(2, hands_over, 0, NULL), 0);
+}
+
 /* ------------------------------------------------------------ passwords */
 
 /* The Authorization header with which `user` answers the challenge that `p` has received. */
@@ -586,6 +618,7 @@ int main(void)
         cmocka_unit_test(the_goodbye_of_an_old_call_is_not_repeated_when_it_is_answered),
         cmocka_unit_test(registrations_and_calls_are_asked_for_a_password),
         cmocka_unit_test(the_neighbours_of_a_node_that_has_joined_start_without_a_file),
+        cmocka_unit_test(a_change_of_the_old_os_process_waits_until_the_new_one_is_up),
     };
     signal(SIGXFSZ, SIG_IGN);
     choose_mapper_port();
