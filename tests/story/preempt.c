@@ -5,7 +5,7 @@
 
 ES_ATOMS(ping, pong);
 
-enum { ASKS = 100, TRIES = 100 };
+enum { ASKS = 100, FEW_ASKS = 5 };
 
 static _Atomic(long) turns;
 
@@ -25,13 +25,14 @@ static void answers(void)
 }
 
 /* Returns how often the watchdog had to take a scheduler away meanwhile. */
-static int64_t share(void)
+static int64_t share(int asks)
 {
     es_node_info before, after;
+    turns = 0;
+    es_node_info_get(&before);
     es_pid computing[2] = {es_spawn(computes_for_ever), es_spawn(computes_for_ever)};
     es_pid answering = es_spawn(answers);
-    es_node_info_get(&before);
-    for (int i = 0; i < ASKS; i++) {
+    for (int i = 0; i < asks; i++) {
         es_send(answering, ES_TUPLE(ping, es_self()));
         es_yield(); /* goes to the end of the run queue, behind both processes that compute */
         EXPECT(got(pong));
@@ -52,15 +53,16 @@ static void play_on_one_scheduler(void (*body)(void))
     story_check(es_run(story_first, NULL, &(es_options){.schedulers = 1}), "one scheduler", 0);
 }
 
-/* On a busy machine, a thread that has not run for 10 ms looks to the watchdog like a process that does
- * not return. So one try without a handover suffices. */
+/* On a busy machine, a thread that has not run for 4 ms looks to the watchdog like a process that does not
+ * return. So a try is shorter than a time slice of the kernel, and only the tries without a handover count. */
 STORY_WITH(endless_loops_share_one_scheduler_with_others_and_are_not_handed_over, 1, "",
            play_on_one_scheduler)
 {
-    bool was_never_handed_over = false;
-    for (int i = 0; i < TRIES && !was_never_handed_over; i++)
-        was_never_handed_over = share() == 0;
-    EXPECT(was_never_handed_over);
+    const int64_t give_up_ns = es_now_ns() + INT64_C(60000000000);
+    int asks = 0;
+    while (asks < ASKS && es_now_ns() < give_up_ns)
+        asks += share(FEW_ASKS) == 0 ? FEW_ASKS : 0;
+    EXPECT(asks == ASKS);
 }
 
 static void play_in_simulated_worlds(void (*body)(void))
@@ -71,7 +73,7 @@ static void play_in_simulated_worlds(void (*body)(void))
 /* The end of a turn depends on the code that has run, not on the time: so it is the same in each run. */
 STORY_WITH(endless_loops_share_a_simulated_world, 1, "", play_in_simulated_worlds)
 {
-    share();
+    share(ASKS);
 }
 
 static int64_t in_thread;
