@@ -26,6 +26,7 @@ enum { ONE_OF = 500, TAKEN_MAX = 1024, MEETINGS_A_SECOND = 50, CALM_AFTER_S = 5 
 /* ---- allocations that fail ---- */
 
 static _Atomic bool is_pressed;
+static _Atomic int64_t pressed_until_ns; /* the thread that resets is_pressed may be late */
 static _Atomic uint64_t asked, failed;
 static const char *const names[] = {"listener", "router",  "registrar", "directory",
                                     "keeper",   "journal", "board",     "farewells"};
@@ -44,7 +45,8 @@ static bool is_among(_Atomic uint64_t *ids, int count, uint64_t id)
 static bool fails(void)
 {
     static _Thread_local uint64_t state;
-    if (!atomic_load_explicit(&is_pressed, memory_order_relaxed))
+    if (!atomic_load_explicit(&is_pressed, memory_order_relaxed) ||
+        es_now_ns() >= atomic_load(&pressed_until_ns))
         return false;
     uint64_t id = es_self().id;
     if (id && (is_among(spared, SPARED, id) || is_among(named, NAMES, id)))
@@ -129,6 +131,7 @@ static void begin_meeting(void)
 static int taken[TAKEN_MAX];
 static int taken_count;
 static long times_scarce;
+static int64_t start_ns; /* of the program */
 
 static void take_descriptors(void)
 {
@@ -149,13 +152,17 @@ static es_pid called(const char *name)
     return es_atom_make(name, strlen(name), &atom) == ES_OK ? es_whereis(atom) : ES_NO_PID;
 }
 
-/* Waits until the exchange is up, and spares its root and the processes above that. */
-static void spare_the_top(void)
+/* Waits until the exchange is up, and spares its root and the processes above that. Returns the last time at
+ * which it was not up: the telephones count from a later time, however late this thread is. */
+static int64_t spare_the_top(void)
 {
+    int64_t down_ns = start_ns;
     const struct timespec moment = {0, 10000000};
     /* The listener is the last process to come up. This thread is no process, so no message can tell it. */
-    while (es_pid_is_none(called("listener")))
+    for (int64_t now_ns = es_now_ns(); es_pid_is_none(called("listener")); now_ns = es_now_ns()) {
+        down_ns = now_ns;
         nanosleep(&moment, NULL);
+    }
     es_info info = {.pid = called("exchange")};
     for (int i = 0; i < SPARED && !es_pid_is_none(info.pid); i++) {
         atomic_store(&spared[i], info.pid.id);
@@ -163,6 +170,7 @@ static void spare_the_top(void)
             break;
         info.pid = info.parent;
     }
+    return down_ns;
 }
 
 static void *press(void *unused)
@@ -172,15 +180,15 @@ static void *press(void *unused)
     const struct timespec pause = {0, 1000000000 / MEETINGS_A_SECOND};
     es_pid keeper = ES_NO_PID;
     (void)unused;
-    spare_the_top();
-    const int64_t begun_ns = es_now_ns();
+    const int64_t begun_ns = spare_the_top();
+    atomic_store(&pressed_until_ns, begun_ns + seconds * INT64_C(1000000000));
     for (long before = -1;;) {
         long second = (long)((es_now_ns() - begun_ns) / 1000000000);
         bool is_over = second >= seconds, is_new = second != before;
         before = second;
         atomic_store(&phase, !is_over ? PRESSED : second < seconds + CALM_AFTER_S ? RECOVERING : CALM);
         atomic_store(&is_pressed, !is_over);
-        if (is_new && !is_over && second % 5 == 3)
+        if (is_new && !is_over && (second % 5 == 3 || (second > 3 && times_scarce == 0)))
             take_descriptors();
         else if (is_new)
             give_descriptors_back();
@@ -200,6 +208,7 @@ static void *press(void *unused)
 __attribute__((constructor(300))) static void begin(void)
 {
     esi_fail_by(fails);
+    start_ns = es_now_ns();
     pthread_t thread;
     sigset_t all, before;
     sigfillset(&all);
