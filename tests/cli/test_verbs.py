@@ -274,9 +274,11 @@ class Certificates(InFolder):
             (self.folder / there).unlink()
 
     def test_a_node_and_a_command_join_with_the_files_of_their_names(self) -> None:
-        with socket.socket() as free:
-            free.bind(('127.0.0.1', 0))
-            self.environment |= {'HOME': str(self.folder), 'ERL_EPMD_PORT': str(free.getsockname()[1])}
+        holder = socket.socket()  # keeps the port from other programs; it does not listen, so the node can
+        self.addCleanup(holder.close)
+        holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        holder.bind(('127.0.0.1', 0))
+        self.environment |= {'HOME': str(self.folder), 'ERL_EPMD_PORT': str(holder.getsockname()[1])}
         self.engset(0, 'certs', 'app@127.0.0.1', 'me@127.0.0.1')
         subprocess.run(['sh', '-c', 'mkdir -p app/1 && cd app/1 && cp "$0" app.so && sha256sum app.so > SHA256SUMS', MODULE],
                        cwd=self.folder, umask=0o022, check=True)

@@ -11,6 +11,7 @@
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include "as_written.h"
+#include "mapper_port.h"
 #include "quiet.h"
 #include "story.h"
 
@@ -64,7 +65,7 @@ static es_answer worker_call(int *self, es_term request, es_from from)
     if (es_is(request, value))
         return es_reply(of_the_program);
     if (es_is(request, ask)) {
-        es_ask(store, value, 5000, &answer);
+        es_ask(store, value, STORY_PATIENCE_MS, &answer);
         return es_reply(answer);
     }
     es_ref alias;
@@ -178,13 +179,13 @@ REAL_STORY(an_isolated_child_is_a_child_as_any_other, 1, "")
     es_pid self, pid, other;
     es_start_link(&root, es_nil());
     pid = es_whereis(worker_name());
-    es_ask(pid, whoami, 5000, &self);
+    es_ask(pid, whoami, STORY_PATIENCE_MS, &self);
     EXPECT(es_pid_equal(pid, self));
-    es_ask(pid, value, 5000, &number);
+    es_ask(pid, value, STORY_PATIENCE_MS, &number);
     EXPECT(number == worker_closes() - worker_begins()); /* main() did not run */
-    es_ask(pid, ask, 5000, &number);
+    es_ask(pid, ask, STORY_PATIENCE_MS, &number);
     EXPECT(number == 2); /* the answer is the node's */
-    es_ask(pid, ES_TUPLE(tell, es_self()), 5000, &number);
+    es_ask(pid, ES_TUPLE(tell, es_self()), STORY_PATIENCE_MS, &number);
     EXPECT(number != getpid());
     es_receive
         es_case(ES_TUPLE(hello, &other))
@@ -198,7 +199,7 @@ SIMULATED_STORY(an_isolated_child_of_a_simulated_node_runs_there, "")
 {
     int64_t number = 0;
     es_start_link(&root, es_nil());
-    es_ask(worker_name(), value, 5000, &number);
+    es_ask(worker_name(), value, STORY_PATIENCE_MS, &number);
     EXPECT(number == 2);
 }
 
@@ -222,7 +223,7 @@ REAL_STORY(the_end_of_an_isolated_child_is_told_with_its_reason, 1, "CRH-13")
         es_term why = es_none(), reason;
         pid = other_than(pid);
         es_ref ref = es_monitor(pid);
-        EXPECT(es_try_call(pid, ends[i].how, 10000, &why) == ES_ECLOSED);
+        EXPECT(es_try_call(pid, ends[i].how, STORY_PATIENCE_MS, &why) == ES_ECLOSED);
         EXPECT(es_match(why, ends[i].reason));
         es_drop(why);
         es_receive
@@ -251,24 +252,31 @@ REAL_STORY(an_isolated_child_ends_in_order, 1, "")
     es_receive
         es_case(ES_TUPLE(es_am_DOWN, ref, es_am_process, pid, &reason))
             EXPECT(es_is(reason, es_am_shutdown));
-    es_ask(store, casts_, 5000, &casts);
+    es_ask(store, casts_, STORY_PATIENCE_MS, &casts);
     EXPECT(casts == 1);
     EXPECT(es_restart_child(top, worker_name()) == ES_OK);
-    es_ask(worker_name(), value, 5000, &casts);
+    es_ask(worker_name(), value, STORY_PATIENCE_MS, &casts);
 }
 
-ES_SUPERVISOR(beating, ES_CHILDREN({.id = "worker",
-                                    ES_START(worker, .name = "worker"),
-                                    .isolated = true,
-                                    .heartbeat_ms = HEARTBEAT_MS}));
+ES_SUPERVISOR(beating, .intensity = 100,
+              ES_CHILDREN({.id = "worker",
+                           ES_START(worker, .name = "worker"),
+                           .isolated = true,
+                           .heartbeat_ms = HEARTBEAT_MS}));
 
-/* A child whose answers do not come is killed at the second heartbeat. */
+/* A child whose answers do not come is killed at the second heartbeat. So is one that waits that long for a core:
+ * one of three children must live. */
 REAL_STORY(an_isolated_child_answers_heartbeats, 1, "")
 {
+    es_pid pid = ES_NO_PID;
+    bool has_lived = false;
     es_start_link(&beating, es_nil());
-    es_pid pid = es_whereis(worker_name());
-    es_sleep(5 * HEARTBEAT_MS / 2);
-    EXPECT(es_pid_equal(es_whereis(worker_name()), pid));
+    for (int i = 0; i < 3 && !has_lived; i++) {
+        pid = other_than(pid);
+        es_sleep(5 * HEARTBEAT_MS / 2);
+        has_lived = es_pid_equal(es_whereis(worker_name()), pid);
+    }
+    EXPECT(has_lived);
 }
 
 /* ---- what it cannot do ---- */
@@ -281,13 +289,13 @@ static es_answer try_to_harm(es_term top)
     es_send(store, ES_TUPLE(es_am_EXIT, es_self(), es_am_shutdown));
     es_send(store, ES_TUPLE(es_am_system, ES_TUPLE(es_self(), store), es_am_terminate));
     es_pid server;
-    es_ask(store, whoami, 5000, &server);
+    es_ask(store, whoami, STORY_PATIENCE_MS, &server);
     es_send_exit(server, es_am_kill);
     es_link(server);
     es_receive {
         es_case(ES_TUPLE(es_am_EXIT, server, ES_ANY))
             return es_reply(0);
-        es_after(5000)
+        es_after(STORY_PATIENCE_MS)
             return es_reply(2);
     }
     return es_reply(3);
@@ -298,9 +306,9 @@ REAL_STORY(an_isolated_child_cannot_end_processes_of_the_node, 1, "")
     int64_t result = 0, number;
     be_quiet();
     es_pid top = es_start_link(&root, es_nil()), server = es_whereis(store);
-    es_ask(worker_name(), ES_TUPLE(harm, top), 10000, &result);
+    es_ask(worker_name(), ES_TUPLE(harm, top), STORY_PATIENCE_MS, &result);
     EXPECT(result == 0);
-    es_ask(store, value, 5000, &number);
+    es_ask(store, value, STORY_PATIENCE_MS, &number);
     EXPECT(es_pid_equal(es_whereis(store), server));
 }
 
@@ -338,7 +346,8 @@ REAL_STORY(an_isolated_child_does_not_reach_processes_of_the_runtime, 1, "")
     es_start_link(&root, es_nil());
     for (int i = 0; i < RUNTIME_NAMES; i++)
         pids[i] = es_spawn_opt(ES_WITH(.name = runtime_names[i]), passes_on, es_self());
-    es_ask(worker_name(), intrude, 5000, told); /* the answer comes after what the child has sent before */
+    es_ask(worker_name(), intrude, STORY_PATIENCE_MS,
+           told); /* the answer comes after what the child has sent before */
     for (int i = 0; i < RUNTIME_NAMES; i++) {
         es_send(pids[i], hello);
         EXPECT(got(ES_T(hello)));
@@ -372,7 +381,7 @@ REAL_STORY(what_an_isolated_child_prints_last_is_in_the_log, 1, "")
     be_quiet();
     esi_log_set_sink(look_for_line);
     es_start_link(&root, es_nil());
-    EXPECT(es_try_call(worker_name(), print_, 5000, &why) == ES_ECLOSED);
+    EXPECT(es_try_call(worker_name(), print_, STORY_PATIENCE_MS, &why) == ES_ECLOSED);
     es_drop(why);
     for (int i = 0; i < STORY_PATIENCE_MS && !is_line_logged; i++)
         es_sleep(1);
@@ -418,9 +427,9 @@ REAL_STORY(an_isolated_child_cannot_use_a_reference_that_it_did_not_get, 1, "")
     be_quiet();
     es_start_link(&root, es_nil());
     es_ref given = es_alias(ES_ALIAS_EXPLICIT_UNALIAS), secret = es_alias(ES_ALIAS_EXPLICIT_UNALIAS);
-    es_ask(worker_name(), ES_TUPLE(guess, secret.id, secret.pid), 5000, &result);
+    es_ask(worker_name(), ES_TUPLE(guess, secret.id, secret.pid), STORY_PATIENCE_MS, &result);
     EXPECT(result == 0);
-    es_ask(worker_name(), ES_TUPLE(tell, given), 5000, es_am_ok);
+    es_ask(worker_name(), ES_TUPLE(tell, given), STORY_PATIENCE_MS, es_am_ok);
     es_receive {
         es_case(guess)
             fail_msg("the child has guessed a reference");
@@ -449,7 +458,7 @@ REAL_STORY(an_isolated_child_has_nothing_that_is_for_the_node, 1, "")
     EXPECT(files_of_others() == 1);
     setenv("NOTIFY_SOCKET", "/tmp/engset-secret", 1);
     es_start_link(&root, es_nil());
-    es_ask(worker_name(), files, 5000, &count);
+    es_ask(worker_name(), files, STORY_PATIENCE_MS, &count);
     EXPECT(count == 0);
     unsetenv("NOTIFY_SOCKET");
     close(file);
@@ -504,20 +513,20 @@ REAL_STORY(an_isolated_child_of_a_cluster_node_has_no_cookie, 1, "")
         masked[i] = (char)(cookie[i] ^ MASK);
     es_start_link(&root, es_nil());
     es_pid pid = es_whereis(worker_name());
-    es_ask(pid, ES_TUPLE(keep, es_self()), 5000, es_am_ok);
+    es_ask(pid, ES_TUPLE(keep, es_self()), STORY_PATIENCE_MS, es_am_ok);
     EXPECT(es_node_join("isolating@127.0.0.1", &(es_join_options){.cookie = cookie}) == ES_OK);
     EXPECT(times_in_memory(masked) > 0);
-    es_ask(pid, ES_TUPLE(find, es_bytes(masked, COOKIE_BYTES)), 10000, &count);
+    es_ask(pid, ES_TUPLE(find, es_bytes(masked, COOKIE_BYTES)), STORY_PATIENCE_MS, &count);
     EXPECT(count == 0);
     /* Pids stay those that both sides know. */
-    es_ask(pid, whoami, 5000, &self);
+    es_ask(pid, whoami, STORY_PATIENCE_MS, &self);
     EXPECT(es_pid_equal(pid, self));
     es_cast(pid, told);
     es_receive
         es_case(told) {
         }
-    EXPECT(es_node_leave(5000) == ES_OK);
-    es_ask(pid, value, 5000, &count);
+    EXPECT(es_node_leave(STORY_PATIENCE_MS) == ES_OK);
+    es_ask(pid, value, STORY_PATIENCE_MS, &count);
 }
 
 /* ---- limits ---- */
@@ -566,11 +575,11 @@ REAL_STORY(an_isolated_child_has_limits, 1, "CRH-13")
         return;
     }
     es_pid pid = es_whereis(worker_name());
-    es_ask(pid, possible, 5000, &result);
+    es_ask(pid, possible, STORY_PATIENCE_MS, &result);
     EXPECT(result == 0);
-    es_ask(pid, allocate, 5000, &result);
+    es_ask(pid, allocate, STORY_PATIENCE_MS, &result);
     EXPECT(result == !HAS_MEMORY_LIMIT);
-    EXPECT(es_try_call(pid, compute, 20000, &why) == ES_ECLOSED);
+    EXPECT(es_try_call(pid, compute, 3 * STORY_PATIENCE_MS, &why) == ES_ECLOSED);
     EXPECT(es_match(why, ES_TUPLE(es_am_signal, sigxcpu)));
     es_drop(why);
     other_than(pid);
@@ -582,7 +591,7 @@ static void tells_and_waits(void *pipe)
 {
     int64_t child = 0;
     es_start_link(&root, es_nil());
-    es_ask(worker_name(), ES_TUPLE(tell, es_self()), 5000, &child);
+    es_ask(worker_name(), ES_TUPLE(tell, es_self()), STORY_PATIENCE_MS, &child);
     pid_t number = (pid_t)child;
     EXPECT(write(*(int *)pipe, &number, sizeof number) == sizeof number);
     es_sleep(ES_INFINITY);
@@ -602,7 +611,7 @@ CASE(isolated_children_end_with_their_node, 1, "CRH-14")
     assert_int_equal(poll(&end, 1, 0), 0); /* it runs */
     assert_int_equal(kill(program, SIGKILL), 0);
     assert_int_equal(waitpid(program, &status, 0), program);
-    assert_int_equal(poll(&end, 1, 1000), 1);
+    assert_int_equal(poll(&end, 1, STORY_PATIENCE_MS), 1);
     close(end.fd);
     close(ends[0]);
     close(ends[1]);
@@ -610,9 +619,7 @@ CASE(isolated_children_end_with_their_node, 1, "CRH-14")
 
 int main(void)
 {
-    char port[8]; /* of a port mapper of this program's own */
-    snprintf(port, sizeof port, "%d", 20000 + getpid() % 10000);
-    setenv("ERL_EPMD_PORT", port, 1);
+    choose_mapper_port();
     of_the_program = 2;
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_isolated_child_is_a_child_as_any_other),

@@ -8,6 +8,7 @@ those of RFC 4475, the texts are our own. With -v the answers are printed. A NAM
 from __future__ import annotations
 
 import asyncio
+import os
 import re
 import select
 import socket
@@ -231,9 +232,15 @@ def fault_of(row: Row) -> str:
 
 
 def free_port() -> int:
-    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
-        probe.bind(('127.0.0.1', 0))
-        return int(probe.getsockname()[1])
+    """Below those that the kernel gives away: a socket that asks there could get the same port, and answer itself."""
+    port = 10000 + os.getpid() * 23 % 20000
+    while True:
+        with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
+            try:
+                probe.bind(('127.0.0.1', port))
+                return port
+            except OSError:
+                port += 1
 
 
 async def main() -> int:

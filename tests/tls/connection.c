@@ -556,6 +556,9 @@ static void connects_again_and_again(es_term argument)
     }
 }
 
+/* Hundreds of handshakes take turns, so each one lasts as long as all together. */
+enum { MANY_MS = 90000 };
+
 static void echoes_quietly(es_term argument)
 {
     int fd = -1;
@@ -567,12 +570,12 @@ static void echoes_quietly(es_term argument)
         es_case(go_on) {
         }
     }
-    if (es_tls_accept(fd, context, in_ms(20000), &tls) != ES_OK)
+    if (es_tls_accept(fd, context, in_ms(MANY_MS), &tls) != ES_OK)
         return;
-    while ((count = es_tls_read(tls, buffer, sizeof buffer, in_ms(20000))) > 0)
-        if (es_tls_write(tls, buffer, (size_t)count, in_ms(20000)) < 0)
+    while ((count = es_tls_read(tls, buffer, sizeof buffer, in_ms(MANY_MS))) > 0)
+        if (es_tls_write(tls, buffer, (size_t)count, in_ms(MANY_MS)) < 0)
             return;
-    es_tls_close(&tls, in_ms(20000));
+    es_tls_close(&tls, in_ms(MANY_MS));
 }
 
 static void accepts_for_all(es_term argument)
@@ -632,7 +635,7 @@ static void asks_once(es_term argument)
     EXPECT(es_match(argument, ES_TUPLE(&parent, &text, &context)));
     snprintf(word, sizeof word, "%.*s", (int)text.size, (const char *)text.data);
     es_address at = parsed(word);
-    if (!EXPECT(es_tls_connect((int)es_connect(&at, in_ms(60000)), "localhost", context, in_ms(60000),
+    if (!EXPECT(es_tls_connect((int)es_connect(&at, in_ms(MANY_MS)), "localhost", context, in_ms(MANY_MS),
                                &tls) == ES_OK))
         return;
     es_send(parent, ES_TUPLE(shaken, es_self(), ES_OK));
@@ -643,10 +646,10 @@ static void asks_once(es_term argument)
     snprintf(word, sizeof word, "I am one of %d", MANY);
     size_t size = strlen(word);
     char answer[64];
-    EXPECT(es_tls_write(tls, word, size, in_ms(60000)) == (int64_t)size);
-    EXPECT(es_tls_read_exactly(tls, answer, size, in_ms(60000)) == (int64_t)size);
+    EXPECT(es_tls_write(tls, word, size, in_ms(MANY_MS)) == (int64_t)size);
+    EXPECT(es_tls_read_exactly(tls, answer, size, in_ms(MANY_MS)) == (int64_t)size);
     EXPECT(memcmp(word, answer, size) == 0);
-    es_send(parent, ES_TUPLE(report, es_self(), (int64_t)es_tls_close(&tls, in_ms(60000)), 0));
+    es_send(parent, ES_TUPLE(report, es_self(), (int64_t)es_tls_close(&tls, in_ms(MANY_MS)), 0));
 }
 
 REAL_STORY(five_hundred_connections_at_once_are_served, 1, "RES-11")
@@ -661,11 +664,11 @@ REAL_STORY(five_hundred_connections_at_once_are_served, 1, "RES-11")
     for (int i = 0; i < MANY; i++)
         pids[i] = es_spawn(asks_once, ES_TUPLE(es_self(), es_bytes(text, strlen(text)), client));
     for (int i = 0; i < MANY; i++)
-        EXPECT(got(ES_TUPLE(shaken, ES_ANY, ES_OK)));
+        EXPECT(got_within(ES_TUPLE(shaken, ES_ANY, ES_OK), MANY_MS));
     for (int i = 0; i < MANY; i++)
         es_send(pids[i], go_on);
     for (int i = 0; i < MANY; i++)
-        EXPECT(got(ES_TUPLE(report, ES_ANY, ES_OK, 0)));
+        EXPECT(got_within(ES_TUPLE(report, ES_ANY, ES_OK, 0), MANY_MS));
     es_close(listener);
     wait_for_end(acceptor);
     int64_t until_ns = in_ms(20000);
