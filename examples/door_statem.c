@@ -62,6 +62,7 @@ static es_step open_(door *self, const es_event *event)
     case ES_EVENT_STATE_TIMEOUT:
         return es_next_state(locked);
     case ES_EVENT_CALL:
+        printf("a visitor comes in\n");
         es_reply_to(event->from, come_in);
         return es_keep_state();
     default:
@@ -90,7 +91,6 @@ ES_STATEM(door_machine, door, .init = door_init, .states = ES_STATES(locked, ope
 static void visitor(es_term the_door)
 {
     es_ask(the_door, knock, ES_INFINITY, come_in);
-    printf("a visitor comes in\n");
 }
 
 static void wait_for(es_atom what)

@@ -59,7 +59,7 @@ int main(void)
     uv_timer_start(&timer, on_timer, EVERY_MS, EVERY_MS);
     uv_run(loop, UV_RUN_DEFAULT);
     uv_loop_close(loop);
-    return es_node_stop(1000) == ES_OK ? 0 : 1;
+    return es_node_stop(5000) == ES_OK ? 0 : 1;
 }
 
 /* Prints:

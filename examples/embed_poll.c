@@ -68,9 +68,9 @@ int main(void)
             es_loop_step(STEP_NS);
     }
 
-    if (es_try_ask(counting, total, 1000, &sum) == ES_OK)
+    if (es_try_ask(counting, total, 5000, &sum) == ES_OK)
         printf("%" PRId64 " bytes came in\n", sum);
-    return es_node_stop(1000) == ES_OK ? 0 : 1;
+    return es_node_stop(5000) == ES_OK ? 0 : 1;
 }
 
 /* Prints:

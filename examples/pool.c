@@ -12,6 +12,8 @@ typedef struct {
     int64_t served;
 } worker;
 
+static _Atomic(bool) have_all_asked;
+
 static es_answer worker_call(worker *self, es_term request, es_from from)
 {
     int64_t n;
@@ -21,7 +23,8 @@ static es_answer worker_call(worker *self, es_term request, es_from from)
     if (!es_match(request, ES_TUPLE(square, &n)))
         return es_unknown(request);
     self->served++;
-    es_sleep(200); /* hard work */
+    while (!have_all_asked) /* hard work */
+        es_sleep(10);
     return es_reply(n * n);
 }
 ES_SERVER(worker_server, worker, .call = worker_call);
@@ -34,7 +37,10 @@ static es_pid pool;
 static es_term ask(es_term n)
 {
     es_term answer = es_none();
-    return es_pool_call(pool, ES_TUPLE(square, n), 5000, &answer) == ES_EFULL ? es_from_atom(none) : answer;
+    if (es_pool_call(pool, ES_TUPLE(square, n), 5000, &answer) != ES_EFULL)
+        return answer;
+    have_all_asked = true;
+    return es_from_atom(none);
 }
 
 ES_MAIN(args)
