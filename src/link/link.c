@@ -372,20 +372,13 @@ es_err es_link(es_pid pid)
     return error;
 }
 
-/* Never 0. relaxed: only that it is unique counts. */
-static uint64_t fresh_unlink_id(void)
-{
-    static _Atomic(uint64_t) last;
-    return atomic_fetch_add_explicit(&last, 1, memory_order_relaxed) + 1;
-}
-
 static es_err link_unmake(struct esi_process *self, uint64_t other)
 {
     struct link *link = link_to(self, other);
     if (!link || link->unlink_id)
         return ES_OK;
     if (other & ESI_FAR_KEY) {
-        link->unlink_id = fresh_unlink_id();
+        link->unlink_id = esi_reference_any();
         link_show(self, -1);
         far_tell(ESI_FAR_UNLINK, self->id, far_pid(link), link->unlink_id, es_none());
         return ES_OK;
@@ -393,7 +386,7 @@ static es_err link_unmake(struct esi_process *self, uint64_t other)
     struct esi_message *signal = esi_message_new(sizeof(struct unlink_note));
     if (!signal)
         return ES_ENOMEM;
-    link->unlink_id = fresh_unlink_id();
+    link->unlink_id = esi_reference_any();
     link_show(self, -1);
     *unlink_note(signal) = (struct unlink_note){.from = self->id, .id = link->unlink_id};
     signal->kind = &unlink_kind;

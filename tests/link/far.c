@@ -212,6 +212,16 @@ CONNECTED(another_node_is_told_of_a_link_and_of_an_unlink_once)
     EXPECT(es_link(far) == ES_OK && was_told(3, ESI_FAR_LINK, self, far) && info_of(self).links == 1);
 }
 
+/* A counter of the node would move between the cores at each unlink. */
+CONNECTED(the_id_of_an_unlink_comes_from_the_range_of_the_scheduler)
+{
+    es_pid far = twin_of(es_self());
+    es_link(far);
+    uint64_t before = esi_reference_any();
+    es_unlink(far);
+    EXPECT(before < told.id && told.id < esi_reference_any());
+}
+
 CONNECTED(until_the_last_unlink_is_confirmed_link_and_exit_of_the_other_side_are_ignored)
 {
     es_pid self = es_self(), far = twin_of(self);
@@ -483,6 +493,7 @@ int main(void)
         cmocka_unit_test(a_link_from_another_node_to_the_dead_is_answered_with_noproc),
         cmocka_unit_test(an_unlink_from_another_node_is_confirmed_with_its_id_also_for_the_dead),
         cmocka_unit_test(another_node_is_told_of_a_link_and_of_an_unlink_once),
+        cmocka_unit_test(the_id_of_an_unlink_comes_from_the_range_of_the_scheduler),
         cmocka_unit_test(until_the_last_unlink_is_confirmed_link_and_exit_of_the_other_side_are_ignored),
         cmocka_unit_test(a_late_confirmation_leaves_a_link_that_was_made_anew),
         cmocka_unit_test(a_process_that_has_unlinked_does_not_tell_another_node_of_its_end),
