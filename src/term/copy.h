@@ -124,7 +124,8 @@ void esi_shared_unref(struct esi_shared *shared);
 es_term esi_shared_box(uint64_t *to, struct esi_shared *shared, const uint8_t *bytes, uint64_t bit_count,
                        struct esi_offheap **chain);
 
-/* Returns the number of shared blocks of bytes in the program. For tests and statistics. */
+/* Returns how many shared blocks of bytes were made since the first call, less those that were freed. For
+ * tests. */
 int64_t esi_shared_live(void);
 
 #endif

@@ -20,7 +20,16 @@ struct esi_shared {
     uint8_t bytes[];
 };
 
+/* All cores would write `live` for each long binary. So it counts only after a test has asked for it. relaxed,
+ * both: they publish no other data. */
 static _Atomic int64_t live;
+static _Atomic bool is_counted;
+
+static void shared_count(int64_t change)
+{
+    if (atomic_load_explicit(&is_counted, memory_order_relaxed))
+        atomic_fetch_add_explicit(&live, change, memory_order_relaxed);
+}
 
 static uint64_t checksum_of(uint64_t sum, const uint8_t *bytes, size_t size)
 {
@@ -61,8 +70,7 @@ struct esi_shared *esi_shared_new(size_t size)
     atomic_init(&shared->count, 1);
     shared->size = size;
     shared->checksum = 0;
-    /* relaxed: a count for statistics. */
-    atomic_fetch_add_explicit(&live, 1, memory_order_relaxed);
+    shared_count(1);
     return shared;
 }
 
@@ -110,11 +118,12 @@ void esi_shared_unref(struct esi_shared *shared)
 #endif
     if (!esi_spare_put(shared, shared->room))
         esi_free(shared);
-    atomic_fetch_sub_explicit(&live, 1, memory_order_relaxed);
+    shared_count(-1);
 }
 
 int64_t esi_shared_live(void)
 {
+    atomic_store_explicit(&is_counted, true, memory_order_relaxed);
     return atomic_load_explicit(&live, memory_order_relaxed);
 }
 

@@ -8,6 +8,17 @@
 enum { WORDS_MAX = 8192 };
 #define GUARD UINT64_C(0xdeadbeefdeadbeef)
 
+/* The first test: no other one has asked for the count. */
+static void test_shared_bytes_are_not_counted_until_a_test_asks(void **state)
+{
+    (void)state;
+    struct esi_shared *shared = esi_shared_new(1);
+    assert_non_null(shared);
+    assert_int_equal(esi_shared_live(), 0);
+    esi_shared_unref(shared);
+    assert_int_equal(esi_shared_live(), -1);
+}
+
 static void test_a_copy_takes_exactly_the_measured_words_and_is_equal(void **state)
 {
     static struct random_text random;
@@ -175,6 +186,7 @@ static void test_a_list_of_a_million_elements_needs_no_work_list(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_shared_bytes_are_not_counted_until_a_test_asks),
         cmocka_unit_test(test_a_copy_takes_exactly_the_measured_words_and_is_equal),
         cmocka_unit_test(test_immediates_need_no_words),
         cmocka_unit_test(test_a_literal_with_all_kinds_survives_its_block),
