@@ -29,21 +29,21 @@ static bool is_small(size_t bytes)
 
 /* Blocks from malloc: the large ones, and all blocks in malloc mode. relaxed: the counts are statistics, and
  * publish no other data. */
-static void *malloc_block(struct esi_pool *pool, size_t bytes, bool is_zeroed)
+static void *malloc_block(struct esi_pool *pool, unsigned home, size_t bytes, bool is_zeroed)
 {
     size_t size = bytes ? bytes : 1;
     void *block = is_zeroed ? calloc(1, size) : malloc(size);
     if (block) {
-        atomic_fetch_add_explicit(&pool->malloc_bytes, bytes, memory_order_relaxed);
-        atomic_fetch_add_explicit(&pool->malloc_count, 1, memory_order_relaxed);
+        atomic_fetch_add_explicit(&pool->from_malloc[home].bytes, bytes, memory_order_relaxed);
+        atomic_fetch_add_explicit(&pool->from_malloc[home].count, 1, memory_order_relaxed);
     }
     return block;
 }
 
-static void free_malloc_block(struct esi_pool *pool, void *block, size_t bytes)
+static void free_malloc_block(struct esi_pool *pool, unsigned home, void *block, size_t bytes)
 {
-    atomic_fetch_sub_explicit(&pool->malloc_bytes, bytes, memory_order_relaxed);
-    atomic_fetch_sub_explicit(&pool->malloc_count, 1, memory_order_relaxed);
+    atomic_fetch_sub_explicit(&pool->from_malloc[home].bytes, bytes, memory_order_relaxed);
+    atomic_fetch_sub_explicit(&pool->from_malloc[home].count, 1, memory_order_relaxed);
     free(block);
 }
 
@@ -146,9 +146,9 @@ static uint32_t chain(struct esi_pool_centre *centre, size_t block_bytes, uint32
 }
 
 /* Takes a batch that a cache needs; NULL: there is none. The caller holds the lock. */
-static struct esi_pool_block *take_whole_batch(struct esi_pool_centre *centre)
+static struct esi_pool_block *take_whole_batch(struct esi_pool_centre *centre, unsigned home)
 {
-    struct esi_pool_block *batch = pop_batch(centre);
+    struct esi_pool_block *batch = pop_batch(centre, home);
     if (centre->batch_count < centre->batch_low)
         centre->batch_low = centre->batch_count;
     return batch;
@@ -156,10 +156,11 @@ static struct esi_pool_block *take_whole_batch(struct esi_pool_centre *centre)
 
 /* Takes a batch, or, if there is none, up to as many loose and fresh blocks. The caller holds the lock.
  * Returns the count, 0: no memory. */
-static uint32_t pool_take_batch(struct esi_pool_centre *centre, unsigned class_, struct esi_pool_block **out)
+static uint32_t pool_take_batch(struct esi_pool_centre *centre, unsigned class_, unsigned home,
+                                struct esi_pool_block **out)
 {
     uint32_t want = batch_blocks(class_), count = 0;
-    struct esi_pool_block *batch = take_whole_batch(centre);
+    struct esi_pool_block *batch = take_whole_batch(centre, home);
     if (batch) {
         count = want;
     } else {
@@ -205,6 +206,7 @@ void esi_pool_cache_init(struct esi_pool_cache *cache, struct esi_pool *pool)
 {
     memset(cache, 0, sizeof *cache);
     cache->pool = pool;
+    cache->home = atomic_fetch_add_explicit(&pool->cache_count, 1, memory_order_relaxed) % ESI_POOL_HOMES;
     for (unsigned class_ = 0; class_ < ESI_POOL_CLASSES; class_++)
         cache->bins[class_].hot_limit = pool->is_malloc ? 0 : batch_blocks(class_);
 }
@@ -244,10 +246,12 @@ void esi_pool_cache_fini(struct esi_pool_cache *cache)
 
 struct esi_pool_stats esi_pool_stats(struct esi_pool *pool)
 {
-    struct esi_pool_stats stats = {
-        .used_bytes = atomic_load_explicit(&pool->malloc_bytes, memory_order_relaxed),
-        .used_count = atomic_load_explicit(&pool->malloc_count, memory_order_relaxed),
-    };
+    struct esi_pool_stats stats = {0};
+    for (unsigned home = 0; home < ESI_POOL_HOMES; home++) {
+        stats.used_bytes += atomic_load_explicit(&pool->from_malloc[home].bytes, memory_order_relaxed);
+        stats.malloc_count += atomic_load_explicit(&pool->from_malloc[home].count, memory_order_relaxed);
+    }
+    stats.used_count = stats.malloc_count;
     for (unsigned class_ = 0; class_ < ESI_POOL_CLASSES; class_++) {
         struct esi_pool_centre *centre = &pool->centres[class_];
         centre_lock(centre);
@@ -264,11 +268,11 @@ void *esi_pool_alloc_foreign(struct esi_pool *pool, size_t bytes)
     if (esi_fail_is_armed() && esi_fail_injection())
         return NULL;
     if (pool->is_malloc || !is_small(bytes))
-        return malloc_block(pool, bytes, false);
+        return malloc_block(pool, 0, bytes, false);
     unsigned class_ = esi_pool_class(bytes);
     struct esi_pool_centre *centre = &pool->centres[class_];
     centre_lock(centre);
-    if (!centre->loose && (centre->loose = take_whole_batch(centre)))
+    if (!centre->loose && (centre->loose = take_whole_batch(centre, 0)))
         centre->loose_count = batch_blocks(class_);
     if (!centre->loose)
         esi_pool_ungather(centre);
@@ -281,13 +285,13 @@ void *esi_pool_alloc_foreign(struct esi_pool *pool, size_t bytes)
 
 void *esi_pool_alloc_large_zeroed(struct esi_pool *pool, size_t bytes)
 {
-    return esi_fail_is_armed() && esi_fail_injection() ? NULL : malloc_block(pool, bytes, true);
+    return esi_fail_is_armed() && esi_fail_injection() ? NULL : malloc_block(pool, 0, bytes, true);
 }
 
 void esi_pool_free_foreign(struct esi_pool *pool, void *block, size_t bytes)
 {
     if (pool->is_malloc || !is_small(bytes)) {
-        free_malloc_block(pool, block, bytes);
+        free_malloc_block(pool, 0, block, bytes);
         return;
     }
     unsigned class_ = esi_pool_class(bytes);
@@ -304,7 +308,7 @@ void *esi_pool_alloc_slow(struct esi_pool_cache *cache, size_t bytes)
     if (esi_fail_is_armed() && esi_fail_injection())
         return NULL;
     if (cache->pool->is_malloc || !is_small(bytes))
-        return malloc_block(cache->pool, bytes, false);
+        return malloc_block(cache->pool, cache->home, bytes, false);
     unsigned class_ = esi_pool_class(bytes);
     struct esi_pool_bin *bin = &cache->bins[class_];
     if (!bin->hot && bin->cold) {
@@ -315,7 +319,7 @@ void *esi_pool_alloc_slow(struct esi_pool_cache *cache, size_t bytes)
     if (!bin->hot) {
         struct esi_pool_centre *centre = &cache->pool->centres[class_];
         centre_lock(centre);
-        bin->hot_count = pool_take_batch(centre, class_, &bin->hot);
+        bin->hot_count = pool_take_batch(centre, class_, cache->home, &bin->hot);
         centre_unlock(centre);
     }
     struct esi_pool_block *block = bin->hot;
@@ -329,7 +333,7 @@ void *esi_pool_alloc_slow(struct esi_pool_cache *cache, size_t bytes)
 void esi_pool_free_slow(struct esi_pool_cache *cache, void *memory, size_t bytes)
 {
     if (cache->pool->is_malloc || !is_small(bytes)) {
-        free_malloc_block(cache->pool, memory, bytes);
+        free_malloc_block(cache->pool, cache->home, memory, bytes);
         return;
     }
     unsigned class_ = esi_pool_class(bytes);
@@ -344,7 +348,7 @@ void esi_pool_free_slow(struct esi_pool_cache *cache, void *memory, size_t bytes
         return;
     struct esi_pool_centre *centre = &cache->pool->centres[class_];
     centre_lock(centre);
-    push_batch(centre, full);
+    push_batch(centre, cache->home, full);
     centre->out_count -= bin->hot_limit;
     centre_unlock(centre);
 }

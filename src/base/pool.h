@@ -5,7 +5,7 @@
  * a fifth of a block above 64 bytes is unused). Larger blocks come from malloc. Each scheduler has a cache
  * with two short stacks for each class. When both are empty or full, the cache exchanges one whole batch with
  * the shared centre, under the lock of that class. So a core that only sends and a core that only receives
- * synchronise once a batch.
+ * synchronise once a batch. A cache gets its own batches back first: its core may still hold their lines.
  *
  * The caller that frees a block gives the size that was requested. Blocks are aligned to 16 bytes. Their
  * contents are undefined. Under AddressSanitizer, and with ES_POOL=malloc in the environment when the pool is
@@ -26,6 +26,9 @@
 enum {
     ESI_POOL_CLASSES = 25,
     ESI_POOL_LARGEST = 4096, /* bytes; larger blocks come from malloc */
+    /* Each cache has a home: its own part of the centre. Further caches share the homes. Threads without a
+     * cache use home 0. */
+    ESI_POOL_HOMES = 64,
 };
 
 /* A free block. */
@@ -37,7 +40,7 @@ struct esi_pool_block {
 /* One size class in the centre. */
 struct esi_pool_centre {
     _Alignas(64) pthread_mutex_t lock; /* guards the other fields; no other lock is taken while it is held */
-    struct esi_pool_block *batches;    /* stack of batches, through next_batch */
+    uint64_t filled_homes;             /* a bit for each stack of `batches` that is not empty */
     /* blocks outside of batches, from threads without a cache and from flushed caches */
     struct esi_pool_block *loose;
     size_t loose_count;
@@ -52,15 +55,21 @@ struct esi_pool_centre {
     struct esi_list gathered; /* chunks, with those of their free blocks that were gathered */
     size_t gather_left;       /* batches that the trim still has to examine */
     size_t release_left;      /* chunks that the trim may still unmap */
+    /* for each home a stack of the batches that it gave, through next_batch */
+    struct esi_pool_block *batches[ESI_POOL_HOMES];
 };
 
 /* One for each node. All fields are private to pool.c. */
 struct esi_pool {
     struct esi_pool_centre centres[ESI_POOL_CLASSES];
-    bool is_malloc;                /* every block comes from malloc; fixed after init */
-    _Atomic uint64_t malloc_bytes; /* in use, from malloc; relaxed: a statistic */
-    _Atomic uint64_t malloc_count;
-    unsigned trimmed_class; /* the class at which a trim is; only the thread that trims uses it */
+    bool is_malloc;               /* every block comes from malloc; fixed after init */
+    _Atomic unsigned cache_count; /* caches that were ever made; relaxed: it only chooses their homes */
+    unsigned trimmed_class;       /* the class at which a trim is; only the thread that trims uses it */
+    /* Blocks from malloc that each home has allocated, less those that it has freed. relaxed: a statistic */
+    struct {
+        _Alignas(64) _Atomic uint64_t bytes;
+        _Atomic uint64_t count;
+    } from_malloc[ESI_POOL_HOMES];
 };
 
 struct esi_pool_bin {
@@ -76,13 +85,15 @@ struct esi_pool_bin {
 struct esi_pool_cache {
     struct esi_pool_bin bins[ESI_POOL_CLASSES];
     struct esi_pool *pool;
+    unsigned home;
 };
 
 struct esi_pool_stats {
     uint64_t mapped_bytes; /* mapped for chunks */
     /* in use: whole blocks, including those in caches; large blocks with their requested size */
     uint64_t used_bytes;
-    uint64_t used_count; /* number of blocks in use. Exact when all caches are flushed */
+    uint64_t used_count;   /* number of blocks in use. Exact when all caches are flushed */
+    uint64_t malloc_count; /* those of them that come from malloc */
 };
 
 /* Makes an empty pool. ES_EOS: the operating system cannot make a lock. Undone by esi_pool_fini(). */

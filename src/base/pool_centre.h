@@ -29,6 +29,7 @@ struct esi_pool_chunk {
 
 enum { CHUNK_HEAD = 64 };
 _Static_assert(sizeof(struct esi_pool_chunk) <= CHUNK_HEAD, "the head of a chunk has room");
+_Static_assert(ESI_POOL_HOMES <= 64, "filled_homes has a bit for each home");
 _Static_assert(sizeof(struct esi_pool_block) <= 64, "a free block fits the smallest class");
 
 /* The number of blocks in a batch of that class: 64 of the small ones, 4 of the largest. */
@@ -56,22 +57,27 @@ static inline struct esi_pool_chunk *chunk_of(const void *block)
     return (struct esi_pool_chunk *)((uintptr_t)block & ~(uintptr_t)(CHUNK_BYTES - 1));
 }
 
-/* Adds a whole batch to the centre. The caller holds the lock. */
-static inline void push_batch(struct esi_pool_centre *centre, struct esi_pool_block *first)
+/* Adds a whole batch to the stack of `home`. The caller holds the lock. */
+static inline void push_batch(struct esi_pool_centre *centre, unsigned home, struct esi_pool_block *first)
 {
-    first->next_batch = centre->batches;
-    centre->batches = first;
+    first->next_batch = centre->batches[home];
+    centre->batches[home] = first;
+    centre->filled_homes |= UINT64_C(1) << home;
     centre->batch_count++;
 }
 
-/* Takes a batch; NULL if there is none. The caller holds the lock. */
-static inline struct esi_pool_block *pop_batch(struct esi_pool_centre *centre)
+/* Takes a batch of `home`, or else one of another home; NULL if there is none. The caller holds the lock. */
+static inline struct esi_pool_block *pop_batch(struct esi_pool_centre *centre, unsigned home)
 {
-    struct esi_pool_block *first = centre->batches;
-    if (first) {
-        centre->batches = first->next_batch;
-        centre->batch_count--;
-    }
+    if (!centre->filled_homes)
+        return NULL;
+    if (!centre->batches[home])
+        home = (unsigned)__builtin_ctzll(centre->filled_homes);
+    struct esi_pool_block *first = centre->batches[home];
+    centre->batches[home] = first->next_batch;
+    if (!first->next_batch)
+        centre->filled_homes &= ~(UINT64_C(1) << home);
+    centre->batch_count--;
     return first;
 }
 
@@ -93,7 +99,7 @@ static inline void bundle(struct esi_pool_centre *centre, size_t batch)
         centre->loose = last->next;
         centre->loose_count -= batch;
         last->next = NULL;
-        push_batch(centre, first);
+        push_batch(centre, 0, first);
     }
 }
 

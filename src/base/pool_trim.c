@@ -93,7 +93,7 @@ static bool pool_trim_step(struct esi_pool_centre *centre, unsigned class_, stru
         looked = gather_chain(centre, loose, block_bytes, freed);
     }
     while (centre->gather_left && looked < STEP_BLOCKS) {
-        struct esi_pool_block *batch = pop_batch(centre);
+        struct esi_pool_block *batch = pop_batch(centre, 0);
         centre->gather_left = batch && centre->release_left ? centre->gather_left - 1 : 0;
         looked += gather_chain(centre, batch, block_bytes, freed);
     }

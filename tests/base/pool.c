@@ -319,6 +319,45 @@ static void test_the_figures_count_whole_blocks_and_large_ones_as_requested(void
     esi_pool_free_foreign(&pool, large, ESI_POOL_LARGEST + 1);
 }
 
+static void test_two_caches_count_their_large_blocks_apart(void **state)
+{
+    (void)state;
+    struct esi_pool_cache other;
+    esi_pool_cache_init(&other, &pool);
+    void *large = esi_pool_alloc(&other, ESI_POOL_LARGEST + 1);
+    assert_int_equal(pool.from_malloc[cache.home].count, 0);
+    assert_int_equal(esi_pool_stats(&pool).malloc_count, 1);
+    esi_pool_free(&cache, large, ESI_POOL_LARGEST + 1);
+    assert_int_equal(esi_pool_stats(&pool).malloc_count, 0);
+    assert_int_equal(esi_pool_stats(&pool).used_bytes, 0);
+    esi_pool_cache_fini(&other);
+}
+
+static void test_a_cache_gets_its_own_batches_back_and_then_those_of_others(void **state)
+{
+    (void)state;
+    if (pool.is_malloc)
+        return;
+    enum { BATCH = 4, KEPT = 2 * BATCH, COUNT = 5 * BATCH }; /* of the largest class */
+    struct esi_pool_cache other, *caches[] = {&cache, &other};
+    esi_pool_cache_init(&other, &pool);
+    void *blocks[2][COUNT], *again[2 * COUNT - KEPT];
+    for (int i = 0; i < 2 * COUNT; i++)
+        assert_non_null(blocks[i / COUNT][i % COUNT] = esi_pool_alloc(caches[i / COUNT], ESI_POOL_LARGEST));
+    for (int i = 0; i < 2 * COUNT; i++)
+        esi_pool_free(caches[i / COUNT], blocks[i / COUNT][i % COUNT], ESI_POOL_LARGEST);
+    for (int i = 0; i < 2 * COUNT - KEPT; i++) {
+        again[i] = esi_pool_alloc(&cache, ESI_POOL_LARGEST);
+        bool is_expected = false;
+        for (int j = 0; j < COUNT; j++)
+            is_expected |= again[i] == blocks[i / COUNT][j];
+        assert_true(is_expected);
+    }
+    for (int i = 0; i < 2 * COUNT - KEPT; i++)
+        esi_pool_free(&cache, again[i], ESI_POOL_LARGEST);
+    esi_pool_cache_fini(&other);
+}
+
 static void test_a_trim_reaches_the_first_and_the_last_class_each_time(void **state)
 {
     (void)state;
@@ -351,6 +390,8 @@ int main(void)
         POOL_TEST(test_any_allocation_can_be_made_to_fail),
         POOL_TEST(test_blocks_made_on_one_thread_may_end_on_another),
         POOL_TEST(test_the_figures_count_whole_blocks_and_large_ones_as_requested),
+        POOL_TEST(test_two_caches_count_their_large_blocks_apart),
+        POOL_TEST(test_a_cache_gets_its_own_batches_back_and_then_those_of_others),
         POOL_TEST(test_a_trim_reaches_the_first_and_the_last_class_each_time),
     };
     int failed = cmocka_run_group_tests_name("pools", tests, NULL, NULL);

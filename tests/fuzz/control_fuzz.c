@@ -245,7 +245,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         node_start();
     if (size == 0)
         return 0;
-    uint64_t blocks_before = esi_node.pool.malloc_count;
+    uint64_t blocks_before = esi_pool_stats(&esi_node.pool).malloc_count;
     workers_start();
     input.choice = data[0];
     input.at = data + 1;
@@ -262,6 +262,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     input.frame = NULL;
     esi_assert(!(input.choice & IS_CHILD) || es_is_alive(workers[LONER].pid));
     clean_up();
-    esi_assert(esi_node.pool.malloc_count == blocks_before);
+    esi_assert(esi_pool_stats(&esi_node.pool).malloc_count == blocks_before);
     return 0;
 }
