@@ -56,14 +56,16 @@ struct chunk {
 };
 
 static struct {
-    pthread_mutex_t lock;  /* guards all but limit */
-    uint64_t *generations; /* the last generation, by index, of blocks in a chunk */
+    /* These two are written for each batch. They have a cache line of their own, since each spawn reads the
+     * fields behind them, and each send reads esi_table. */
+    _Alignas(64) pthread_mutex_t lock;  /* guards all but limit */
+    int32_t partial;                    /* 1 + the first chunk with free blocks */
+    _Alignas(64) uint64_t *generations; /* the last generation, by index, of blocks in a chunk */
     struct chunk *chunks;
     int64_t limit, limit_most, chunk_count; /* limit_most: the greatest limit with address space */
     int64_t chunks_ready;                   /* the chunks that have memory */
     _Atomic(int64_t) chunks_used;           /* written under the lock, read like free_count */
     _Atomic(bool) lacks_memory;             /* why the last block was refused. relaxed: for a message */
-    int32_t partial;                        /* 1 + the first chunk with free blocks */
     bool is_short, was_told;                /* limit_most is less than was asked for; the log says so */
 } table = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
