@@ -10,6 +10,7 @@ models = {
   'link': ['BUG=1', 'BUG=2', 'BUG=3', 'BUG=4', 'BUG=5', 'BUG=6', 'BUG=7'],
   'monitor_flush': ['BUG=1', 'BUG=2', 'BUG=3', 'BUG=4', 'BUG=5', 'BUG=6'],
   'par': ['BUG=1', 'BUG=2', 'BUG=3', 'BUG=4'],
+  'placement': ['BUG=1', 'BUG=2', 'BUG=3', 'BUG=4', 'BUG=5'],
   'restart': ['BUG=1', 'BUG=2', 'BUG=3', 'BUG=4', 'BUG=5'],
   'sleep': ['BUG=1', 'BUG=2', 'BUG=3'],
   'steal': ['BUG=1', 'BUG=2', 'BUG=3', 'BUG=4', 'BUG=5', 'BUG=6'],
