@@ -36,6 +36,7 @@ bench:
 	@scripts/setup.sh bench
 	@scripts/bench.sh
 	@scripts/bench-upgrade
+	@scripts/moved-lines
 
 soak:
 	@scripts/soak.sh
