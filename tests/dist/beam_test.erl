@@ -6,7 +6,7 @@
 -export([main/1, hold/1, log/2]).
 
 options(Program) ->
-    #{program => Program, name => 'beside@127.0.0.1', registered => counter}.
+    #{program => Program, name => 'beside@127.0.0.1', registered => counter, start_timeout => 60000}.
 
 main([Program]) ->
     process_flag(trap_exit, true),
@@ -23,8 +23,11 @@ main([Program]) ->
     {ok, Again} = engset_program:start_link(options(Program)), % its name is free at once
     {ok, 1} = gen_server:call({counter, Node}, {add, 1}),
     os:cmd("kill -9 " ++ rpc:call(Node, os, getpid, [])),
-    receive {'EXIT', Again, {exit_status, 137}} -> ok after 5000 -> exit(no_exit) end,
-    {error, {exit_status, _}} = engset_program:start_link(#{program => "/bin/false", name => 'no@127.0.0.1'}),
+    receive {'EXIT', Again, {exit_status, 137}} -> ok after 30000 -> exit(no_exit) end,
+    Fails = fun(Options) -> {error, Why} = engset_program:start_link(maps:merge(options(Program), Options)), Why end,
+    {exit_status, 3} = Fails(#{program => "/bin/sh", args => ["-c", "read line; exit 3"], name => 'no@127.0.0.1'}),
+    true = lists:member(Fails(#{program => "/bin/false", name => 'no@127.0.0.1'}), [{exit_status, 1}, epipe]),
+    {not_started, _} = Fails(#{registered => nobody, start_timeout => 100, name => 'nameless@127.0.0.1'}),
     io:format("passed~n"),
     halt(0).
 

@@ -20,6 +20,7 @@
 %%   args, env      its arguments, and variables for its environment: [{"NAME", "value"}]
 %%   registered     a name that must be registered there before it counts as started
 %%   start_timeout  in milliseconds; by default 10,000
+%% Errors: {exit_status, N}; epipe, if the program has ended before it got its name; {not_started, Node} after the time.
 start_link(Options) ->
     gen_server:start_link(?MODULE, options(Options), []).
 
@@ -49,8 +50,9 @@ init(Options = #{program := Program}) ->
                      [{args, maps:get(args, Options, [])},
                       {env, [{"ENGSET_NODE", "stdin"} | maps:get(env, Options, [])]},
                       exit_status, use_stdio, stderr_to_stdout, {line, 4096}, binary]),
-    %% Not as arguments or in the environment, which other users of the machine can read.
-    port_command(Port, io_lib:format("~s ~s~n", [Node, erlang:get_cookie()])),
+    %% Not as arguments or in the environment, which other users of the machine can read. port_command/2 would fail
+    %% if the program has ended already.
+    Port ! {self(), {command, io_lib:format("~s ~s~n", [Node, erlang:get_cookie()])}},
     State = #{port => Port, node => Node, line => <<>>},
     wait_until_started(State, maps:get(registered, Options, net_kernel),
                        erlang:monotonic_time(millisecond) + maps:get(start_timeout, Options, ?START_MS)).
@@ -58,7 +60,8 @@ init(Options = #{program := Program}) ->
 wait_until_started(State = #{port := Port, node := Node}, Registered, Until) ->
     receive
         {Port, {data, Data}} -> wait_until_started(log(Data, State), Registered, Until);
-        {Port, {exit_status, Status}} -> {stop, {exit_status, Status}}
+        {Port, {exit_status, Status}} -> {stop, {exit_status, Status}};
+        {'EXIT', Port, Reason} -> {stop, Reason}
     after 20 ->
         case net_adm:ping(Node) =:= pong andalso is_registered(Registered, Node) of
             true -> {ok, State};
@@ -70,13 +73,11 @@ wait_until_started(State = #{port := Port, node := Node}, Registered, Until) ->
         end
     end.
 
+%% The node answers the monitor of a free name before the ping.
 is_registered(Name, Node) ->
     Ref = monitor(process, {Name, Node}),
-    receive
-        {'DOWN', Ref, process, _, _} -> false
-    after 50 ->
-        demonitor(Ref, [flush])
-    end.
+    Answer = net_adm:ping(Node),
+    demonitor(Ref, [flush, info]) andalso Answer =:= pong.
 
 handle_call(node, _From, State = #{node := Node}) -> {reply, Node, State};
 handle_call(_, _, State) -> {noreply, State}.
