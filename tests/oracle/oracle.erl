@@ -12,6 +12,7 @@
 -define(PATIENCE, 30000).   % milliseconds; no message comes after this time
 -define(QUIET, 20).         % how long "nothing comes" is
 -define(COARSE, 100000).    % what is left of a timer is rounded up to this
+-define(ATTEMPTS, 20).      % of a round that is not in time
 
 main() ->
     logger:set_primary_config(level, none),
@@ -35,28 +36,33 @@ is_wanted({Id, _, Options, _}, Only, Alone) ->
 
 play({Id, Title, Options, Roles}, Divisor) ->
     Rounds = max(1, proplists:get_value(rounds, Options, 1) div Divisor),
-    [begin
-         {_, Ref} = spawn_monitor(fun() -> record({Id, Title, Round}, maps:from_list(Roles)) end),
-         receive
-             {'DOWN', Ref, process, _, normal} -> ok;
-             {'DOWN', Ref, process, _, Why} -> io:format("~p: the recorder ended: ~p~n", [Id, Why]), halt(1)
-         end
-     end || Round <- lists:seq(1, Rounds)].
+    Within = proplists:get_value(within, Options, none),
+    [play_round({Id, Title, Round}, maps:from_list(Roles), Within, ?ATTEMPTS) || Round <- lists:seq(1, Rounds)].
+
+%% The last attempt counts, in time or not.
+play_round({Id, _, _} = Head, Roles, Within, Attempts) ->
+    {_, Ref} = spawn_monitor(fun() -> record(Head, Roles, case Attempts of 1 -> none; _ -> Within end) end),
+    receive
+        {'DOWN', Ref, process, _, normal} -> ok;
+        {'DOWN', Ref, process, _, late} -> play_round(Head, Roles, Within, Attempts - 1);
+        {'DOWN', Ref, process, _, Why} -> io:format("~p: the recorder ended: ~p~n", [Id, Why]), halt(1)
+    end.
 
 %% ------------------------------------------------------------------ the recorder
 %%
 %% A process that spawns another tells the recorder first. The recorder monitors the new process, and only then that
 %% process begins. The recorder keeps the terms that it receives, and names pids and references when the round is over.
 
-record(Head, Roles) ->
+record(Head, Roles, Within) ->
     oracle_app:forget(),
     persistent_term:put(oracle_round, {self(), Roles, none}),
     Main = spawn_role(main, #{'Main' => none, 'Node' => node()}, [], Roles, self()),
     State = note_spawned(main, Main, true, #{head => Head, main => Main, names => [{group_leader(), leader}],
                                               watched => #{}, ended => [], waiting => [], notes => []}),
     persistent_term:put(oracle_round, {self(), Roles, Main}),
+    Deadline = case Within of none -> none; _ -> erlang:monotonic_time(microsecond) + 1000 * Within end,
     Main ! {oracle_go, self()},
-    listen(State).
+    listen(State#{deadline => Deadline}).
 
 listen(#{main := Main} = S) ->
     receive
@@ -67,7 +73,7 @@ listen(#{main := Main} = S) ->
         {oracle_ended, From, Pid} ->
             listen(answer_waiting(S#{waiting := [{From, Pid} | maps:get(waiting, S)]}));
         {oracle_note, Pid, Step, Pattern, Call, Answer} ->
-            listen(note({Pid, Step, Pattern, Call, Answer}, S));
+            listen(note({Pid, Step, Pattern, Call, Answer}, meet_deadline(Call, S)));
         {'DOWN', Ref, process, Main, Reason} when is_map_key(Ref, map_get(watched, S)) ->
             finish(note({Main, 'end', none, ends, {value, Reason}}, forget(Ref, Main, S)));
         {'DOWN', Ref, process, Pid, Reason} ->
@@ -77,12 +83,19 @@ listen(#{main := Main} = S) ->
         erlang:halt(1)
     end.
 
+meet_deadline(in_time, #{deadline := Deadline} = S) when is_integer(Deadline) ->
+    case erlang:monotonic_time(microsecond) < Deadline of
+        true -> S#{deadline := none};
+        false -> S
+    end;
+meet_deadline(_, S) -> S.
+
 note_spawned(Role, Pid, IsWatched, #{names := Names, watched := Watched} = S) ->
     Named = S#{names := [{Pid, free_name(Role, 1, Names)} | Names]},
     case IsWatched of
         true ->
             Ref = erlang:monitor(process, Pid),
-            true = is_process_alive(Pid), % returns when the monitor is set; otherwise signals of other processes could come before it
+            _ = is_process_alive(Pid), % returns when the monitor is set; otherwise signals of other processes could come before it
             Named#{watched := Watched#{Ref => Pid}};
         false -> Named
     end.
@@ -108,9 +121,17 @@ answer_waiting(#{waiting := Waiting, ended := Ended} = S) ->
 %% The first process has ended, which ends the scenario; other processes may still live. The recorder looks at all of
 %% them before it ends the first: that may end others through their links.
 finish(#{watched := Watched} = S) ->
+    [wait_until_idle(Pid) || Pid <- maps:values(Watched)],
     Last = [{Pid, Ref, is_process_alive(Pid)} || {Ref, Pid} <- maps:to_list(Watched)],
     [exit(Pid, kill) || {Pid, _, true} <- Last],
     tell(lists:foldl(fun note_last/2, S, Last)).
+
+%% Before OTP 26 a start that fails returns while its process still runs.
+wait_until_idle(Pid) ->
+    case process_info(Pid, status) of
+        {status, Status} when Status =/= waiting, Status =/= suspended -> timer:sleep(1), wait_until_idle(Pid);
+        _ -> ok
+    end.
 
 note_last({Pid, Ref, IsAlive}, S) ->
     receive
@@ -118,6 +139,7 @@ note_last({Pid, Ref, IsAlive}, S) ->
         {'DOWN', Ref, process, _, Reason} -> note({Pid, 'end', none, ends, {value, Reason}}, S)
     end.
 
+tell(#{deadline := Deadline}) when Deadline =/= none -> exit(late);
 tell(#{head := {Id, Title, Round}, notes := Newest, names := Pids}) ->
     Notes = lists:reverse(Newest),
     Names = maps:from_list(Pids ++ references(Notes, maps:from_list(Pids))),
@@ -259,6 +281,7 @@ value(Term, Env) ->
 match('_', _, Env) -> {match, Env};
 match(Pattern, Value, Env) when is_tuple(Pattern), is_tuple(Value), tuple_size(Pattern) =:= tuple_size(Value) ->
     match_all(tuple_to_list(Pattern), tuple_to_list(Value), Env);
+match(Pattern, _, _) when is_tuple(Pattern) -> nomatch;
 match(Pattern, Value, Env) ->
     case is_variable(Pattern) andalso not is_map_key(Pattern, Env) of
         true -> {match, Env#{Pattern => Value}};
@@ -389,6 +412,8 @@ do({send_after, Time, To, Message}) -> erlang:send_after(Time, To, Message);
 do({cancel_timer, Ref}) -> coarse(erlang:cancel_timer(Ref));
 do({cancel_timer, Ref, Options}) -> erlang:cancel_timer(Ref, Options);
 do({read_timer, Ref}) -> coarse(erlang:read_timer(Ref));
+do({timer_runs, Ref}) -> erlang:read_timer(Ref) =/= false;
+do(in_time) -> ok;
 do({is_process_alive, Pid}) -> is_process_alive(Pid);
 do({process_info, Pid, link_count}) -> count(process_info(Pid, links));
 do({process_info, Pid, monitor_count}) -> count(process_info(Pid, monitors));

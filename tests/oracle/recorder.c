@@ -7,8 +7,9 @@
 
 ES_ATOMS(oracle_go, oracle_spawned, oracle_noted, oracle_ended, oracle_note, main_, end, ends, lives, leader,
          none, may, never, catch_, spawn_monitor, spawn_opt, monitor, alias, make_ref, start_timer,
-         send_after, start, start_monitor, send_request);
+         send_after, start, start_monitor, send_request, in_time, within);
 
+enum { ATTEMPTS = 20, NS_PER_MS = 1000000 };
 enum { NOTES_MAX = 8000, PROCESSES_MAX = 1100, NAMES_MAX = 1300, NAME_SIZE = 64 };
 
 struct note {
@@ -34,6 +35,7 @@ static struct {
         char name[NAME_SIZE];
     } names[NAMES_MAX];
     int name_count;
+    int64_t deadline_ns; /* of the step in_time; 0: there is none, or it was met */
 } r;
 
 es_pid the_recorder, the_main;
@@ -262,6 +264,8 @@ static bool handle_one(void)
     if (es_match(message,
                  ES_TUPLE(oracle_note, &note.pid, &note.step, &note.pattern, &note.call, &note.answer))) {
         add_note(note);
+        if (es_is(note.call, in_time) && es_now_ns() < r.deadline_ns)
+            r.deadline_ns = 0;
     } else if (es_match(message, ES_TUPLE(oracle_spawned, &from, &role, &pid, &is_watched))) {
         add_process(pid, role, is_watched);
         tell_noted(from);
@@ -328,7 +332,8 @@ static void print_round(long round)
         print_note(&r.notes[i], round);
 }
 
-bool record(long round)
+/* `within_ms` 0: the round has no deadline. False: it did not end. */
+static bool play_round(int64_t within_ms)
 {
     struct script outside = {.recorder = es_keep(es_self())};
     set_variable(&outside, atom_named("Main"), es_from_atom(none));
@@ -340,11 +345,25 @@ bool record(long round)
     es_term first = spawn_role(&outside, es_from_atom(main_), es_nil());
     add_process(first, es_from_atom(main_), true);
     (void)es_get_pid(first, &the_main);
+    r.deadline_ns = within_ms ? es_now_ns() + within_ms * NS_PER_MS : 0;
     es_send(first, ES_TUPLE(oracle_go, es_self()));
     while (!r.processes[0].has_ended)
         if (!handle_one())
             return false;
     end_the_rest();
+    return true;
+}
+
+bool record(long round)
+{
+    int64_t within_ms = 0;
+    int attempt = 0;
+    for (es_term option, rest = scenario.options; es_get_cons(rest, &option, &rest);)
+        (void)!es_match(option, ES_TUPLE(within, &within_ms));
+    do
+        if (!play_round(within_ms))
+            return false;
+    while (r.deadline_ns && ++attempt < ATTEMPTS);
     print_round(round);
     return true;
 }

@@ -440,6 +440,19 @@ static struct answer do_read_timer(struct script *s, const struct words *w)
     return time_left(es_read_timer(ref(w->at[0])));
 }
 
+static struct answer do_timer_runs(struct script *s, const struct words *w)
+{
+    (void)s;
+    return yes_or_no(es_read_timer(ref(w->at[0])) >= 0);
+}
+
+/* The recorder looks at its clock when it notes this step. */
+static struct answer do_in_time(struct script *s, const struct words *w)
+{
+    (void)s, (void)w;
+    return is(es_am_ok);
+}
+
 /* ---- steps by their names ---- */
 
 /* A raw step takes patterns, steps, roles or values that it evaluates itself. */
@@ -484,6 +497,8 @@ static const struct step steps[] = {
     {"send_after", do_send_after, false},
     {"cancel_timer", do_cancel_timer, false},
     {"read_timer", do_read_timer, false},
+    {"timer_runs", do_timer_runs, false},
+    {"in_time", do_in_time, false},
 };
 
 static const struct step *step_called(const char *name)
