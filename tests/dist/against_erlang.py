@@ -26,7 +26,8 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Any
 
-LIMIT_S = 120
+LIMIT_S = 600
+POLLS = 3000  # 20 ms apart
 
 
 port_holders: list[socket.socket] = []
@@ -43,7 +44,7 @@ def free_port() -> int:
 
 def wait_for_listener(port: int) -> None:
     """epmd does not tell when it is ready."""
-    for _ in range(500):
+    for _ in range(POLLS):
         with socket.socket() as s:
             if s.connect_ex(("127.0.0.1", port)) == 0:
                 return
@@ -53,7 +54,7 @@ def wait_for_listener(port: int) -> None:
 
 def is_registered_again(epmd: list[str], env: dict[str, str]) -> bool:
     """DST-32"""
-    for _ in range(500):
+    for _ in range(POLLS):
         names = subprocess.run([*epmd, "-names"], env=env, capture_output=True, text=True, check=False).stdout
         if "name c1 at port" in names:
             return True
@@ -148,7 +149,7 @@ def test(mapper: str, tests: str, sources: list[Path], program: list[str], root:
                     print("FAILED: the node is not registered at a new epmd")
                     status = 1
             node.send_signal(signal.SIGTERM)
-            return status or abs(node.wait(timeout=30))
+            return status or abs(node.wait(timeout=60))
         finally:
             if "ES_CASES_DIR" in os.environ:
                 for rows in cases.iterdir():

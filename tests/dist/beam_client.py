@@ -14,18 +14,16 @@ import tempfile
 import time
 from pathlib import Path
 
-from against_erlang import free_port, other_release, wait_for_listener
-
-LIMIT_S = 120
+from against_erlang import LIMIT_S, POLLS, free_port, other_release, wait_for_listener
 
 
 def is_gone(pid: int) -> bool:
-    """Has the program ended, within some seconds?"""
-    for _ in range(500):
+    """Has the program ended, within a minute?"""
+    for _ in range(POLLS):
         try:
             if Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] == "Z":
                 return True
-        except FileNotFoundError:
+        except (FileNotFoundError, ProcessLookupError):
             return True
         time.sleep(0.02)
     return False

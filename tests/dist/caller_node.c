@@ -5,6 +5,9 @@
 #include <string.h>
 
 ES_ATOMS(ok, error, timeout, no_process, said, link_, monitor_, seen, first, second, why);
+ES_ATOMS(global_name_server, get_known);
+
+enum { PATIENCE_MS = 60000 };
 
 /* The result of a call as a term: {ok, Answer}, {error, Reason} or timeout. */
 static es_term told(es_err error_, es_term answer)
@@ -28,11 +31,12 @@ ES_EXPORT(caller, try_call, 3, try_call);
 static es_term call(es_term arguments)
 {
     es_term to, request;
-    if (!es_match(arguments, ES_LIST(&to, &request)))
+    int64_t timeout_ms;
+    if (!es_match(arguments, ES_LIST(&to, &request, &timeout_ms)))
         es_exit(es_am_badarg);
-    return es_call(to, request, 1000);
+    return es_call(to, request, timeout_ms);
 }
-ES_EXPORT(caller, call, 2, call);
+ES_EXPORT(caller, call, 3, call);
 
 /* [Nodes, Name, Request, TimeoutMs] */
 static es_term multi_call(es_term arguments)
@@ -112,7 +116,7 @@ static es_term monitor(es_term arguments)
     es_receive {
         es_case(&down)
             down = es_keep(down);
-        es_after(5000)
+        es_after(PATIENCE_MS)
             down = es_from_atom(timeout);
     }
     return down;
@@ -133,7 +137,7 @@ static es_term link_there(es_term arguments)
     es_receive {
         es_case(ES_TUPLE(es_am_EXIT, pid, &reason))
             reason = es_keep(reason);
-        es_after(5000)
+        es_after(PATIENCE_MS)
             reason = es_from_atom(timeout);
     }
     return reason;
@@ -177,7 +181,7 @@ static es_term request(es_term arguments)
     if (!es_match(arguments, ES_LIST(&to, &what)))
         es_exit(es_am_badarg);
     es_request sent = es_send_request(to, what);
-    return told(es_receive_response(sent, 1000, &answer), answer);
+    return told(es_receive_response(sent, PATIENCE_MS, &answer), answer);
 }
 ES_EXPORT(caller, request, 2, request);
 
@@ -248,7 +252,7 @@ static es_term watch(es_term arguments)
                 es_build(messages, monitor_);
             es_case(ES_TUPLE(es_am_nodedown, node))
                 es_build(messages, es_am_nodedown);
-            es_after(5000)
+            es_after(PATIENCE_MS)
                 is_late = true;
         }
     es_build_end(messages);
@@ -264,7 +268,7 @@ static es_term seen_by(es_term arguments)
     es_pid watcher;
     if (!es_match(arguments, ES_LIST(&watcher)))
         es_exit(es_am_badarg);
-    return es_call(watcher, seen, 10000);
+    return es_call(watcher, seen, PATIENCE_MS);
 }
 ES_EXPORT(caller, seen, 1, seen_by);
 
@@ -291,12 +295,13 @@ static es_term hold(es_term arguments)
 }
 ES_EXPORT(caller, hold, 0, hold);
 
-/* Returns after so many milliseconds. */
+/* [Pid]: tells it {said, Self}, and returns at the next message. */
 static es_term later(es_term arguments)
 {
-    int64_t time_ms = 0;
-    (void)!es_match(arguments, ES_LIST(&time_ms));
-    es_sleep(time_ms);
+    say_and_end(arguments);
+    es_receive
+        es_case(ES_ANY) {
+        }
     return es_none();
 }
 ES_EXPORT(caller, later, 1, later);
@@ -347,17 +352,31 @@ static es_term disconnect(es_term arguments)
 }
 ES_EXPORT(caller, disconnect, 1, disconnect);
 
-/* [Node, Name, Pid ...]: registers a name while `Node` is not connected. */
+static bool knows_a_node(void)
+{
+    es_term known = es_call(global_name_server, get_known, PATIENCE_MS);
+    const bool knows = es_list_length(known) > 0;
+    es_drop(known);
+    return knows;
+}
+
+/* [Node, Name, Pid ...]: registers a name while `Node` is not connected, and prints that it has. */
 static es_term register_alone(es_term arguments)
 {
-    es_atom node;
+    es_atom node, name;
     es_term rest;
-    if (!es_match(arguments, ES_CONS(&node, &rest)) || es_monitor_nodes(true) != ES_OK)
+    if (!es_match(arguments, ES_CONS(&node, &rest)) || !es_match(rest, ES_CONS(&name, ES_ANY)) ||
+        es_monitor_nodes(true) != ES_OK)
         es_exit(es_am_badarg);
     es_disconnect_node(node);
     es_receive
-        es_case(ES_TUPLE(es_am_nodedown, node))
-            register_global(rest);
+        es_case(ES_TUPLE(es_am_nodedown, node)) {
+        }
+    while (knows_a_node()) /* its lock would make a new connection */
+        es_sleep(1);
+    if (es_is(register_global(rest), es_am_true))
+        printf("%s is registered alone\n", es_atom_text(name));
+    fflush(stdout);
     return es_none();
 }
 ES_EXPORT(caller, register_alone, 3, register_alone);

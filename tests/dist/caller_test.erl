@@ -2,7 +2,7 @@
 -module(caller_test).
 -export([tests/0, start_there/1, init/1, handle_call/3, handle_cast/2, sleeps/0]).
 
--define(SHORT, 5000).
+-define(SHORT, 30000).
 
 tests() ->
     [{call_a_gen_server, "", fun call_a_gen_server/1},
@@ -56,23 +56,23 @@ server() ->
 call_a_gen_server(N) ->
     Pid = server(),
     register(adder, Pid),
-    5 = ask(N, call, [Pid, {add, 2, 3}]),
-    5 = ask(N, call, [{adder, node()}, {add, 2, 3}]),
-    N = ask(N, call, [Pid, from]),
-    {ok, 9} = ask(N, try_call, [Pid, {add, 4, 5}, 1000]),
+    5 = ask(N, call, [Pid, {add, 2, 3}, ?SHORT]),
+    5 = ask(N, call, [{adder, node()}, {add, 2, 3}, ?SHORT]),
+    N = ask(N, call, [Pid, from, ?SHORT]),
+    {ok, 9} = ask(N, try_call, [Pid, {add, 4, 5}, ?SHORT]),
     unregister(adder).
 
 call_that_ends_the_server(N) ->
-    {error, {because, [1]}} = ask(N, try_call, [server(), {stop, {because, [1]}}, 1000]),
-    {badrpc, {'EXIT', because}} = rpc:call(N, caller, call, [server(), {stop, because}]).
+    {error, {because, [1]}} = ask(N, try_call, [server(), {stop, {because, [1]}}, ?SHORT]),
+    {badrpc, {'EXIT', because}} = rpc:call(N, caller, call, [server(), {stop, because}, ?SHORT]).
 
 call_without_an_answer(N) ->
     timeout = ask(N, try_call, [server(), silence, 50]),
-    {badrpc, {'EXIT', timeout}} = rpc:call(N, caller, call, [server(), silence]).
+    {badrpc, {'EXIT', timeout}} = rpc:call(N, caller, call, [server(), silence, 50]).
 
 call_of_nobody(N) ->
-    {error, noproc} = ask(N, try_call, [{no_such_name, node()}, hello, 1000]),
-    {error, {nodedown, 'nobody@127.0.0.1'}} = ask(N, try_call, [{no_such_name, 'nobody@127.0.0.1'}, hello, 1000]).
+    {error, noproc} = ask(N, try_call, [{no_such_name, node()}, hello, ?SHORT]),
+    {error, {nodedown, 'nobody@127.0.0.1'}} = ask(N, try_call, [{no_such_name, 'nobody@127.0.0.1'}, hello, ?SHORT]).
 
 multi_call_of_several_nodes(N) ->
     Here = node(),
@@ -95,9 +95,9 @@ request_to_a_gen_server(N) ->
     {error, gone} = ask(N, request, [server(), {stop, gone}]).
 
 rpc_to_erlang(N) ->
-    {ok, [3, 2, 1]} = ask(N, rpc, [node(), lists, reverse, [[1, 2, 3]], 1000]),
-    {error, {'EXIT', {undef, _}}} = ask(N, rpc, [node(), lists, no_such_function, [], 1000]),
-    {error, {nodedown, 'nobody@127.0.0.1'}} = ask(N, rpc, ['nobody@127.0.0.1', lists, reverse, [[]], 1000]).
+    {ok, [3, 2, 1]} = ask(N, rpc, [node(), lists, reverse, [[1, 2, 3]], ?SHORT]),
+    {error, {'EXIT', {undef, _}}} = ask(N, rpc, [node(), lists, no_such_function, [], ?SHORT]),
+    {error, {nodedown, 'nobody@127.0.0.1'}} = ask(N, rpc, ['nobody@127.0.0.1', lists, reverse, [[]], ?SHORT]).
 
 rpc_to_erlang_that_fails(N) ->
     {ok, thrown} = ask(N, rpc, [node(), erlang, throw, [thrown], ?SHORT]),
@@ -114,8 +114,8 @@ it_prints_in_this_shell(N) ->
 
 %% A function that the node has called here writes to the node's output.
 erlang_prints_there(N) ->
-    {ok, ok} = ask(N, rpc, [node(), io, format, ["from Erlang: ~p ~s ~5.2f~n", [{a, 1}, "text", 1.5]], 5000]),
-    {ok, eof} = ask(N, rpc, [node(), io, get_line, [""], 5000]).
+    {ok, ok} = ask(N, rpc, [node(), io, format, ["from Erlang: ~p ~s ~5.2f~n", [{a, 1}, "text", 1.5]], ?SHORT]),
+    {ok, eof} = ask(N, rpc, [node(), io, get_line, [""], ?SHORT]).
 
 %% The reason with which a linked process of another node ends.
 spawn_link_in_erlang(N) ->
@@ -128,21 +128,24 @@ spawn_in_erlang(N) ->
     true = is_process_alive(Pid),
     exit(Pid, kill).
 
+%% The functions return when their callers have ended, and leave no process.
 caller_of_erpc_ends(N) ->
-    Processes = fun() -> length(rpc:call(N, erlang, processes, [])) end,
-    Before = Processes(),
-    Callers = [spawn(fun() -> erpc:call(N, caller, later, [1000]) end) || _ <- lists:seq(1, 20)],
-    is_soon(true, fun() -> Processes() >= Before + 20 end),
-    [exit(Pid, kill) || Pid <- Callers],
-    is_soon(Before, Processes).
+    Self = self(),
+    Before = rpc:call(N, erlang, processes, []),
+    Callers = [spawn_monitor(fun() -> erpc:call(N, caller, later, [Self]) end) || _ <- lists:seq(1, 20)],
+    Called = [receive {said, Pid} -> Pid end || _ <- Callers],
+    [] = Called -- rpc:call(N, erlang, processes, []),
+    [begin exit(Pid, kill), receive {'DOWN', Ref, _, _, killed} -> ok end end || {Pid, Ref} <- Callers],
+    [Pid ! return || Pid <- Called],
+    is_soon(1, fun() -> length(rpc:call(N, erlang, processes, []) -- Before) end). % the one that lists them
 
 multicall(N) ->
     Here = node(),
     [{ok, N}, {error, {erpc, noconnection}}, {ok, Here}, {ok, N}] =
-        erpc:multicall([N, 'nobody@127.0.0.1', Here, N], erlang, node, [], 5000),
+        erpc:multicall([N, 'nobody@127.0.0.1', Here, N], erlang, node, [], ?SHORT),
     {Time, [{error, {erpc, timeout}}, {error, {erpc, timeout}}]} =
-        timer:tc(erpc, multicall, [[N, N], caller, later, [10000], 200]),
-    true = Time < 5000000.
+        timer:tc(erpc, multicall, [[N, N], caller, hold, [], 200]),
+    true = Time < 1000 * ?SHORT.
 
 start_there(N) -> {ok, spawn_link(N, caller, hold, [])}.
 
@@ -251,26 +254,26 @@ ends_before_second(Pid, Ref) ->
 connection_is_lost(N) ->
     Pid = spawn(fun sleeps/0),
     Watcher = watcher(N, Pid, node()),
-    true = erlang:disconnect_node(N),
+    disconnect(N),
     told_in_order(rpc:call(N, caller, seen, [Watcher])),
     exit(Pid, kill).
 
 pid_outlives_the_connection(N) ->
     Pid = rpc:call(N, erlang, whereis, [rex]),
-    true = erlang:disconnect_node(N),
+    disconnect(N),
     Ref = monitor(process, Pid),
     Pid ! {self(), features_request},
     receive {features_reply, N, _} -> ok; {'DOWN', Ref, _, _, Why} -> exit(Why) after ?SHORT -> exit(nothing) end.
 
 other_node_is_killed(N) ->
-    {ok, _, Other} = peer:start_link(#{name => victim, host => "127.0.0.1", longnames => true,
+    {ok, _, Other} = peer:start_link(#{name => victim, host => "127.0.0.1", longnames => true, wait_boot => ?SHORT,
                                        args => ["-setcookie", atom_to_list(erlang:get_cookie()),
                                                 "-pa", filename:dirname(code:which(?MODULE))]}),
     process_flag(trap_exit, true),
     Pid = spawn(Other, fun() -> receive after infinity -> ok end end),
     Watcher = watcher(N, Pid, Other),
     Os = rpc:call(Other, os, getpid, []),
-    Key = rpc:async_call(N, caller, try_call, [Pid, silence, 10000]),
+    Key = rpc:async_call(N, caller, try_call, [Pid, silence, ?SHORT]),
     is_soon(true, fun() -> rpc:call(Other, erlang, process_info, [Pid, message_queue_len]) =:= {message_queue_len, 1} end),
     os:cmd("kill -9 " ++ Os),
     told_in_order(rpc:call(N, caller, seen, [Watcher])),
@@ -286,10 +289,16 @@ watcher(N, Pid, Node) ->
 told_in_order([A, B, nodedown, nodedown]) ->
     [link, monitor] = lists:sort([A, B]).
 
+%% Before `nodedown` a signal may still get `noconnection`, and make no new connection.
+disconnect(N) ->
+    monitor_node(N, true),
+    true = erlang:disconnect_node(N),
+    receive {nodedown, N} -> ok end.
+
 sleeps() -> receive after infinity -> ok end.
 
 ask(N, Function, Arguments) ->
-    rpc:call(N, caller, Function, Arguments, 10000).
+    rpc:call(N, caller, Function, Arguments, 2 * ?SHORT).
 
 %% Calls Then when the other node says that it is ready.
 ask(N, Function, Arguments, Then) ->

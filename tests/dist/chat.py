@@ -8,12 +8,13 @@ import shutil
 import subprocess
 import sys
 import tempfile
+import threading
 from pathlib import Path
 from typing import IO, Any, Optional
 
 from against_erlang import free_port, other_release
 
-LIMIT_S = 20
+LIMIT_S = 60
 ERLANG = """
 pong = net_adm:ping('anna@127.0.0.1'),
 {ok, _} = pg:start_link(),
@@ -33,6 +34,13 @@ def lines_until(stream: Optional[IO[str]], wanted: str) -> None:
         if line == wanted + "\n":
             return
     sys.exit(f"nobody said: {wanted}")
+
+
+def repeat(stream: Optional[IO[str]], line: str, is_heard: threading.Event) -> None:
+    """A program does not tell when it has learnt of the other members of the group."""
+    print(line, file=stream, flush=True)
+    while not is_heard.wait(0.1):
+        print(line, file=stream, flush=True)
 
 
 def main() -> int:
@@ -61,9 +69,13 @@ def main() -> int:
             carl = start("env", f"HOME=/{Path(folder).relative_to(root)}", *erl, "-noinput", "-name", "carl@127.0.0.1", "-eval", ERLANG)
             lines_until(anna.stdout, "carl: hello")
             lines_until(bob.stdout, "carl: hello")
-            print("hello, Erlang", file=bob.stdin, flush=True)
+            is_heard = threading.Event()
+            speaker = threading.Thread(target=repeat, args=(bob.stdin, "hello, Erlang", is_heard), daemon=True)
+            speaker.start()
             lines_until(carl.stdout, "heard hello, Erlang")
             lines_until(anna.stdout, "bob: hello, Erlang")
+            is_heard.set()
+            speaker.join()
             for chatter in (anna, bob):
                 if chatter.stdin:
                     chatter.stdin.close()

@@ -7,6 +7,8 @@
 
 ES_ATOMS(done, refused, gone);
 
+enum { PATIENCE_MS = 30000 };
+
 /* ------------------------ servers of conversations */
 
 static void serve_connection(tcp_server_Connected *s)
@@ -89,7 +91,7 @@ static es_term dial(es_term arguments)
     es_term to;
     if (!es_match(arguments, ES_LIST(&to)))
         es_exit(es_am_badarg);
-    tcp_client_Ready *s = tcp_connect(to, 5000);
+    tcp_client_Ready *s = tcp_connect(to, PATIENCE_MS);
     for (uint32_t ip = 0; s; ip++) {
         tcp_client_ConnResult *asked = tcp_client_Ready_send_Connect(s, ip, 80);
         tcp_client_ConnResult_RECV(asked, m)
@@ -159,7 +161,7 @@ static es_term use(es_term arguments)
     form *filled = es_new(form);
     filled->number = 40;
     if (!es_match(arguments, ES_LIST(&to)) || screen_fill(to, filled) != ES_OK ||
-        screen_add(to, 2, 5000, &total) != ES_OK)
+        screen_add(to, 2, PATIENCE_MS, &total) != ES_OK)
         es_exit(es_am_badarg);
     return es_keep(total);
 }

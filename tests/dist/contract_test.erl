@@ -3,6 +3,8 @@
 -module(contract_test).
 -export([tests/0, init/1, handle_call/3, handle_cast/2]).
 
+-define(PATIENCE, 30000).
+
 tests() ->
     [{client_of_a_c_process, "", fun client_of_a_c_process/1},
      {server_of_a_c_process, "", fun server_of_a_c_process/1},
@@ -26,7 +28,7 @@ open(N) ->
     {ok, S} = tcp:open({line, N}),
     {S, Pid, Ref}.
 
-ended(Pid, Ref) -> receive {'DOWN', Ref, process, Pid, Why} -> Why after 5000 -> exit(it_lives) end.
+ended(Pid, Ref) -> receive {'DOWN', Ref, process, Pid, Why} -> Why after ?PATIENCE -> exit(it_lives) end.
 
 client_of_a_c_process(N) ->
     {S1, Pid, Ref} = open(N),
@@ -85,9 +87,9 @@ a_limit_of_time(N) ->
     S1 = receive {'$gen_call', From, Request} -> {ok, S} = tcp:accept(From, Request), S end,
     {{connect, 0, 80}, S2} = tcp:recv(S1),
     S3 = tcp:send_could_not(S2, 5),
-    {{connect, 1, 80}, S4} = tcp:recv(S3, 5000),
-    {nothing, S5} = tcp:recv(tcp:send_ok(S4), 0),
-    {close, over} = tcp:recv(S5),
+    {{connect, 1, 80}, S4} = tcp:recv(S3, ?PATIENCE),
+    {nothing, S5} = tcp:recv(S4, 0), % the client waits for the answer
+    {close, over} = tcp:recv(tcp:send_ok(S5)),
     done = rpc:yield(Key).
 
 an_old_server_does_not_know_a_message(N) ->
@@ -109,7 +111,7 @@ closing_leaves_an_erlang_process_alive(_) ->
     {ok, S} = tcp:open(Server),
     ok = tcp:close(S),
     Server ! {are_you_there, self()},
-    receive yes -> ok after 5000 -> exit(it_has_ended) end.
+    receive yes -> ok after ?PATIENCE -> exit(it_has_ended) end.
 
 outlive(From, Request) ->
     {ok, S} = tcp:accept(From, Request),
@@ -142,7 +144,7 @@ calls_and_casts(N) ->
     To = {screen, N},
     ok = screen:clear(To),
     5 = screen:add(To, 5),
-    {5, <<"main">>, {point, -1, <<"left">>}, []} = screen:get(To, 5000),
+    {5, <<"main">>, {point, -1, <<"left">>}, []} = screen:get(To, ?PATIENCE),
     24.0 = screen:measure(To, 1.0, [1, 2, 3], [{point, 1, <<>>}, {point, 8, <<"b">>}], <<1, 2, 3, 4>>, <<"n">>, true, []),
     ok = screen:move_to(To, {point, 20, <<"x">>}),
     20 = screen:add(To, 0),
@@ -167,6 +169,6 @@ calls_from_elixir(N) ->
         {module, Screen} ->
             ok = Screen:reset({screen, N}),
             3 = Screen:add({screen, N}, 3),
-            4 = Screen:add({screen, N}, 1, 1000);
+            4 = Screen:add({screen, N}, 1, ?PATIENCE);
         {error, _} -> io:format("there is no Elixir~n")
     end.

@@ -223,6 +223,7 @@ bad_option(N) ->
 %% The node has a low ES_PROCESS_LIMIT. Each process waits for `user`, which does not answer it.
 full_table(N) ->
     ?W = modern(N),
+    pid_of(W, crasher), % its restart needs a place in the table
     Fill = fun Fill(Started) ->
         Ref = wire:ref(W),
         send(W, {29, Ref, Self, Self, {sys, get_state, 2}, [monitor]}, [user, 600000]),

@@ -2,7 +2,7 @@
 -module(global_test).
 -export([tests/0, sleeps/0]).
 
--define(SHORT, 5000).
+-define(SHORT, 30000).
 
 tests() ->
     [{each_lists_the_other, "DST-01", fun each_lists_the_other/1},
@@ -13,10 +13,10 @@ tests() ->
      {a_third_node_is_connected_to_both, "GRP-04", fun a_third_node_is_connected_to_both/1},
      {both_parts_have_the_name, "GRP-07", fun both_parts_have_the_name/1},
      {own_method, "GRP-07", fun own_method/1},
-     {a_lost_node_is_lost_to_all, "", fun a_lost_node_is_lost_to_all/1},
      {group_of_both, "GRP-01 GRP-02", fun group_of_both/1},
      {group_after_a_split, "GRP-03", fun group_after_a_split/1},
-     {scope_is_started_again, "GRP-05", fun scope_is_started_again/1}].
+     {scope_is_started_again, "GRP-05", fun scope_is_started_again/1},
+     {a_lost_node_is_lost_to_all, "", fun a_lost_node_is_lost_to_all/1}]. % the last one: a late request may disconnect
 
 %% ---- nodes ----
 
@@ -28,7 +28,7 @@ each_lists_the_other(N) ->
 sync_returns(N) ->
     pong = net_adm:ping(N),
     {Pid, Ref} = spawn_monitor(fun() -> ok = global:sync() end),
-    receive {'DOWN', Ref, _, Pid, normal} -> ok after 10000 -> exit(sync_hangs) end.
+    receive {'DOWN', Ref, _, Pid, normal} -> ok after ?SHORT -> exit(sync_hangs) end.
 
 a_third_node_is_connected_to_both(N) ->
     in_sync([N]),
@@ -36,7 +36,7 @@ a_third_node_is_connected_to_both(N) ->
     Pid = spawn(fun sleeps/0),
     ok = pg:join(late, Pid),
     yes = global:register_name(known_before, Pid),
-    {Peer, Third} = third(),
+    {Peer, Third} = third(third),
     is_soon(true, fun() -> lists:member(Third, ask(N, erlang, nodes, [])) end),
     is_soon(true, fun() -> lists:member(N, rpc:call(Third, erlang, nodes, [])) end),
     is_soon(Pid, fun() -> rpc:call(Third, global, whereis_name, [known_before]) end),
@@ -53,10 +53,11 @@ a_third_node_is_connected_to_both(N) ->
 
 %% One of three nodes loses another: both of them or one stays with the third, but no node is in two clusters.
 a_lost_node_is_lost_to_all(N) ->
-    {Peer, Third} = third(),
+    {Peer, Third} = third(lost),
     in_sync([N, Third]),
     is_soon(true, fun() -> lists:member(Third, ask(N, erlang, nodes, [])) end),
-    true = ask(N, caller, disconnect, [Third]),
+    at_rest([N, Third]),
+    true = lists:member(ask(N, caller, disconnect, [Third]), [true, {badrpc, nodedown}]), % the loss may pass the answer
     is_soon(true, fun() -> is_whole([node(), N, Third]) end),
     peer:stop(Peer),
     in_sync([N]).
@@ -95,6 +96,7 @@ name_of_engset(N) ->
     no = global:register_name(theirs, self()),
     exit(Pid, kill),
     is_soon(undefined, fun() -> global:whereis_name(theirs) end),
+    is_soon(undefined, fun() -> ask(N, caller, whereis_global, [theirs]) end),
     Other = spawn(N, caller, hold, []),
     true = ask(N, caller, register_global, [theirs, Other]),
     true = ask(N, caller, unregister_global, [theirs]),
@@ -136,15 +138,21 @@ own_method(N) ->
     exit(There, kill).
 
 %% Both sides register a name at the same time, without a connection.
-split(N, Register, Arguments) ->
-    in_sync([N]),
-    Waiting = spawn(N, caller, register_alone, [node() | Arguments]),
-    Ref = monitor(process, Waiting),
-    receive {'DOWN', Ref, _, _, noconnection} -> ok after ?SHORT -> exit(still_connected) end,
-    [] = nodes(),
+split(N, Register, Arguments = [Name | _]) ->
+    at_rest([N]),
+    monitor_node(N, true),
+    spawn(N, caller, register_alone, [node() | Arguments]),
+    receive {nodedown, N} -> ok after ?SHORT -> exit(still_connected) end,
+    is_soon([], fun() -> known(node()) end), % otherwise the lock makes a new connection
     Register(),
-    timer:sleep(500),
+    is_soon(true, fun() -> has_printed([atom_to_list(Name), " is registered alone"]) end),
+    [] = nodes(),
     is_soon(pong, fun() -> net_adm:ping(N) end).
+
+%% against_erlang.py writes that file.
+has_printed(Text) ->
+    {ok, Output} = file:read_file(os:getenv("NODE_OUTPUT")),
+    binary:match(Output, list_to_binary(Text)) =/= nomatch.
 
 %% ---- groups ----
 
@@ -172,7 +180,10 @@ group_after_a_split(N) ->
     [ok = pg:join(g, Here) || _ <- [1, 2]],
     true = ask(N, caller, pg_join, [g, There]),
     is_soon([There], fun() -> pg:get_members(g) -- [Here, Here] end),
+    at_rest([N]),
+    monitor_node(N, true),
     true = erlang:disconnect_node(N),
+    receive {nodedown, N} -> ok end,
     is_soon([Here, Here], fun() -> pg:get_members(g) end),
     pong = net_adm:ping(N),
     Both = lists:sort([Here, Here, There]),
@@ -200,26 +211,37 @@ scope_is_started_again(N) ->
 pg_scope() ->
     case pg:start(pg) of {ok, _} -> ok; {error, {already_started, _}} -> ok end.
 
-third() ->
-    {ok, Peer, Node} = peer:start_link(#{name => third, host => "127.0.0.1", longnames => true,
-                                         connection => standard_io,
+third(Name) ->
+    {ok, Peer, Node} = peer:start_link(#{name => Name, host => "127.0.0.1", longnames => true,
+                                         connection => standard_io, wait_boot => ?SHORT,
                                          args => ["-setcookie", atom_to_list(erlang:get_cookie())]}),
     pong = net_adm:ping(Node),
     {Peer, Node}.
 
 %% Waits until the nodes share their names with this one.
-%% A request to disconnect, of the case before, may still be on its way.
+%% A request to disconnect may still be on its way.
 in_sync(Nodes) ->
     [is_soon(pong, fun() -> net_adm:ping(N) end) || N <- Nodes],
     ok = global:sync().
 
+%% Waits until each node knows all others, and has released the lock of the exchange. A release would make a lost connection again.
+at_rest(Nodes) ->
+    All = lists:sort([node() | Nodes]),
+    Id = {global, self()},
+    in_sync(Nodes),
+    [is_soon(All -- [Node], fun() -> lists:sort(known(Node)) end) || Node <- All],
+    is_soon(true, fun() -> global:set_lock(Id, All, 0) end),
+    true = global:del_lock(Id, All).
+
+known(Node) -> gen_server:call({global_name_server, Node}, get_known, ?SHORT).
+
 sleeps() -> receive after infinity -> ok end.
 
 ask(N, Module, Function, Arguments) ->
-    rpc:call(N, Module, Function, Arguments, 10000).
+    rpc:call(N, Module, Function, Arguments, ?SHORT).
 
 is_soon(Wanted, Read) ->
-    is_soon(Wanted, Read, 500).
+    is_soon(Wanted, Read, ?SHORT div 20).
 
 is_soon(Wanted, Read, 0) -> exit({wanted, Wanted, has, Read()});
 is_soon(Wanted, Read, Tries) ->

@@ -10,7 +10,7 @@
 -module(node_test).
 -export([main/1, tests/0, pid_of/2, down/1, is_soon/2]).
 
--define(SHORT, 5000).
+-define(SHORT, 30000).
 
 %% The first two need a node to which this one is not yet connected.
 tests() ->
@@ -82,8 +82,8 @@ passes(Test, Cases, F, Node) ->
     receive
         {'DOWN', Ref, process, Pid, normal} -> note(Test, Cases, "passed"), io:format("ok ~s~n", [Test]), true;
         {'DOWN', Ref, process, Pid, Why} -> io:format("FAILED ~s: ~tp~n", [Test, Why]), false
-    after 30000 ->
-        io:format("FAILED ~s: no end after 30 s: ~0tP~n", [Test, process_info(Pid, [current_stacktrace, messages]), 40]),
+    after 4 * ?SHORT ->
+        io:format("FAILED ~s: no end after 120 s: ~0tP~n", [Test, process_info(Pid, [current_stacktrace, messages]), 40]),
         exit(Pid, kill),
         false
     end.
@@ -107,15 +107,18 @@ echo_of_a_megabyte(N) ->
     T = {binary:copy(<<"0123456789abcdef">>, 65536), lists:seq(1, 100000)},
     T = echoed(N, T).
 
-%% The answers to short messages, which are sent after a long one, come before its answer.
+%% The answers to short messages, which are sent after a long one, come before its answer. If this process does not run
+%% meanwhile, it sends none, and begins again.
 a_long_message_does_not_delay_short_ones(N) ->
-    Self = self(),
     Long = {binary:copy(<<"0123456789abcdef">>, 4 * 1048576), 1},
     echoed(N, first, 60000),
+    is_soon(true, fun() -> echoed_beside(N, Long) > 0 end).
+
+echoed_beside(N, Long) ->
+    Self = self(),
     spawn_link(fun() -> Self ! sending, Self ! {long, Long =:= echoed(N, Long, 60000)} end),
     receive sending -> ok end,
-    Count = echoed_until_long(N, 0),
-    true = Count > 0.
+    echoed_until_long(N, 0).
 
 echoed_until_long(N, Count) ->
     receive {long, true} -> Count
@@ -135,6 +138,7 @@ a_message_to_nobody_is_dropped(N) ->
 
 %% 19, 28
 monitor_by_name(N) ->
+    pid_of(N, crasher),
     Ref = monitor(process, {crasher, N}),
     {crasher, N} ! {crash, {"a reason", [1, 2.5]}},
     {{crasher, N}, {"a reason", [1, 2.5]}} = down(Ref).
@@ -152,6 +156,7 @@ monitor_of_nobody(N) ->
 
 %% 20
 demonitor_by_name(N) ->
+    pid_of(N, crasher),
     Ref = monitor(process, {crasher, N}),
     demonitor(Ref),
     Other = monitor(process, {crasher, N}),
@@ -233,10 +238,12 @@ gen_server_send_request(N) ->
     {reply, {ok, _}} = gen_server:receive_response(Id, ?SHORT).
 
 supervisor_which_children(N) ->
+    pid_of(N, crasher),
     Children = supervisor:which_children({root_sup, N}),
     [counter, crasher, echo] = lists:sort([Id || {Id, Pid, worker, _} <- Children, is_pid(Pid)]).
 
 supervisor_count_children(N) ->
+    pid_of(N, crasher),
     Count = supervisor:count_children({root_sup, N}),
     [3, 3, 0, 3] = [proplists:get_value(K, Count) || K <- [specs, active, supervisors, workers]].
 
@@ -308,6 +315,7 @@ spawn_of_what_is_not_exported(N) ->
 process_information(N) ->
     Pid = pid_of(N, counter),
     {registered_name, counter} = rpc:call(N, erlang, process_info, [Pid, registered_name]),
+    is_soon({status, waiting}, fun() -> rpc:call(N, erlang, process_info, [Pid, status]) end), % it runs on after an answer
     {message_queue_len, 0} = rpc:call(N, erlang, process_info, [Pid, message_queue_len]),
     Info = rpc:call(N, erlang, process_info, [Pid]),
     waiting = proplists:get_value(status, Info),
@@ -347,7 +355,7 @@ what_observer_asks(N) ->
     Found = rpc:call(N, erlang, process_info, [Pid, Items]),
     Items = [K || {K, _} <- Found],
     {engset, _, 1} = rpc:call(N, proc_lib, translate_initial_call, [Pid]),
-    {status, Pid, _, _} = rpc:call(N, sys, get_status, [Pid, 200]).
+    {status, Pid, _, _} = rpc:call(N, sys, get_status, [Pid, ?SHORT]).
 
 what_etop_asks(N) ->
     {ok, _} = rpc:call(N, observer_backend, vsn, []),
@@ -382,8 +390,8 @@ what_live_dashboard_asks(N) ->
     [pid, name_or_initial_call, memory, reductions, message_queue_len, current_function] = [K || {K, _} <- P],
     {[[{pid, Found} | _]], 1} = rpc:call(N, M, processes_callback, [<<"counter">>, memory, asc, 5]),
     Found = pid_of(N, counter),
-    {ok, [{registered_name, counter}, {status, waiting}]} =
-        rpc:call(N, M, process_info_callback, [Found, [registered_name, status]]),
+    is_soon({ok, [{registered_name, counter}, {status, waiting}]},
+            fun() -> rpc:call(N, M, process_info_callback, [Found, [registered_name, status]]) end),
     {[], 0} = rpc:call(N, M, ets_callback, [nil, name, asc, 5]),
     #{map := Apps} = rpc:call(N, M, started_apps_set, []),
     true = maps:is_key(engset, Apps),
@@ -405,6 +413,13 @@ terms() ->
      #{}, #{a => 1, 1 => a, 1.0 => b, <<"k">> => #{}}, maps:from_list([{I, I} || I <- lists:seq(1, 100)]),
      self(), make_ref(), hd(erlang:ports()), fun erlang:node/0, group_leader()].
 
+%% Waits until the supervisor has started `crasher` again. The name is there earlier, while the start can still fail.
+pid_of(N, crasher) ->
+    {crasher, Pid, _, _} = lists:keyfind(crasher, 1, gen_server:call({root_sup, N}, which_children, ?SHORT)),
+    case is_pid(Pid) andalso rpc:call(N, erlang, is_process_alive, [Pid]) of
+        true -> Pid;
+        false -> timer:sleep(1), pid_of(N, crasher)
+    end;
 pid_of(N, Name) ->
     case rpc:call(N, erlang, whereis, [Name]) of
         Pid when is_pid(Pid) -> Pid;

@@ -2,8 +2,6 @@
 -module(restricted_test).
 -export([tests/0]).
 
--define(SHORT, 5000).
-
 tests() ->
     [{node_is_hidden, "DST-22", fun node_is_hidden/1},
      {messages_calls_and_links_work, "DST-22 SEC-08", fun messages_calls_and_links_work/1},

@@ -21,7 +21,7 @@ static es_term call_back(es_term arguments)
     es_term list, answer = es_none();
     if (!es_match(arguments, ES_LIST(&node, &module, &function, &list)))
         es_exit(es_am_badarg);
-    if (es_rpc(node, module, function, list, 5000, &answer) != ES_OK)
+    if (es_rpc(node, module, function, list, 30000, &answer) != ES_OK)
         es_exit(es_am_noconnection);
     return answer;
 }

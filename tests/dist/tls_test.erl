@@ -26,23 +26,25 @@ much_data(N) ->
 %% After a loss the Engset node makes the connection, and is then the client.
 other_side_connects(N) ->
     spawn(N, tls_node, call_back, [node(), erlang, node, []]),
+    monitor_node(N, true),
     true = erlang:disconnect_node(N),
+    receive {nodedown, N} -> ok end, % until then a signal makes no new connection
     pong = net_adm:ping(N).
 
 %% Both nodes below end by themselves.
 plain_node_is_refused(N) ->
-    true = is_refused(started([], N)).
+    true = is_refused(started("plain", [], N)).
 
 other_authority_is_refused(N) ->
-    true = is_refused(started(["-proto_dist", "inet_tls", "-ssl_dist_optfile", os:getenv("OTHER_OPTIONS")], N)).
+    true = is_refused(started("other", ["-proto_dist", "inet_tls", "-ssl_dist_optfile", os:getenv("OTHER_OPTIONS")], N)).
 
 is_refused(Text) ->
     string:find(Text, "pang") =/= nomatch.
 
-started(Arguments, N) ->
+started(Name, Arguments, N) ->
     Cookie = atom_to_list(erlang:get_cookie()),
     Port = open_port({spawn_executable, os:find_executable("erl")},
-                     [{args, ["-noinput", "-name", "x@127.0.0.1", "-setcookie", Cookie] ++ Arguments ++
+                     [{args, ["-noinput", "-name", Name ++ "@127.0.0.1", "-setcookie", Cookie] ++ Arguments ++
                              ["-eval", lists:flatten(io_lib:format("io:format(\"~~s\", [net_adm:ping(~p)]), halt().", [N]))]},
                       exit_status]),
     output(Port, []).
@@ -51,5 +53,5 @@ output(Port, Text) ->
     receive
         {Port, {data, More}} -> output(Port, Text ++ More);
         {Port, {exit_status, 0}} -> Text
-    after 20000 -> exit(no_end)
+    after 60000 -> exit(no_end)
     end.

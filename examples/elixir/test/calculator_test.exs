@@ -9,18 +9,24 @@ defmodule CalculatorTest do
 
   test "the supervisor starts a program again that has ended" do
     Calculator.add(5)
+    first = child()
     monitor = Process.monitor({:counter, Calculator.node_name()})
     os_pid = :erpc.call(Calculator.node_name(), :os, :getpid, [])
     {_, 0} = System.cmd("kill", ["-9", List.to_string(os_pid)])
-    assert_receive {:DOWN, ^monitor, _, _, :noconnection}, 5000
-    assert wait_for(fn -> Calculator.add(1) end, 500) == 1
+    assert_receive {:DOWN, ^monitor, _, _, :noconnection}, 30_000
+    wait_for_restart(first)
+    assert Calculator.add(1) == 1
   end
 
-  defp wait_for(fun, tries) do
-    fun.()
-  catch
-    :exit, _ when tries > 0 ->
+  defp child do
+    [{_, pid, _, _}] = Supervisor.which_children(Calculator.Supervisor)
+    pid
+  end
+
+  defp wait_for_restart(old) do
+    if child() in [old, :restarting] do
       Process.sleep(20)
-      wait_for(fun, tries - 1)
+      wait_for_restart(old)
+    end
   end
 end
