@@ -81,8 +81,13 @@ ES_END_DECLS
 
 #ifndef __cplusplus
 
-/* Always inlined, also without optimisation, because a literal must be in the caller's frame. */
+/* An optimising compiler reduces these functions to a few instructions once it has inlined them. Without
+ * optimisation each use would be a whole copy, so there they are called. */
+#if defined(__OPTIMIZE__)
 #define ESI_INLINE static inline __attribute__((always_inline, unused))
+#else
+#define ESI_INLINE static inline __attribute__((unused))
+#endif
 
 /* ------------------------ atoms */
 

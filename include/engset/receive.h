@@ -59,7 +59,7 @@ ES_API void *esi_rx_struct(struct esi_rx *rx, const struct es_struct_descriptor 
 
 /* Sets single fields. An initialiser would clear the whole struct by a `rep stos`, which alone takes 10 ns a
  * receive. The first esi_rx_next() writes the other fields. */
-static inline __attribute__((always_inline)) struct esi_rx *esi_rx_begin(struct esi_rx *rx)
+ESI_INLINE struct esi_rx *esi_rx_begin(struct esi_rx *rx)
 {
     rx->cur = es_none();
     rx->pass = ESI_RX_START;
@@ -71,7 +71,7 @@ static inline __attribute__((always_inline)) struct esi_rx *esi_rx_begin(struct 
 }
 
 /* A clause: matches the current message, or notes the pattern in the pass that does so. */
-static inline __attribute__((always_inline)) bool esi_rx_case(struct esi_rx *rx, es_literal pattern)
+ESI_INLINE bool esi_rx_case(struct esi_rx *rx, es_literal pattern)
 {
     if (__builtin_expect(rx->cur.w == ESI_RX_TYPED, 0))
         esi_rx_as_tuple(rx);
@@ -83,7 +83,7 @@ static inline __attribute__((always_inline)) bool esi_rx_case(struct esi_rx *rx,
 }
 
 /* The clause takes the current message; the clauses after it do not see it any more. */
-static inline __attribute__((always_inline)) bool esi_rx_take(struct esi_rx *rx)
+ESI_INLINE bool esi_rx_take(struct esi_rx *rx)
 {
     if (__builtin_expect(!rx->is_out, 0))
         esi_rx_take_shown(rx);
