@@ -1,7 +1,7 @@
 /* ends.c - notices the end of the first process, and each end of a process while the node stops. */
 #include "proc/node/ends.h"
 
-#include <sched.h>
+#include <time.h>
 #include "base/log.h"
 #include "platform/sim.h"
 #include "proc/node/hooks.h"
@@ -51,11 +51,19 @@ bool esi_node_awaits_its_end(void)
            (!atomic_load_explicit(&esi_ends.all_are_told, memory_order_acquire) || esi_table_count() == 0);
 }
 
+/* Waits a moment for the thread that stops the node. sched_yield() would keep this core busy for as long as
+ * that thread waits for another one. */
+static void ends_pause(void)
+{
+    const struct timespec pause = {0, 20000};
+    nanosleep(&pause, NULL);
+}
+
 void esi_node_wait_if_over(void)
 {
     /* acquire: pairs with the release in node_stop(), so each process finds its exit signal. */
     while (esi_node_is_over() && !atomic_load_explicit(&esi_ends.all_are_told, memory_order_acquire))
-        sched_yield();
+        ends_pause();
 }
 
 void esi_node_end(int status)
@@ -67,7 +75,7 @@ void esi_node_end(int status)
 void esi_node_stuck(void)
 {
     if (esi_node_is_over()) { /* the thread that stops the node will act, or send more signals */
-        sched_yield();
+        ends_pause();
         return;
     }
     esi_log(ESI_LOG_ERROR, "simulation: %lld processes wait for ever and no timer runs; the node ends",
