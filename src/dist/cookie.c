@@ -11,26 +11,37 @@
 #include <unistd.h>
 #include "dist/self.h"
 
-/* Makes the file with a new cookie. Another node may make it at the same moment: then that one counts. */
-static es_err make(const char *path)
+/* Writes a new cookie to `fd`, and closes that. */
+static bool cookie_write_new(int fd)
 {
     static const char digits[] = "0123456789abcdef";
     uint8_t random[32];
     char text[2 * sizeof random];
-    int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0400);
-    if (fd < 0)
-        return errno == EEXIST ? ES_OK
-                               : es_fail(ES_EOS, "join: %s cannot be made: %s", path, strerror(errno));
     esi_secret_bytes(random, sizeof random);
     for (size_t i = 0; i < sizeof random; i++) {
         text[2 * i] = digits[random[i] >> 4];
         text[2 * i + 1] = digits[random[i] & 15];
     }
-    bool is_written = write(fd, text, sizeof text) == sizeof text;
-    if (close(fd) == 0 && is_written)
-        return ES_OK;
-    (void)unlink(path); /* an empty cookie would be worse than none */
-    return es_fail(ES_EOS, "join: %s cannot be written", path);
+    bool is_written = fchmod(fd, 0400) == 0 && write(fd, text, sizeof text) == sizeof text;
+    return close(fd) == 0 && is_written;
+}
+
+/* Makes the file with a new cookie. Another node may make it at the same moment: then that one counts. The
+ * file gets its name when it is whole, so no node reads an empty one. */
+static es_err make(const char *path)
+{
+    char draft[PATH_MAX + sizeof ".XXXXXX"];
+    snprintf(draft, sizeof draft, "%s.XXXXXX", path);
+    int fd = mkostemp(draft, O_CLOEXEC);
+    if (fd < 0)
+        return es_fail(ES_EOS, "join: %s cannot be made: %s", path, strerror(errno));
+    es_err error = ES_OK;
+    if (!cookie_write_new(fd))
+        error = es_fail(ES_EOS, "join: %s cannot be written", path);
+    else if (link(draft, path) != 0 && errno != EEXIST && rename(draft, path) != 0) /* without hard links */
+        error = es_fail(ES_EOS, "join: %s cannot be made: %s", path, strerror(errno));
+    (void)unlink(draft); /* it is gone after a rename */
+    return error;
 }
 
 static es_err check(const char *path, int fd)

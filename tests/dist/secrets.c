@@ -1,5 +1,8 @@
 /* secrets.c - proves where a node keeps its cookie, what it opens to others, and what it refuses. */
+#include <glob.h>
 #include <sys/mman.h>
+#include <sys/resource.h>
+#include <sys/wait.h>
 #include "dist/cookie.h"
 #include "last_run.h"
 #include "peer.h"
@@ -30,6 +33,29 @@ CASE(a_cookie_is_made_that_only_the_user_can_read, 1, "SEC-02")
     unlink(cookie_path);
     assert_int_equal(esi_cookie_read(NULL, second), ES_OK);
     assert_string_not_equal(first, second);
+}
+
+/* The maker ends at its write, by SIGXFSZ. A node that starts at that moment finds the same files. */
+CASE(no_node_reads_a_cookie_that_is_not_written_yet, 1, "")
+{
+    char cookie[ESI_COOKIE_MOST + 1], drafts[80];
+    int status;
+    glob_t left;
+    unlink(cookie_path);
+    pid_t maker = fork();
+    if (maker == 0) {
+        setrlimit(RLIMIT_CORE, &(struct rlimit){0, 0});
+        setrlimit(RLIMIT_FSIZE, &(struct rlimit){0, 0});
+        signal(SIGXFSZ, SIG_DFL);
+        _exit(esi_cookie_read(NULL, cookie) != ES_OK);
+    }
+    assert_true(waitpid(maker, &status, 0) == maker && WIFSIGNALED(status));
+    assert_int_equal(esi_cookie_read(NULL, cookie), ES_OK);
+    snprintf(drafts, sizeof drafts, "%s.*", cookie_path);
+    assert_int_equal(glob(drafts, 0, NULL, &left), 0);
+    assert_int_equal(left.gl_pathc, 1); /* the second maker has left none */
+    unlink(left.gl_pathv[0]);
+    globfree(&left);
 }
 
 CASE(a_cookie_that_others_can_read_is_refused, 1, "SEC-02")
@@ -236,6 +262,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_cookie_is_made_that_only_the_user_can_read),
+        cmocka_unit_test(no_node_reads_a_cookie_that_is_not_written_yet),
         cmocka_unit_test(a_cookie_that_others_can_read_is_refused),
         cmocka_unit_test(a_weak_cookie_is_refused_in_strict_mode),
         cmocka_unit_test(a_node_listens_only_where_it_is_told),
