@@ -46,11 +46,11 @@ bool esi_trial_is_worse(const struct esi_figures *new, const struct esi_figures 
     double errors = for_each_call(new->errors, new), old_errors = for_each_call(old->errors, old);
     double latency_ns = (double)new->latency_ns, old_ns = (double)old->latency_ns;
     bool are_comparable = new->calls >= LEAST_CALLS && old->calls >= LEAST_CALLS;
-    if (esi_trial_crashes_too_often(new->crashes, old->crashes))
+    if (new->violations > 0 && old->violations == 0) /* first: each violation is a crash, too */
+        snprintf(why, size, "it has violated a contract");
+    else if (esi_trial_crashes_too_often(new->crashes, old->crashes))
         snprintf(why, size, "it has crashed %lld times, the old version %lld times",
                  (long long)new->crashes.count, (long long)old->crashes.count);
-    else if (new->violations > 0 && old->violations == 0)
-        snprintf(why, size, "it has violated a contract");
     else if (new->calls >= LEAST_CALLS &&new->errors >= LEAST_ERRORS && errors > 2 * old_errors + 0.01)
         snprintf(why, size, "%.1f %% of its answers are errors, of the old version's %.1f %%", 100 * errors,
                  100 * old_errors);

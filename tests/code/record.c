@@ -141,6 +141,10 @@ static void a_version_is_worse_only_by_a_clear_margin(void **state)
     assert_true(is_worse((struct esi_figures){.calls = 100, .latency_ns = 41 * ms / 10}, old));
     assert_false(is_worse((struct esi_figures){.calls = 19, .errors = 19, .latency_ns = s}, old));
     assert_true(is_worse((struct esi_figures){.violations = 1}, old));
+    char why[100];
+    assert_true(
+        esi_trial_is_worse(&(struct esi_figures){.violations = 9, .crashes = {9, s}}, &old, why, sizeof why));
+    assert_string_equal(why, "it has violated a contract");
     int64_t times[ESI_TIME_CLASSES] = {0};
     times[esi_trial_class_of(ms)] = 90;
     times[esi_trial_class_of(9 * ms)] = 10;
