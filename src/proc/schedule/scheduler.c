@@ -110,7 +110,9 @@ static struct esi_process *pop_pinned(struct esi_worker *w)
 static uint64_t fire_timers_now(struct esi_scheduler *s)
 {
     uint64_t now = esi_clock_now_ns();
-    atomic_store_explicit(&esi_node.coarse_ns, now, memory_order_relaxed);
+    /* All cores read this line at each switch, so it is written only for a new unit of esi_since_now(). */
+    if (now >> 20 != atomic_load_explicit(&esi_node.coarse_ns, memory_order_relaxed) >> 20)
+        atomic_store_explicit(&esi_node.coarse_ns, now, memory_order_relaxed);
     esi_scheduler_fire_timers(s, now);
     return now;
 }

@@ -63,6 +63,7 @@ struct esi_scheduler {
     _Atomic(uint32_t) is_starving; /* the watchdog saw its queue waiting over two ticks without a pick */
     uint32_t seen_picks;           /* only the watchdog uses it */
     _Atomic(uint32_t) is_idle;     /* its holder sleeps */
+    char apart[64];                /* the next scheduler's queue lies in another cache line */
 };
 
 enum esi_lost {
