@@ -1,7 +1,7 @@
 # The examples, from hello on. Each ends with what it prints, and runs as a test that compares.
 example_check = find_program('check.sh')
 example_arguments = {
-  'blocking': ['2'], # seconds
+  'blocking': ['30'], # seconds
 }
 example_programs = {}
 example_is_sanitized = get_option('b_sanitize') != 'none'
