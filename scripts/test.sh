@@ -115,7 +115,7 @@ describe() { # BUILD
             select=(--suite threads) targets=(thread_tests) wrap=("${plain_addresses[@]}") ;;
         minimal)
             write_program
-            source_folder=(build/program) options=(--wrap-mode=forcefallback -Dauto_features=disabled) ;;
+            source_folder=(build/program) options=(--wrap-mode=forcefallback -Dauto_features=disabled -Dc_args=-g0) ;;
         check)
             # Compiling takes most of the time: what these tests need, by `meson test` itself.
             options+=(-Dtests=enabled -Dexamples=disabled -Doptimization=1 -Dc_args=-fno-var-tracking)

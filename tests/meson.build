@@ -35,8 +35,9 @@ test('smoke', smoke, suite: ['smoke', 'compiler'], env: test_env)
 #
 # Optimizing what the library's macros write takes most of a compiler's time. So only the tests that depend on the compiler are optimized: by gcc
 # with -O1, by clang with -O2, and not at all with a sanitizer, whose checks stand in each line.
+unoptimized = ['optimization=0']
 is_optimized = get_option('b_sanitize') == 'none'
-compiler_test_optimization = is_optimized ? [] : ['optimization=0']
+compiler_test_optimization = is_optimized ? [] : unoptimized
 if is_optimized and cc.get_id() == 'gcc' and get_option('optimization') in ['2', '3']
   compiler_test_optimization = ['optimization=1']
 endif
@@ -44,7 +45,10 @@ test_args = consumer_cflags
 if is_short_sanitized_run and get_option('b_sanitize').contains('address') and cc.get_id() == 'clang'
   # A test compiles in three quarters of the time. AddressSanitizer makes the same checks by calls. Pointer arithmetic that
   # overflows fails no test (scripts/test.sh); it is still reported in the library.
-  test_args += cc.get_supported_arguments('-fsanitize-address-outline-instrumentation', '-fno-sanitize=pointer-overflow')
+  test_args += '-fno-sanitize=pointer-overflow'
+  if cc.has_multi_arguments('-fsanitize=address', '-fsanitize-address-outline-instrumentation')
+    test_args += '-fsanitize-address-outline-instrumentation'
+  endif
 endif
 cmocka = dependency('cmocka', required: get_option('tests'))
 thread_test_programs = []
@@ -52,7 +56,7 @@ compiler_test_programs = [smoke]
 # Each test has the runtime in it. Of GNU's linkers gold joins them in half the time; the library and the examples are linked as users do it.
 test_link_args = []
 if cc.get_id() == 'gcc' and cc.get_linker_id() == 'ld.bfd'
-  test_link_args = cc.get_supported_link_arguments('-fuse-ld=gold')
+  test_link_args = cc.get_supported_link_arguments('-fuse-ld=gold', '-Wl,--build-id=none')
 endif
 if cmocka.found()
   # Each module's tests link that module and the layers below it alone, so a call to a higher layer does not link. What stands in
@@ -81,7 +85,7 @@ if cmocka.found()
         include_directories: [source_include, test_support_include],
         c_args: test_args,
         link_args: test_link_args,
-        override_options: depends_on_compiler ? compiler_test_optimization : ['optimization=0'],
+        override_options: depends_on_compiler ? compiler_test_optimization : unoptimized,
         dependencies: [layers_here, cmocka, dependencies_beside.get(folder, []), module_needs.get(name, [])])
       suites = [folder]
       if name in module_thread_tests or folder == 'torture'

@@ -1,15 +1,15 @@
 # The command is no module: it runs programs. Its pure halves are compiled into their tests.
 test('cli/shrink', executable('test_cli_shrink', 'shrink.c', '../../src/cli/shrink.c',
     include_directories: [public_include, source_include, test_support_include],
-    dependencies: [cmocka, engset_dep]),
+    dependencies: [cmocka, engset_dep], override_options: unoptimized),
   suite: 'cli', env: test_env, timeout: test_timeout)
 test('cli/options', executable('test_cli_options', 'options.c', '../../src/cli/node/options.c',
     include_directories: [public_include, source_include, test_support_include],
-    dependencies: [cmocka, engset_dep]),
+    dependencies: [cmocka, engset_dep], override_options: unoptimized),
   suite: 'cli', env: test_env, timeout: test_timeout)
 
-bank = executable('bank', 'bank.c', dependencies: engset_dep)
-dining = executable('test_cli_dining', '../../examples/dining.c', dependencies: engset_dep)
+bank = executable('bank', 'bank.c', dependencies: engset_dep, override_options: cold_options)
+dining = executable('test_cli_dining', '../../examples/dining.c', dependencies: engset_dep, override_options: cold_options)
 # What the command prints is the same with a sanitizer, and takes ten times as long there. The page's seeds are those of
 # a build without one, whose stacks and so turns are others.
 if get_option('b_sanitize') == 'none'

@@ -4,11 +4,11 @@ module_tests += ['admission', 'served']
 module_thread_tests = ['flow', 'peer']
 
 static_link = executable('static_link', 'static_link.c', link_with: libengset.get_static_lib(), dependencies: threads,
-  include_directories: public_include, c_args: consumer_cflags)
+  include_directories: public_include, c_args: consumer_cflags, override_options: unoptimized)
 test('dist/static_link', static_link, suite: 'dist', env: ['ERL_EPMD_PORT=24369'])
 
 # From real Erlang nodes: the installed one, and OTP 27, which the first test that wants it installs in build/trixie.
-caller_node = executable('caller_node', 'caller_node.c', dependencies: engset_dep)
+caller_node = executable('caller_node', 'caller_node.c', dependencies: engset_dep, override_options: unoptimized)
 # The same contracts for C, Erlang and Elixir.
 contract_sources = files('../compile/contract/screen.contract', '../compile/contract/shop.contract', '../compile/contract/tcp.contract')
 contract_c = custom_target('contracts_of_c', input: contract_sources, output: ['screen.h', 'screen.c', 'shop.h', 'shop.c', 'tcp.h', 'tcp.c'],
@@ -16,9 +16,10 @@ contract_c = custom_target('contracts_of_c', input: contract_sources, output: ['
 contract_modules = custom_target('contracts_of_erlang', input: contract_sources,
   output: ['screen.erl', 'large_screen.erl', 'shop.erl', 'large_shop.erl', 'tcp.erl', 'screen.ex', 'large_screen.ex'],
   command: [engset_command, 'contract', '--erlang', '--elixir', '-o', '@OUTDIR@', '@INPUT@'])
-contract_node = executable('contract_node', 'contract_node.c', contract_c, dependencies: engset_dep, include_directories: include_directories('../compile/contract'))
-erlang_node = executable('erlang_node_tested', '../../examples/erlang_node.c', dependencies: engset_dep)
-cluster_chat = executable('cluster_chat_tested', '../../examples/cluster_chat.c', dependencies: engset_dep)
+contract_node = executable('contract_node', 'contract_node.c', contract_c, dependencies: engset_dep, include_directories: include_directories('../compile/contract'),
+  override_options: unoptimized)
+erlang_node = executable('erlang_node_tested', '../../examples/erlang_node.c', dependencies: engset_dep, override_options: cold_options)
+cluster_chat = executable('cluster_chat_tested', '../../examples/cluster_chat.c', dependencies: engset_dep, override_options: unoptimized)
 erlang_programs = {
   # MAPPER TESTS: the program and its arguments
   'node caller_test': [caller_node, 'c1@127.0.0.1'],
@@ -28,18 +29,18 @@ erlang_programs = {
   'epmd node_test': ['env', 'ES_PROCESS_LIMIT=1024', erlang_node, '--name', 'c1@127.0.0.1'],
 }
 if openssl.found()
-  tls_node = executable('tls_node', 'tls_node.c', dependencies: engset_tls_dep)
+  tls_node = executable('tls_node', 'tls_node.c', dependencies: engset_tls_dep, override_options: unoptimized)
   erlang_programs += {'tls tls_test': [tls_node, 'c1@127.0.0.1']}
 endif
 module_tests += ['embedded', 'isolated_life', 'overload']
-fixed_node = executable('fixed_node', 'fixed_node.c', dependencies: engset_dep)
+fixed_node = executable('fixed_node', 'fixed_node.c', dependencies: engset_dep, override_options: unoptimized)
 # For scripts/cluster-soak.
-executable('soak_node', 'soak_node.c', dependencies: engset_dep)
+executable('soak_node', 'soak_node.c', dependencies: engset_dep, override_options: unoptimized)
 
 # The client for Elixir and Erlang. Its program runs in the folder of the other release, too, which has no libengset.so.
 erlang_node_static = executable('erlang_node_static', '../../examples/erlang_node.c', link_with: libengset.get_static_lib(),
   dependencies: threads, include_directories: public_include, c_args: consumer_cflags,
-  link_args: get_option('b_sanitize') == 'none' ? [] : cc.get_supported_link_arguments('-static-libsan'))
+  link_args: get_option('b_sanitize') == 'none' ? [] : cc.get_supported_link_arguments('-static-libsan'), override_options: unoptimized)
 erlang_releases = {'installed': 'erl'}
 # What differs between two releases does not depend on a sanitizer.
 if get_option('b_sanitize') == 'none' or get_option('rounds') == 1

@@ -410,7 +410,7 @@ CASE(demonitor_tells_whether_a_down_is_there_and_there_is_no_third_outcome, 1, "
 {
     taken_down = was_down = 0;
     play_real(demonitor_races);
-    play_simulated(demonitor_races, 10);
+    play_in_ten_worlds(demonitor_races);
     assert_true(taken_down > 0 && was_down > 0); /* otherwise there was no race */
 }
 

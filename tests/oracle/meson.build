@@ -3,7 +3,7 @@ oracle_player = executable('oracle_player',
   'actors.c', 'behaviour_steps.c', 'families.c', 'player.c', 'play.c', 'recorder.c', 'steps.c', 'terms.c',
   include_directories: [source_include, test_support_include],
   dependencies: module_dependencies[module_names[-1]],
-  c_args: consumer_cflags)
+  c_args: consumer_cflags, override_options: unoptimized)
 
 test('oracle/erlang', import('python').find_installation(),
   args: [files('compare.py'), oracle_player],

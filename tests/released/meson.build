@@ -6,7 +6,10 @@ foreach release : ['0.1']
   foreach name : ['hello', 'ping_pong', 'counter', 'selective', 'linked', 'ring', 'crash', 'pipeline', 'skynet', 'alarm_event', 'echo_server',
                   'http_hello', 'embed_poll', 'counter_server', 'door_statem', 'supervised', 'backoff', 'pool']
     source = files(release / 'examples' / name + '.c')
-    program = executable('released_@0@_@1@'.format(release.underscorify(), name), source, dependencies: engset_dep)
-    test('released/' + release + '/' + name, example_check, args: [program, source], suite: 'released', env: test_env, timeout: 300)
+    program = executable('released_@0@_@1@'.format(release.underscorify(), name), source, dependencies: engset_dep,
+      override_options: unoptimized)
+    # What these two print depends on times of 100 ms, which only a simulated clock keeps on a busy machine.
+    env = name in ['door_statem', 'pool'] ? environment({'ES_SIM': '1'}) : test_env
+    test('released/' + release + '/' + name, example_check, args: [program, source], suite: 'released', env: env, timeout: 300)
   endforeach
 endforeach

@@ -7,7 +7,7 @@ scenario_programs = []
 foreach name : ['links', 'monitors', 'calls', 'names', 'timers', 'receive', 'limits', 'typed', 'react', 'suspend', 'aliases', 'tasks', 'pool']
   scenario = executable('scenario_' + name, 'scenarios' / name + '.c',
     c_args: consumer_cflags,
-    dependencies: engset_dep)
+    dependencies: engset_dep, override_options: unoptimized)
   scenario_programs += scenario
   test('simulate/' + name, scenario_run,
     args: [engset_command, scenario] + (get_option('b_sanitize') == 'none' ? [] : ['--sanitized']),

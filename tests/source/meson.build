@@ -20,7 +20,7 @@ source_tests = {
   'tables': [],               # each report code and environment variable has a row in its page
   'exports': [libengset.get_shared_lib(), tls_both],
   'sweeps': [libengset.get_shared_lib(), tls_both],  # each exported function is swept
-  'aarch64': [],              # the runtime for that machine: its machine code, its context switch in an emulator
+  'aarch64': [libengset.get_static_lib()],  # the runtime for that machine: its machine code, its context switch in an emulator
   # nothing is half done where a fault or a kill may end a process alone
   'in_runtime': [libengset.get_shared_lib()],
   'sanitized': [libengset.get_shared_lib()],   # a program that is built with a sanitizer warns if the library is not

@@ -1,7 +1,12 @@
 """test_aarch64.py - the runtime compiled for aarch64: its machine code is read as in test_thread_pointer.py, and the context switch runs in
 an emulator, in assembly and with ucontext.
+
+Most files of the upper modules use no thread-local, so no compiler can keep the address of one there. A short run only checks them for
+warnings, and takes each of their functions for one that waits. The long run reads their machine code, too.
 """
+import os
 import pathlib
+import re
 import shutil
 import sys
 import tempfile
@@ -16,16 +21,41 @@ EMULATORS = ('qemu-aarch64', 'qemu-aarch64-static')
 FLAGS = ('-DESI_RUNTIME', '-Wall', '-Wextra', '-Werror', '-fstack-clash-protection', '-mbranch-protection=bti', '-funwind-tables')
 SMOKE_MODULES = ('base', 'platform')
 IN_ASSEMBLY, PORTABLE = ('context.c', 'context_aarch64.S'), ('context_ucontext.c',)
+UPPER_MODULES = ('behaviour', 'supervise', 'dist', 'code')
+THREAD_LOCAL = re.compile(r'TPOFF|TPREL|TLS[GLD]|errno|pthread_self')
 
 
-def compiled(root: pathlib.Path, folder: pathlib.Path) -> dict[pathlib.Path, pathlib.Path]:
-    """Source -> object, of the whole runtime with both kinds of context switch."""
+def without_thread_locals(root: pathlib.Path, build: pathlib.Path) -> set[pathlib.Path]:
+    """The sources of the upper modules whose objects in `build` use no thread-local."""
+    found = set()
+    for module in UPPER_MODULES if os.environ.get('ES_ROUNDS_DIVISOR', '1') != '1' else ():
+        _, said = source_tree.run('readelf', '--relocs', '--wide', *(build / 'src' / f'libengset_{module}.a.p').glob('*.o'))
+        plain = {pathlib.Path(part.split('\n')[0]).name for part in said.split('File: ')[1:] if not THREAD_LOCAL.search(part)}
+        found |= {source for source in source_tree.sources(root, f'src/{module}', endings=('.c',))
+                  if '_'.join(source.relative_to(root / 'src').parts) + '.o' in plain}
+    return found
+
+
+def stand_ins(root: pathlib.Path, folder: pathlib.Path, objects: list[pathlib.Path]) -> pathlib.Path:
+    """An object with a function that waits for each of the runtime's names that `objects` use and do not define."""
+    _, said = source_tree.run(TOOLS + 'nm', '--extern-only', *objects)
+    missing = set(re.findall(r' U (esi?_\w+)', said)) - set(re.findall(r' [^U] (\w+)', said))
+    text = 'void esi_yield(void *);\n' + ''.join(f'__attribute__((aligned(16))) long {name}(void) {{ esi_yield(0); return 0; }}\n' for name in missing)
+    status, said = source_tree.run(COMPILER, *flags_of_ours(root), '-fno-ipa-icf', '-x', 'c', '-c', '-', '-o', folder / 'stand_ins.o', input=text)
+    if status:
+        sys.exit(said)
+    return folder / 'stand_ins.o'
+
+
+def compiled(root: pathlib.Path, folder: pathlib.Path, left_out: set[pathlib.Path]) -> dict[pathlib.Path, pathlib.Path]:
+    """Source -> object, of the runtime with both kinds of context switch."""
     sources = source_tree.sources(root, *(f'src/{module}' for module in source_tree.modules(root)), endings=('.c', '.S'))
     sources = [s for s in sources if s.suffix == '.c' or s.name in IN_ASSEMBLY]
-    objects = {source: folder / f'{number}.o' for number, source in enumerate(sources)}
+    objects = {source: folder / f'{number}.o' for number, source in enumerate(sources) if source not in left_out}
 
     def compile_one(source: pathlib.Path) -> str:
-        status, said = source_tree.run(COMPILER, *flags_of_ours(root), *FLAGS, '-c', source, '-o', objects[source])
+        output = ('-c', '-o', objects[source]) if source in objects else ('-fsyntax-only',)
+        status, said = source_tree.run(COMPILER, *flags_of_ours(root), *FLAGS, source, *output)
         return str(said) if status else ''
 
     faults = ''.join(source_tree.in_parallel(compile_one, sources))
@@ -45,16 +75,16 @@ def smoke(root: pathlib.Path, folder: pathlib.Path, objects: list[pathlib.Path],
 
 
 def main() -> None:
-    root, _ = source_tree.arguments()
-    source_tree.have(COMPILER, TOOLS + 'objdump', TOOLS + 'readelf')
+    root, build = source_tree.arguments()
+    source_tree.have(COMPILER, TOOLS + 'objdump', TOOLS + 'readelf', TOOLS + 'nm', 'readelf')
     emulator = next((e for e in EMULATORS if shutil.which(e)), None)
     if not emulator:
         print('no qemu-aarch64: the context switch is not tried')
     with tempfile.TemporaryDirectory() as name:
         folder = pathlib.Path(name)
-        objects = compiled(root, folder)
+        objects = compiled(root, folder, without_thread_locals(root, build))
         runtime = [o for s, o in objects.items() if s.name not in PORTABLE]
-        faults, looked_at = look_at_runtime(root, COMPILER, Aarch64(), TOOLS, *runtime)
+        faults, looked_at = look_at_runtime(root, COMPILER, Aarch64(), TOOLS, *runtime, stand_ins(root, folder, runtime))
         for other_kind in (PORTABLE, IN_ASSEMBLY) if emulator else ():
             chosen = [o for s, o in objects.items() if s.relative_to(root / 'src').parts[0] in SMOKE_MODULES and s.name not in other_kind]
             fault = smoke(root, folder, chosen, str(emulator))

@@ -26,7 +26,7 @@ compiler_test_programs += foreign_program
 plugin = shared_module('test_plugin', 'plugin.c', dependencies: engset_dep, c_args: '-fvisibility=default')
 test('story/closed', executable('test_story_closed', 'closed.c',
   include_directories: test_support_include,
-  dependencies: [engset_dep, cmocka, cc.find_library('dl', required: false)]),
+  dependencies: [engset_dep, cmocka, cc.find_library('dl', required: false)], override_options: unoptimized),
   args: plugin, suite: 'story', env: test_env, timeout: test_timeout)
 
 # A module that calls back into the program while it is loaded and unloaded.
@@ -37,7 +37,7 @@ test('story/module', executable('test_story_module', 'module.c',
   include_directories: [source_include, test_support_include],
   dependencies: [module_dependencies[module_names[-1]], cmocka],
   c_args: consumer_cflags + '-DMODULE="@0@"'.format(module_callbacks.full_path()),
-  export_dynamic: true),
+  export_dynamic: true, override_options: unoptimized),
   depends: module_callbacks,
   suite: 'story', env: test_env, timeout: test_timeout)
 

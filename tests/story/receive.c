@@ -610,7 +610,8 @@ static void receives_somehow(uint32_t *seed)
         receives_the_first();
 }
 
-STORY(in_a_long_mailbox_each_receive_finds_the_oldest_that_it_asks_for, "")
+/* One process alone does the same in each world. */
+REAL_STORY(in_a_long_mailbox_each_receive_finds_the_oldest_that_it_asks_for, 1, "")
 {
     for (uint32_t seed = 1; seed <= 6; seed++) {
         uint32_t dice = seed;

@@ -276,7 +276,8 @@ static void ends_while_others_spawn(void)
 static void test_a_process_that_is_spawned_while_the_node_stops_does_not_outlive_its_shutdown(void **state)
 {
     (void)state;
-    long stops = rounds(2000) / (ESI_TSAN ? 4 : 1); /* a stop takes a second with ThreadSanitizer */
+    long stops =
+        rounds(2000) / (ESI_TSAN || ESI_ASAN ? 4 : 1); /* with a sanitizer a stop takes up to a second */
     int64_t before = atomic_load(&esi_node.forced_stops);
     for (stop_round = 0; stop_round < stops; stop_round++)
         play_real(ends_while_others_spawn);

@@ -74,10 +74,11 @@ static inline void play_simulated(void (*body)(void), unsigned long seeds)
     }
 }
 
-/* A simulated world has one thread, in which ThreadSanitizer finds nothing: one world is enough there. */
+/* A simulated world has one thread, in which ThreadSanitizer finds nothing: one world is enough there. With
+ * AddressSanitizer the short run repeats four of the ten worlds that the plain build has played. */
 static inline void play_in_ten_worlds(void (*body)(void))
 {
-    play_simulated(body, ESI_TSAN ? 1 : 10);
+    play_simulated(body, ESI_TSAN ? 1 : ESI_ASAN && rounds(2) == 1 ? 4 : 10);
 }
 
 static inline void play(void (*body)(void))

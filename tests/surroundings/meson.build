@@ -4,13 +4,14 @@ module_tests = ['addresses', 'background', 'child', 'child_options', 'descriptor
 # All that the runtime does, with no other system calls than the documentation names.
 if get_option('b_sanitize') == 'none'
   test('surroundings/system_calls', find_program('system_calls.py'),
-    args: [executable('facilities', 'facilities.c', dependencies: engset_dep), files('../../docs/reference/surroundings.md')],
+    args: [executable('facilities', 'facilities.c', dependencies: engset_dep,
+      override_options: unoptimized), files('../../docs/reference/surroundings.md')],
     suite: 'surroundings', env: test_env, timeout: test_timeout)
 endif
 
 # Runs the command, which runs it again as the program with seeds.
 test('surroundings/seeds', executable('test_surroundings_seeds', 'seeds.c',
-    include_directories: [test_support_include], c_args: consumer_cflags, dependencies: [cmocka, engset_dep]),
+    include_directories: [test_support_include], c_args: consumer_cflags, dependencies: [cmocka, engset_dep], override_options: unoptimized),
   args: [engset_command], suite: 'surroundings', env: test_env, timeout: test_timeout)
 
 # A child program that the node may not signal.

@@ -623,7 +623,8 @@ REAL_STORY(processes_are_killed_at_any_moment_and_the_others_go_on, 100, "RES-11
 
 /* ---------------------------------------------------------------- many */
 
-enum { MANY = 500 };
+/* With a sanitizer the short run makes a fifth of the handshakes: most of their time is OpenSSL's. */
+#define MANY ((ESI_ASAN || ESI_TSAN) && rounds(2) == 1 ? 100 : 500)
 
 static void asks_once(es_term argument)
 {
