@@ -23,6 +23,8 @@ static bool cookie_write_new(int fd)
         text[2 * i + 1] = digits[random[i] & 15];
     }
     bool is_written = fchmod(fd, 0400) == 0 && write(fd, text, sizeof text) == sizeof text;
+    explicit_bzero(random, sizeof random); /* a core file would have them */
+    explicit_bzero(text, sizeof text);
     return close(fd) == 0 && is_written;
 }
 
