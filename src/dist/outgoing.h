@@ -13,8 +13,9 @@
 struct esi_long;
 struct esi_late;
 
-/* How many fragments of long messages are written at once, and what they borrow at most. */
-enum { ESI_OUTGOING_FRAGMENTS = 4, ESI_OUTGOING_LENTS = 2 * ESI_OUTGOING_FRAGMENTS };
+/* How many fragments of long messages are written at once, and what they borrow at most. A binary of 1 MiB has
+ * 17 fragments: in five writes it takes a third longer than in two, and in one no less. */
+enum { ESI_OUTGOING_FRAGMENTS = 9, ESI_OUTGOING_LENTS = 2 * ESI_OUTGOING_FRAGMENTS };
 
 /* The last control message {SEND_SENDER, From, To} as bytes: mostly the next frame has the same one. */
 struct esi_last_send {

@@ -239,6 +239,7 @@ static bool write_out(struct writer *w)
         return false;
     esi_outgoing_continue(&w->out);
     struct iovec pieces[ESI_OUTGOING_PIECES];
+    _Static_assert((int)ESI_OUTGOING_PIECES <= (int)ESI_PIECES_MOST, "one write takes all pieces");
     size_t count = esi_outgoing_pieces(&w->out, pieces);
     w->has_written = true;
     w->is_cut = count > 0 && !write_pieces(w, pieces, count);

@@ -91,7 +91,7 @@ int64_t esi_stream_write(struct esi_process *self, struct esi_descriptor *d, con
 
 /* As es_write(), for `count` pieces one after the other, of which the last has bytes. Begins behind the first
  * `*done` bytes and adds what it writes, so that a second call can go on after ES_ETIMEOUT. */
-enum { ESI_PIECES_MOST = 18 };
+enum { ESI_PIECES_MOST = 37 };
 es_err esi_stream_write_pieces(int fd, const struct iovec *pieces, size_t count, size_t *done,
                                int64_t deadline_ns);
 
