@@ -5,24 +5,44 @@
 
 enum {
     SHORT_READS = 32,
+    SMALL_READS = 16,
     SHORT_BYTES = 1024,
     GAP_NS = 50000,
     PAUSE_FIRST_NS = 200000,
     PAUSE_MOST_NS = 1600000,
+    PAUSE_BEHIND_NS = 25600000,
+    JOINED_BYTES = 8192,
     PAUSE_NS_A_BYTE = 200, /* a flood brings at least 5 MB a second */
     MANY_SENT = 256
 };
 
-int64_t esi_flood_note(struct esi_flood *flood, int64_t got_bytes, int64_t sent, int64_t now_ns)
+/* Counts a read of the flood. */
+static int64_t flood_go_on(struct esi_flood *flood, int64_t most_ns)
 {
-    bool goes_on = flood->pause_ns ? got_bytes >= flood->pause_ns / PAUSE_NS_A_BYTE
-                                   : got_bytes < SHORT_BYTES && now_ns - flood->last_ns < GAP_NS;
-    if (!goes_on || (sent > 0 && sent < MANY_SENT))
-        *flood = (struct esi_flood){0};
-    else if (flood->reads < SHORT_READS)
+    if (flood->reads < SHORT_READS)
         flood->reads++;
-    else if (flood->pause_ns < PAUSE_MOST_NS)
+    else
         flood->pause_ns = flood->pause_ns ? 2 * flood->pause_ns : PAUSE_FIRST_NS;
-    flood->last_ns = now_ns;
+    if (flood->pause_ns > most_ns)
+        flood->pause_ns = most_ns;
+    if (flood->pause_ns > PAUSE_MOST_NS)
+        flood->small_reads = SMALL_READS;
+    else if (flood->small_reads > 0)
+        flood->small_reads--;
     return flood->pause_ns;
+}
+
+int64_t esi_flood_note(struct esi_flood *flood, int64_t got_bytes, int64_t sent, bool is_behind,
+                       int64_t now_ns)
+{
+    const int64_t gap_ns = now_ns - flood->last_ns;
+    flood->last_ns = now_ns;
+    if (is_behind) /* long reads take what the other system has kept back: a pause would limit the rate */
+        return got_bytes < JOINED_BYTES ? flood_go_on(flood, PAUSE_BEHIND_NS) : 0;
+    bool goes_on = flood->pause_ns ? got_bytes >= flood->pause_ns / PAUSE_NS_A_BYTE
+                                   : got_bytes < SHORT_BYTES && gap_ns < GAP_NS;
+    if (goes_on && (sent == 0 || sent >= MANY_SENT))
+        return flood_go_on(flood, PAUSE_MOST_NS);
+    *flood = (struct esi_flood){.last_ns = now_ns};
+    return 0;
 }

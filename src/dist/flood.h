@@ -6,21 +6,32 @@
  * stays short against the time that the flood has taken.
  *
  * The flood ends when this node sends a few messages: the other node may wait for them. With hundreds it has
- * work for longer than the pause. */
+ * work for longer than the pause. If it does not read as fast as this node sends, megabytes wait for it: then
+ * the pause grows further, until the full window makes its system join the writes. */
 #ifndef DIST_FLOOD_H
 #define DIST_FLOOD_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 /* All zero: there is no flood. */
 struct esi_flood {
     int reads;        /* short ones in a row */
+    int small_reads;  /* for so many more the buffer stays small */
     int64_t pause_ns; /* the last one */
     int64_t last_ns;
 };
 
-/* A read has brought `got_bytes`, and left none in the socket. This node has sent about `sent` messages since
- * the read before. Returns how long the reader pauses before the next one; mostly 0. */
-int64_t esi_flood_note(struct esi_flood *flood, int64_t got_bytes, int64_t sent, int64_t now_ns);
+/* Reads have brought `got_bytes` since the last call, and left none in the socket. This node has sent about
+ * `sent` messages meanwhile; `is_behind`: more wait, because the socket is full. Returns how long the reader
+ * pauses before the next read; mostly 0. */
+int64_t esi_flood_note(struct esi_flood *flood, int64_t got_bytes, int64_t sent, bool is_behind,
+                       int64_t now_ns);
+
+/* Is the other node behind, or was it some reads ago? Then a small receive buffer lets the window fill. */
+static inline bool esi_flood_wants_small_buffer(const struct esi_flood *flood)
+{
+    return flood->small_reads > 0;
+}
 
 #endif

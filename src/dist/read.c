@@ -11,6 +11,7 @@
 #include <engset/send.h>
 #include <string.h>
 #include <sys/socket.h>
+#include "dist/address.h"
 #include "dist/flood.h"
 #include "dist/handshake.h"
 #include "dist/protocol.h"
@@ -19,6 +20,7 @@
 #include "dist/self.h"
 #include "dist/write.h"
 #include "platform/os.h"
+#include "proc/mailbox/room.h"
 #include "proc/schedule/schedule.h"
 
 ES_ATOMS(connection, tick);
@@ -135,20 +137,49 @@ static void read_pause(int fd, int64_t end_ns)
     (void)esi_os_setsockopt(fd, SOL_SOCKET, SO_RCVLOWAT, &(int){1}, sizeof(int));
 }
 
+/* A small receive buffer makes the other node's system join the writes of a pause. A network card's driver
+ * does that by itself, and there a small window would cost throughput: so this is for loopback only.
+ * SO_BUF_LOCK lets the system size the buffer again; before Linux 5.14 the buffer stays as it is. */
+static void read_narrow(int fd, bool is_narrow)
+{
+    enum { BUFFER_LOCK = 72 }; /* SO_BUF_LOCK */
+    es_address peer = {.length = sizeof peer.storage};
+    if (esi_os_getpeername(fd, (struct sockaddr *)&peer.storage, &peer.length) != 0 ||
+        !esi_address_is_loopback(&peer) ||
+        esi_os_setsockopt(fd, SOL_SOCKET, BUFFER_LOCK, &(int){0}, sizeof(int)) != 0)
+        return;
+    if (is_narrow) /* a socket that refuses it only stays slower */
+        (void)esi_os_setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &(int){IN_BYTES}, sizeof(int));
+}
+
 struct gathering {
+    bool is_narrow;
     struct esi_flood flood;
     int64_t carrier_reductions; /* they grow with each message that is written */
+    int64_t got_bytes;          /* since the socket was last empty */
 };
 
-/* A read has brought `got` bytes, and left none in the socket. Returns when it is time for the next one. */
-static void read_gather(struct gathering *g, int fd, const struct esi_peer *peer, int64_t got)
+/* A carrier that waits although it has many messages waits for room in the socket. relaxed: a hint. */
+static bool carrier_is_behind(const struct esi_process *carrier)
 {
+    return atomic_load_explicit(&carrier->state, memory_order_relaxed) == ES_STATE_WAITING &&
+           esi_room_count(atomic_load_explicit(&carrier->queued, memory_order_relaxed)) >=
+               ESI_CARRIER_ROOM / 2;
+}
+
+/* A read has left no bytes in the socket. Returns when it is time for the next one. */
+static void read_gather(struct gathering *g, int fd, const struct esi_peer *peer)
+{
+    const struct esi_process *carrier = esi_process_slot(peer->carrier.id);
     /* relaxed: a hint. */
-    int64_t reductions =
-        atomic_load_explicit(&esi_process_slot(peer->carrier.id)->reductions, memory_order_relaxed);
+    int64_t reductions = atomic_load_explicit(&carrier->reductions, memory_order_relaxed);
     int64_t now_ns = es_now_ns();
-    int64_t pause_ns = esi_flood_note(&g->flood, got, reductions - g->carrier_reductions, now_ns);
+    int64_t pause_ns = esi_flood_note(&g->flood, g->got_bytes, reductions - g->carrier_reductions,
+                                      carrier_is_behind(carrier), now_ns);
     g->carrier_reductions = reductions;
+    g->got_bytes = 0;
+    if (g->is_narrow != esi_flood_wants_small_buffer(&g->flood))
+        read_narrow(fd, g->is_narrow = !g->is_narrow);
     if (pause_ns)
         read_pause(fd, now_ns + pause_ns);
 }
@@ -169,6 +200,7 @@ static const char *read_all(int fd, struct esi_peer *peer)
         if (got <= 0)
             return read_failed(got);
         used += (size_t)got;
+        gathering.got_bytes += got;
         bool is_full = used == room;
         const char *fault = take_frames(peer, in, &used);
         size_t before = used;
@@ -180,7 +212,7 @@ static const char *read_all(int fd, struct esi_peer *peer)
         if (is_in_message)
             continue;
         if ((size_t)got < wanted && !peer->child)
-            read_gather(&gathering, fd, peer, got);
+            read_gather(&gathering, fd, peer);
         if (is_full && room < IN_BYTES)
             in = resized(in, used, room = IN_BYTES);
         else if (used == room || (is_full && used > room / 4 && room < MANY_BYTES))

@@ -11,19 +11,21 @@ enum { US = 1000, MUCH = 100000 };
 
 static struct esi_flood flood;
 static int64_t now_ns;
+static bool is_behind;
 
 /* Returns the pause after `count` reads, between which the node sends `sent` messages. */
 static int64_t after_reads(int count, int64_t bytes, int64_t gap_ns, int64_t sent)
 {
     int64_t pause_ns = 0;
     for (int i = 0; i < count; i++)
-        pause_ns = esi_flood_note(&flood, bytes, sent, now_ns += gap_ns);
+        pause_ns = esi_flood_note(&flood, bytes, sent, is_behind, now_ns += gap_ns);
     return pause_ns;
 }
 
 static int begins_flood(void **state)
 {
     (void)state;
+    is_behind = false;
     flood = (struct esi_flood){.last_ns = now_ns};
     assert_int_equal(after_reads(32, 100, US, 0), 0);
     assert_int_equal(after_reads(1, 100, US, 0), 200 * US);
@@ -36,6 +38,20 @@ static void test_the_pause_doubles_up_to_a_limit(void **state)
     assert_int_equal(after_reads(1, MUCH, US, 0), 400 * US);
     assert_int_equal(after_reads(1, MUCH, US, 0), 800 * US);
     assert_int_equal(after_reads(9, MUCH, US, 0), 1600 * US);
+}
+
+static void test_the_pause_is_longer_only_while_the_other_node_is_behind(void **state)
+{
+    (void)state;
+    is_behind = true;
+    assert_int_equal(after_reads(20, 100, US, 1), 25600 * US);
+    assert_int_equal(after_reads(3, MUCH, US, 0), 0); /* what was kept back is read at once */
+    assert_int_equal(after_reads(1, 100, US, 0), 25600 * US);
+    is_behind = false;
+    assert_int_equal(after_reads(1, 2 * (int64_t)MUCH, US, 0), 1600 * US);
+    assert_true(esi_flood_wants_small_buffer(&flood));
+    assert_int_equal(after_reads(15, MUCH, US, 0), 1600 * US);
+    assert_false(esi_flood_wants_small_buffer(&flood));
 }
 
 static void test_a_pause_that_gathers_little_is_the_last(void **state)
@@ -73,6 +89,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(test_the_pause_doubles_up_to_a_limit, begins_flood),
+        cmocka_unit_test_setup(test_the_pause_is_longer_only_while_the_other_node_is_behind, begins_flood),
         cmocka_unit_test_setup(test_a_pause_that_gathers_little_is_the_last, begins_flood),
         cmocka_unit_test_setup(test_calls_and_answers_are_never_delayed, begins_flood),
         cmocka_unit_test_setup(test_a_flood_goes_on_while_this_node_sends_much, begins_flood),
