@@ -77,6 +77,44 @@ static void test_a_scheduler_that_has_slept_keeps_nothing(void **state)
     assert_true(esi_scheduler_has_backlog(&here));
 }
 
+/* Another scheduler steals `count` processes, eight at a time. Each gives it work for `work_ns`. */
+static void steal(int count, uint64_t work_ns)
+{
+    for (int i = 0; i < count; i += 8) {
+        esi_placement_stole(&there, &here, 8, now_ns);
+        esi_placement_ran_out(&there, now_ns + 8 * work_ns);
+    }
+}
+
+/* A millisecond passes in turns of `turn_ns`, without a message to a process that is awake. */
+static bool shares_after_turns_of(uint32_t turn_ns)
+{
+    here.picks += MS / turn_ns;
+    esi_placement_judge(&here, now_ns += MS);
+    return esi_scheduler_has_backlog(&here);
+}
+
+static void test_processes_that_give_a_thief_little_work_are_kept_for_20_ms(void **state)
+{
+    (void)state;
+    steal(320, 2000);
+    assert_true(shares_after_turns_of(500));
+    steal(24, 1000);
+    assert_true(shares_after_turns_of(500));
+    steal(8, 1000);
+    for (int ms = 1; ms <= 20; ms++)
+        assert_false(shares_after_turns_of(500));
+    assert_true(shares_after_turns_of(500));
+}
+
+static void test_processes_that_begin_to_compute_are_shared_whatever_a_thief_has_found(void **state)
+{
+    (void)state;
+    steal(32, 1000);
+    assert_false(shares_after_turns_of(10000));
+    assert_true(shares_after_turns_of(20000));
+}
+
 static void test_a_sender_that_only_talks_follows_its_receiver(void **state)
 {
     (void)state;
@@ -96,6 +134,9 @@ int main(void)
         cmocka_unit_test_setup(test_one_process_is_offered_every_20_ms, set_up),
         cmocka_unit_test_setup(test_no_process_is_kept_behind_a_holder_that_does_not_come_back, set_up),
         cmocka_unit_test_setup(test_a_scheduler_that_has_slept_keeps_nothing, set_up),
+        cmocka_unit_test_setup(test_processes_that_give_a_thief_little_work_are_kept_for_20_ms, set_up),
+        cmocka_unit_test_setup(test_processes_that_begin_to_compute_are_shared_whatever_a_thief_has_found,
+                               set_up),
         cmocka_unit_test_setup(test_a_sender_that_only_talks_follows_its_receiver, set_up),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -5,6 +5,10 @@
  * nothing below twice that time. */
 enum { MESSAGE_NS = 500, JUDGE_NS = 200000, OFFER_NS = 20000000 };
 
+/* A stolen process moves some tens of cache lines. So it must give the thief work for WORTH_NS, on average of
+ * at least STOLEN_LEAST. A turn of more than LONG_TURN_NS is worth moving, whatever a thief has found before. */
+enum { WORTH_NS = 2000, STOLEN_LEAST = 32, LONG_TURN_NS = 10000 };
+
 static void placement_set(struct esi_scheduler *s, enum esi_placement_state state)
 {
     /* relaxed: see esi_placement_keeps(). Other cores read this line, so it is written only for a change. */
@@ -12,19 +16,30 @@ static void placement_set(struct esi_scheduler *s, enum esi_placement_state stat
         atomic_store_explicit(&s->placement.state, state, memory_order_relaxed);
 }
 
-static void placement_count_anew(struct esi_placement *p, uint64_t now_ns)
+static void placement_count_anew(struct esi_scheduler *s, uint64_t now_ns)
 {
-    p->messages = 0;
-    p->since_ns = now_ns;
+    s->placement.messages = 0;
+    s->placement.picks = atomic_load_explicit(&s->picks, memory_order_relaxed);
+    s->placement.since_ns = now_ns;
+}
+
+static bool placement_is_talkative(struct esi_scheduler *s, uint64_t now_ns)
+{
+    struct esi_placement *p = &s->placement;
+    const uint64_t time_ns = now_ns - p->since_ns;
+    /* relaxed: the holder's own count, and a hint. */
+    const uint32_t picks = atomic_load_explicit(&s->picks, memory_order_relaxed) - p->picks;
+    return time_ns <= (uint64_t)p->messages * MESSAGE_NS ||
+           (now_ns < atomic_load_explicit(&p->no_gain_ns, memory_order_relaxed) &&
+            time_ns <= (uint64_t)picks * LONG_TURN_NS);
 }
 
 void esi_placement_judge(struct esi_scheduler *s, uint64_t now_ns)
 {
     struct esi_placement *p = &s->placement;
-    uint64_t time_ns = now_ns - p->since_ns;
-    if (time_ns < JUDGE_NS)
+    if (now_ns - p->since_ns < JUDGE_NS)
         return;
-    if (time_ns > (uint64_t)p->messages * MESSAGE_NS) {
+    if (!placement_is_talkative(s, now_ns)) {
         placement_set(s, ESI_PLACEMENT_SHARES);
     } else if (atomic_load_explicit(&p->state, memory_order_relaxed) == ESI_PLACEMENT_SHARES) {
         placement_set(s, ESI_PLACEMENT_KEEPS);
@@ -33,13 +48,34 @@ void esi_placement_judge(struct esi_scheduler *s, uint64_t now_ns)
         placement_set(s, ESI_PLACEMENT_OFFERS);
         p->offer_ns = now_ns + OFFER_NS;
     }
-    placement_count_anew(p, now_ns);
+    placement_count_anew(s, now_ns);
 }
 
 void esi_placement_rest(struct esi_scheduler *s, uint64_t now_ns)
 {
     placement_set(s, ESI_PLACEMENT_SHARES);
-    placement_count_anew(&s->placement, now_ns);
+    placement_count_anew(s, now_ns);
+}
+
+void esi_placement_stole(struct esi_scheduler *s, struct esi_scheduler *victim, int count, uint64_t now_ns)
+{
+    s->placement.victim = victim;
+    s->placement.stolen += (uint64_t)count;
+    s->placement.steal_ns = now_ns;
+}
+
+void esi_placement_ran_out(struct esi_scheduler *s, uint64_t now_ns)
+{
+    struct esi_placement *p = &s->placement;
+    struct esi_scheduler *victim = p->victim;
+    p->victim = NULL;
+    p->busy_ns += now_ns - p->steal_ns;
+    const bool has_gained = p->busy_ns >= (p->stolen > STOLEN_LEAST ? p->stolen : STOLEN_LEAST) * WORTH_NS;
+    if (!has_gained && p->stolen < STOLEN_LEAST)
+        return;
+    p->busy_ns = p->stolen = 0;
+    if (!has_gained) /* relaxed: a hint */
+        atomic_store_explicit(&victim->placement.no_gain_ns, now_ns + OFFER_NS, memory_order_relaxed);
 }
 
 int esi_placement_take_offer(struct esi_scheduler *s, int most)

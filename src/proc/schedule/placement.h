@@ -10,7 +10,11 @@
  *   2  A process that has used up its turn goes to the scheduler of the process to which it sent last.
  *
  * So a process that was taken goes back to its partners, or they follow it. Groups that do not talk to each
- * other end up on different cores. */
+ * other end up on different cores.
+ *
+ * Processes that wake one another, or end at once, send no such messages, but may be too short to be worth
+ * moving. So a thief measures how much work its loot gives it. If that is little, its victim counts as
+ * talkative for OFFER_NS, as long as its own turns are short. */
 #ifndef PROC_SCHEDULE_PLACEMENT_H
 #define PROC_SCHEDULE_PLACEMENT_H
 
@@ -28,6 +32,12 @@ void esi_placement_judge(struct esi_scheduler *s, uint64_t now_ns);
 
 /* The scheduler has no work: it is not talkative, and counts anew from `now_ns` on. The holder. */
 void esi_placement_rest(struct esi_scheduler *s, uint64_t now_ns);
+
+/* The scheduler has taken `count` processes from `victim`. The holder. */
+void esi_placement_stole(struct esi_scheduler *s, struct esi_scheduler *victim, int count, uint64_t now_ns);
+
+/* The scheduler, which has a victim, is out of work: judges what it has stolen. The holder. */
+void esi_placement_ran_out(struct esi_scheduler *s, uint64_t now_ns);
 
 /* Does rule 1 keep other schedulers from the queue? relaxed: a hint. The holder runs the processes in any
  * case. Any thread. */

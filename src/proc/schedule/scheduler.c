@@ -75,6 +75,7 @@ static struct esi_process *steal_from(struct esi_scheduler *s, struct esi_schedu
         return NULL;
     esi_probe(STEAL, s->index, victim->index, got);
     s->lives_on_others = true;
+    esi_placement_stole(s, victim, got, esi_clock_now_ns());
     struct esi_process *first = ESI_CONTAINER_OF(esi_list_pop_front(&loot), struct esi_process, in_queue);
     for (struct esi_list *node; (node = esi_list_pop_front(&loot));)
         esi_runq_push(s, ESI_CONTAINER_OF(node, struct esi_process, in_queue));
@@ -83,6 +84,8 @@ static struct esi_process *steal_from(struct esi_scheduler *s, struct esi_schedu
 
 static struct esi_process *steal(struct esi_scheduler *s)
 {
+    if (s->placement.victim)
+        esi_placement_ran_out(s, esi_clock_now_ns());
     int count = esi_node.scheduler_count;
     int start = count > 1 ? (int)esi_random_below(&s->random, (uint64_t)count) : 0;
     for (int i = 0; i < count; i++) {

@@ -26,12 +26,18 @@ enum { ESI_WORKERS_MAX = 320, ESI_SPARES_MAX = 256, ESI_SCHEDULERS_MAX = 64, ESI
 /* SHARES: the scheduler is not talkative. KEEPS: it is. OFFERS: it is, and one process may be stolen. */
 enum esi_placement_state { ESI_PLACEMENT_SHARES, ESI_PLACEMENT_KEEPS, ESI_PLACEMENT_OFFERS };
 
-/* See placement.h. Only the holder uses the fields, except `state`. */
+/* See placement.h. Only the holder uses the fields, except the atomic ones. */
 struct esi_placement {
     uint32_t messages;            /* to processes that were awake, from since_ns on */
     struct esi_process *receiver; /* of the last one; NULL: none since a turn was used up */
     uint64_t since_ns, offer_ns;
+    uint32_t picks; /* the scheduler's, at since_ns */
     _Atomic(uint32_t) state;
+    _Atomic(uint64_t) no_gain_ns; /* a thief has found that stealing here gains nothing; valid until then */
+    /* As a thief: from whom it last stole and when, until it is out of work; else NULL. */
+    struct esi_scheduler *victim;
+    uint64_t steal_ns;
+    uint64_t stolen, busy_ns; /* processes since its last verdict, and the time of the work that they gave */
 };
 
 struct esi_scheduler {
