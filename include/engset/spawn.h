@@ -109,10 +109,12 @@ ES_API ES_NORETURN void esi_become(void (*function)(void), esi_argument argument
 #define ESI_ARGUMENT(x) ESI_BY_VALUE(x, ESI_MAKE_ARGUMENT, ~, esi_argument_pointer)(&(esi_cell){{0}}, (x))
 
 #define ESI_MAKE_ARGUMENT(c, type, letter) ESI_WHEN(type, esi_argument_##letter)
-#define ESI_ARGUMENT_OF(letter, type)                                     \
-    ESI_INLINE esi_argument esi_argument_##letter(esi_cell *cell, type x) \
-    {                                                                     \
-        return (esi_argument){2, esi_t##letter(cell, x).w};               \
+/* Always inlined: the check of a literal takes its caller's frame for that of the program. */
+#define ESI_ARGUMENT_OF(letter, type)                          \
+    static inline __attribute__((always_inline, unused))       \
+    esi_argument esi_argument_##letter(esi_cell *cell, type x) \
+    {                                                          \
+        return (esi_argument){2, esi_t##letter(cell, x).w};    \
     }
 ESI_ARGUMENT_OF(b, bool)
 ESI_ARGUMENT_OF(i, int64_t)
