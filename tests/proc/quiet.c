@@ -14,12 +14,6 @@ static uint64_t finishes(struct esi_worker *worker, uint64_t now_ns)
     return ESI_NO_DEADLINE;
 }
 
-static uint64_t next_after_work_at(struct esi_worker *worker, uint64_t now_ns)
-{
-    atomic_store(&esi_node.coarse_ns, now_ns);
-    return esi_quiet_work(worker);
-}
-
 static void test_the_next_work_is_due_with_the_earliest_job(void **state)
 {
     static struct esi_quiet_job jobs[2] = {{.bout = finishes}, {.bout = finishes}};
@@ -29,9 +23,9 @@ static void test_the_next_work_is_due_with_the_earliest_job(void **state)
         for (int i = 0; i < 2; i++)
             esi_quiet_start(&jobs[i], i == earliest ? SOON_NS : LATE_NS);
         worker.slice++; /* a process ran */
-        assert_int_equal(next_after_work_at(&worker, 0), SOON_NS);
+        assert_int_equal(esi_quiet_work(&worker, 0), SOON_NS);
         assert_true(esi_quiet_begin(&jobs[earliest]));
-        assert_int_equal(next_after_work_at(&worker, SOON_NS), LATE_NS);
+        assert_int_equal(esi_quiet_work(&worker, SOON_NS), LATE_NS);
     }
 }
 

@@ -74,7 +74,8 @@ void esi_placement_ran_out(struct esi_scheduler *s, uint64_t now_ns)
     if (!has_gained && p->stolen < STOLEN_LEAST)
         return;
     p->busy_ns = p->stolen = 0;
-    if (!has_gained) /* relaxed: a hint */
+    /* Of several victims the last one is told: mostly the one that is robbed most. relaxed: a hint. */
+    if (!has_gained)
         atomic_store_explicit(&victim->placement.no_gain_ns, now_ns + OFFER_NS, memory_order_relaxed);
 }
 

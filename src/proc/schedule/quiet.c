@@ -60,9 +60,8 @@ static uint64_t work_on(struct esi_quiet_job *job, struct esi_worker *w, uint64_
     return due;
 }
 
-uint64_t esi_quiet_work(struct esi_worker *w)
+uint64_t esi_quiet_work(struct esi_worker *w, uint64_t now)
 {
-    uint64_t now = esi_clock_now_ns();
     uint64_t next = ESI_NO_DEADLINE;
     bool has_run = w->slice != w->quiet_slice;
     w->quiet_slice = w->slice;

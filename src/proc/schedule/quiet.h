@@ -32,7 +32,7 @@ bool esi_quiet_begin(struct esi_quiet_job *job);
 /* Does the bouts that are due. Returns when more work is due; ESI_NO_DEADLINE: a process must run first,
  * or another worker thread does the rest. The worker thread, which has no process to run and holds a
  * scheduler. */
-uint64_t esi_quiet_work(struct esi_worker *worker);
+uint64_t esi_quiet_work(struct esi_worker *worker, uint64_t now_ns);
 
 extern struct esi_quiet_job esi_sweep_job, esi_trim_job;
 

@@ -335,11 +335,11 @@ void esi_scheduler_sleep(struct esi_worker *w)
         sleep_simulated(s);
         return;
     }
-    fire_timers_now(s);
+    const uint64_t now_ns = fire_timers_now(s);
     if (atomic_load_explicit(&s->runq.length, memory_order_relaxed) || s->next || !spins_in_vain(w))
         return;
     esi_placement_rest(s, 0);
-    uint64_t quiet_ns = esi_quiet_work(w);
+    uint64_t quiet_ns = esi_quiet_work(w, now_ns);
     announce_idle(s);
     if (!something_came(w)) {
         uint64_t deadline = sooner(atomic_load_explicit(&s->wheel_next_ns, memory_order_seq_cst), quiet_ns);
@@ -363,10 +363,10 @@ void esi_scheduler_sleep(struct esi_worker *w)
 uint64_t esi_scheduler_pause(struct esi_worker *w)
 {
     struct esi_scheduler *s = w->scheduler;
-    fire_timers_now(s);
+    const uint64_t now_ns = fire_timers_now(s);
     if (atomic_load_explicit(&s->runq.length, memory_order_relaxed) || s->next)
         return 0;
-    uint64_t quiet_ns = esi_quiet_work(w);
+    uint64_t quiet_ns = esi_quiet_work(w, now_ns);
     announce_idle(s);
     /* seq_cst: written before is_idle is read below. A thread that wakes this scheduler clears is_idle and
      * then reads `polling`: either it interrupts the poller, or this thread sees the cleared flag. */

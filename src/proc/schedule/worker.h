@@ -198,7 +198,7 @@ struct esi_node {
     struct esi_list spares;
     struct esi_pool pool;
     struct esi_poller *poller;
-    _Atomic(uint64_t) coarse_ns; /* the clock at the last reading: at most some ms old while a process runs */
+    _Atomic(uint64_t) coarse_ns; /* the clock, at most some ms old while a process runs */
     _Atomic(uint32_t) wanted;    /* workers without a scheduler may have pinned processes to run */
     _Atomic(int32_t) polled;     /* descriptors that processes wait for */
     /* 1 + the scheduler of the worker that is in the poller, asleep or not; 0: none is */
