@@ -20,6 +20,7 @@ struct esi_flood {
     int small_reads;  /* for so many more the buffer stays small */
     int64_t pause_ns; /* the last one */
     int64_t last_ns;
+    int64_t joined_bytes; /* of the reads since the last pause */
 };
 
 /* Reads have brought `got_bytes` since the last call, and left none in the socket. This node has sent about

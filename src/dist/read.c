@@ -137,23 +137,35 @@ static void read_pause(int fd, int64_t end_ns)
     (void)esi_os_setsockopt(fd, SOL_SOCKET, SO_RCVLOWAT, &(int){1}, sizeof(int));
 }
 
+enum { BUFFER_LOCK = 72 }; /* SO_BUF_LOCK */
+
 /* A small receive buffer makes the other node's system join the writes of a pause. A network card's driver
- * does that by itself, and there a small window would cost throughput: so this is for loopback only.
- * SO_BUF_LOCK lets the system size the buffer again; before Linux 5.14 the buffer stays as it is. */
-static void read_narrow(int fd, bool is_narrow)
+ * does that by itself, and there a small window would cost throughput: so this is for loopback only. Returns
+ * the size before; 0: the buffer stays as it is, also before Linux 5.14, where it could not grow again. */
+static int buffer_narrow(int fd)
 {
-    enum { BUFFER_LOCK = 72 }; /* SO_BUF_LOCK */
     es_address peer = {.length = sizeof peer.storage};
+    int before = 0;
     if (esi_os_getpeername(fd, (struct sockaddr *)&peer.storage, &peer.length) != 0 ||
         !esi_address_is_loopback(&peer) ||
-        esi_os_setsockopt(fd, SOL_SOCKET, BUFFER_LOCK, &(int){0}, sizeof(int)) != 0)
-        return;
-    if (is_narrow) /* a socket that refuses it only stays slower */
-        (void)esi_os_setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &(int){IN_BYTES}, sizeof(int));
+        esi_os_setsockopt(fd, SOL_SOCKET, BUFFER_LOCK, &(int){0}, sizeof(int)) != 0 ||
+        esi_os_getsockopt(fd, SOL_SOCKET, SO_RCVBUF, &before, &(socklen_t){sizeof before}) != 0 ||
+        esi_os_setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &(int){IN_BYTES}, sizeof(int)) != 0)
+        return 0;
+    return before;
+}
+
+/* Gives the buffer its size again, as far as net.core.rmem_max allows, and lets the system change it. */
+static void buffer_widen(int fd, int size_bytes)
+{
+    /* The system doubles the value. A socket that refuses an option only stays slower. */
+    (void)esi_os_setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &(int){size_bytes / 2}, sizeof(int));
+    (void)esi_os_setsockopt(fd, SOL_SOCKET, BUFFER_LOCK, &(int){0}, sizeof(int)); /* the same */
 }
 
 struct gathering {
     bool is_narrow;
+    int wide_bytes; /* of buffer_narrow() */
     struct esi_flood flood;
     int64_t carrier_reductions; /* they grow with each message that is written */
     int64_t got_bytes;          /* since the socket was last empty */
@@ -178,8 +190,12 @@ static void read_gather(struct gathering *g, int fd, const struct esi_peer *peer
                                       carrier_is_behind(carrier), now_ns);
     g->carrier_reductions = reductions;
     g->got_bytes = 0;
-    if (g->is_narrow != esi_flood_wants_small_buffer(&g->flood))
-        read_narrow(fd, g->is_narrow = !g->is_narrow);
+    const bool was_narrow = g->is_narrow;
+    g->is_narrow = esi_flood_wants_small_buffer(&g->flood);
+    if (g->is_narrow && !was_narrow)
+        g->wide_bytes = buffer_narrow(fd);
+    else if (!g->is_narrow && was_narrow && g->wide_bytes)
+        buffer_widen(fd, g->wide_bytes);
     if (pause_ns)
         read_pause(fd, now_ns + pause_ns);
 }
@@ -209,8 +225,10 @@ static const char *read_all(int fd, struct esi_peer *peer)
         if (fault)
             return fault;
         is_in_message = used < before;
-        if (is_in_message)
+        if (is_in_message) {
+            gathering.got_bytes += ESI_FRAGMENT_BYTES; /* about */
             continue;
+        }
         if ((size_t)got < wanted && !peer->child)
             read_gather(&gathering, fd, peer);
         if (is_full && room < IN_BYTES)

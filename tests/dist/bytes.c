@@ -205,7 +205,7 @@ static void add_bytes(struct esi_outgoing *out, uint64_t sender, size_t size, in
 static bool are_frames(struct esi_outgoing *out, const char *expected, int64_t weight)
 {
     struct iovec pieces[ESI_OUTGOING_PIECES];
-    static uint8_t bytes[8 * ESI_FRAGMENT_BYTES];
+    static uint8_t bytes[(ESI_OUTGOING_FRAGMENTS + 1) * ESI_FRAGMENT_BYTES];
     char found[64] = "", *end = found;
     size_t size = 0, at = 0;
     esi_outgoing_continue(out);
@@ -248,12 +248,12 @@ SHORT_STORY(long_messages_take_turns_and_others_pass_them)
 {
     struct esi_outgoing out;
     esi_outgoing_init(&out, ESI_NODE_OURS, NULL);
-    add_bytes(&out, 1, 150000, 1);
-    add_bytes(&out, 2, 150000, 10);
+    add_bytes(&out, 1, 350000, 1);
+    add_bytes(&out, 2, 350000, 10);
     add_bytes(&out, 2, 1, 100);
     add_bytes(&out, 3, 1, 1000);
-    EXPECT(are_frames(&out, "Wa3b3a2b2", 1000));
-    EXPECT(are_frames(&out, "a1b1", 11));
+    EXPECT(are_frames(&out, "Wa6b6a5b5a4b4a3b3a2", 1000));
+    EXPECT(are_frames(&out, "b2a1b1", 11));
     EXPECT(are_frames(&out, "W", 100));
 }
 
@@ -288,10 +288,10 @@ SHORT_STORY(a_signal_of_an_unknown_sender_waits_for_all_long_messages)
 {
     struct esi_outgoing out;
     esi_outgoing_init(&out, ESI_NODE_OURS, NULL);
-    add_bytes(&out, 1, 100000, 0);
-    add_bytes(&out, 2, 200000, 0);
+    add_bytes(&out, 1, 300000, 0);
+    add_bytes(&out, 2, 350000, 0);
     esi_outgoing_add(&out, es_lend(ES_TUPLE(2, hello, pid_there())), es_from_atom(hello), 0);
-    EXPECT(are_frames(&out, "a2b4a1b3", 0));
+    EXPECT(are_frames(&out, "a5b6a4b5a3b4a2b3a1", 0));
     EXPECT(are_frames(&out, "b2b1", 0));
     EXPECT(are_frames(&out, "W", 0));
 }

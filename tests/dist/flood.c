@@ -44,14 +44,24 @@ static void test_the_pause_is_longer_only_while_the_other_node_is_behind(void **
 {
     (void)state;
     is_behind = true;
-    assert_int_equal(after_reads(20, 100, US, 1), 25600 * US);
-    assert_int_equal(after_reads(3, MUCH, US, 0), 0); /* what was kept back is read at once */
-    assert_int_equal(after_reads(1, 100, US, 0), 25600 * US);
+    for (int64_t pause_us = 400; pause_us < 100000; pause_us *= 2) {
+        assert_int_equal(after_reads(3, MUCH, US, 0), 0); /* what was kept back is read at once */
+        assert_int_equal(after_reads(1, 100, US, 1), (pause_us < 25600 ? pause_us : 25600) * US);
+    }
     is_behind = false;
     assert_int_equal(after_reads(1, 2 * (int64_t)MUCH, US, 0), 1600 * US);
     assert_true(esi_flood_wants_small_buffer(&flood));
     assert_int_equal(after_reads(15, MUCH, US, 0), 1600 * US);
     assert_false(esi_flood_wants_small_buffer(&flood));
+}
+
+static void test_few_messages_of_a_node_that_is_behind_are_not_delayed(void **state)
+{
+    (void)state;
+    is_behind = true;
+    assert_int_equal(after_reads(1, 99, US, 0), 0);
+    for (int i = 0; i < 100; i++)
+        assert_int_equal(after_reads(1, 100, 50 * (int64_t)US, 0), 0);
 }
 
 static void test_a_pause_that_gathers_little_is_the_last(void **state)
@@ -90,6 +100,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(test_the_pause_doubles_up_to_a_limit, begins_flood),
         cmocka_unit_test_setup(test_the_pause_is_longer_only_while_the_other_node_is_behind, begins_flood),
+        cmocka_unit_test_setup(test_few_messages_of_a_node_that_is_behind_are_not_delayed, begins_flood),
         cmocka_unit_test_setup(test_a_pause_that_gathers_little_is_the_last, begins_flood),
         cmocka_unit_test_setup(test_calls_and_answers_are_never_delayed, begins_flood),
         cmocka_unit_test_setup(test_a_flood_goes_on_while_this_node_sends_much, begins_flood),
