@@ -40,7 +40,8 @@ static es_err make(const char *path)
     es_err error = ES_OK;
     if (!cookie_write_new(fd))
         error = es_fail(ES_EOS, "join: %s cannot be written", path);
-    else if (link(draft, path) != 0 && errno != EEXIST && rename(draft, path) != 0) /* without hard links */
+    else if (link(draft, path) != 0 && errno != EEXIST && /* NFS has only this call, FAT only the next */
+             renameat2(AT_FDCWD, draft, AT_FDCWD, path, RENAME_NOREPLACE) != 0 && errno != EEXIST)
         error = es_fail(ES_EOS, "join: %s cannot be made: %s", path, strerror(errno));
     (void)unlink(draft); /* it is gone after a rename */
     return error;
