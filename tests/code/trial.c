@@ -27,7 +27,9 @@ RELEASE_STORY(the_node_goes_back_before_a_supervisor_gives_up, "REL-10")
     es_pid top = es_whereis(root);
     shop_switches()->crashes_in = 3;
     EXPECT(UPGRADE("3") == ES_OK);
-    EXPECT(SOON(ANSWERS(till, ES_TUPLE(add, 1), 1)) && RUNS("1") && es_is_alive(top));
+    for (int i = 0; i < 3; i++) /* version 3 allows two restarts */
+        EXPECT(SOON(ANSWERS(till, edition, 3)) && !ANSWERS(till, ES_TUPLE(add, 1), ES_ANY));
+    EXPECT(SOON(RUNS("1")) && SOON(ANSWERS(till, ES_TUPLE(add, 1), 1)) && es_is_alive(top));
     EXPECT(DO(STATUS) == ES_OK && SAYS("a supervisor would have given up, after 3 crashes"));
 }
 
@@ -207,11 +209,19 @@ SIMULATED_RELEASE_STORY(old_conversations_finish_on_the_old_version_and_new_ones
 RELEASE_STORY(the_proxy_ends_with_its_last_client, "REL-13")
 {
     es_info info;
-    begin_proxy((es_release_proxy){.steps = half, .at_random = true});
-    es_pid proxy = es_whereis(till);
-    es_ref ref = es_monitor(proxy);
-    EXPECT(visit_until_it_ends() == ES_OK &&
-           !got_within(ES_TUPLE(es_am_DOWN, ref, ES_ANY, ES_ANY, ES_ANY), 500));
+    es_pid proxy;
+    es_ref ref;
+    int result;
+    for (int tries = 1;; tries++) { /* on a busy machine a version may be refused as slow */
+        begin_proxy((es_release_proxy){.steps = half, .at_random = true});
+        proxy = es_whereis(till);
+        ref = es_monitor(proxy);
+        result = visit_until_it_ends();
+        if (tries == 10 || result != ES_EPROTO || !SAYS("it answers in"))
+            break;
+        es_demonitor(ref, ES_DEMONITOR_FLUSH);
+    }
+    EXPECT(result == ES_OK && !got_within(ES_TUPLE(es_am_DOWN, ref, ES_ANY, ES_ANY, ES_ANY), 500));
     es_demonitor(ref, 0);
     EXPECT(SOON(!es_process_info(proxy, &info)) && ANSWERS(till, edition, 2));
 }

@@ -349,7 +349,7 @@ STORY(bad_fragments_end_only_their_connection, "DST-31")
         int fd = meet_with("peer@127.0.0.1", "secret", ESI_NODE_OURS);
         EXPECT(fd >= 0);
         write_frame(fd, bad_frames[i].bytes, bad_frames[i].size);
-        if (!is_closed_within(fd, 1000))
+        if (!is_closed_within(fd, CLOSE_MS))
             story_expect(false, bad_frames[i].what, __FILE__, __LINE__);
         es_close(fd);
     }

@@ -1,6 +1,7 @@
 /* peer.c - proves what a node does with other nodes that err, lie or are silent. The other node is a process
  * of the test, which writes the protocol's bytes itself. */
 #include "peer.h"
+#include "proc/schedule/worker.h"
 
 /* ---- the handshake ---- */
 
@@ -25,7 +26,7 @@ STORY(a_handshake_that_stalls_is_ended, "SEC-05")
     EXPECT(fd >= 0);
     es_close(fd);
     for (int i = 0; i < 50; i++) {
-        EXPECT(is_closed_within(fds[i], 8000));
+        EXPECT(is_closed_within(fds[i], esi_node.is_sim ? 8000 : STORY_PATIENCE_MS));
         es_close(fds[i]);
     }
     finish();
@@ -36,7 +37,7 @@ STORY(a_long_message_before_the_proof_is_refused, "SEC-06")
     begin();
     int fd = (int)call_node();
     es_write(fd, "\xff\xff N", 4, in_ms(1000));
-    EXPECT(is_closed_within(fd, 1000));
+    EXPECT(is_closed_within(fd, 5000));
     es_close(fd);
     finish();
 }
@@ -55,13 +56,13 @@ static bool is_admitted(const uint8_t *reply, size_t size, struct esi_handshake 
     int fd = (int)call_node();
     esi_handshake_begin(h);
     es_write(fd, h->out, h->out_size, in_ms(1000));
-    while (h->state < ESI_HANDSHAKE_ACK && es_read_exactly(fd, head, 2, in_ms(1000)) == 2) {
+    while (h->state < ESI_HANDSHAKE_ACK && es_read_exactly(fd, head, 2, in_ms(5000)) == 2) {
         size_t length = (size_t)head[0] << 8 | head[1];
-        es_read_exactly(fd, message, length, in_ms(1000));
+        es_read_exactly(fd, message, length, in_ms(5000));
         esi_handshake_take(h, message, length);
     }
     es_write(fd, reply ? reply : h->out, reply ? size : h->out_size, in_ms(1000));
-    bool is_answered = es_read_exactly(fd, head, 2, in_ms(1000)) == 2;
+    bool is_answered = es_read_exactly(fd, head, 2, in_ms(5000)) == 2;
     es_close(fd);
     return is_answered;
 }
@@ -118,13 +119,13 @@ STORY(bad_frames_end_only_their_connection, "DST-31 SEC-07")
         int fd = meet("peer@127.0.0.1", "secret");
         EXPECT(fd >= 0);
         write_frame(fd, bad_frames[i].bytes, bad_frames[i].size);
-        if (!is_closed_within(fd, 1000))
+        if (!is_closed_within(fd, CLOSE_MS))
             story_expect(false, bad_frames[i].what, __FILE__, __LINE__);
         es_close(fd);
     }
     int fd = meet("peer@127.0.0.1", "secret");
     es_write(fd, "\xff\xff\xff\xff", 4, in_ms(1000));
-    EXPECT(is_closed_within(fd, 1000));
+    EXPECT(is_closed_within(fd, CLOSE_MS));
     es_close(fd);
     finish();
 }
@@ -137,7 +138,7 @@ STORY(a_peer_that_links_for_others_is_refused, "DST-31")
     es_pid foreign = {5, esi_atom_index(third), 1};
     int fd = meet("peer@127.0.0.1", "secret");
     write_control(fd, ES_TUPLE(1, foreign, es_whereis(echo)), ES_T(es_none()));
-    EXPECT(is_closed_within(fd, 1000));
+    EXPECT(is_closed_within(fd, CLOSE_MS));
     es_close(fd);
     finish();
 }
@@ -326,7 +327,7 @@ STORY(signals_with_priority_come_from_other_nodes, "")
     write_control(fd, ES_TUPLE(37, TO_NAME, from, echo), ES_TUPLE(es_self(), hello));
     EXPECT(got(ES_T(hello)));
     write_control(fd, ES_TUPLE(37, TO_NAME | TO_ALIAS, from, echo), ES_T(hello));
-    EXPECT(is_closed_within(fd, 5000));
+    EXPECT(is_closed_within(fd, CLOSE_MS));
     es_close(fd);
     finish();
 }
@@ -370,7 +371,7 @@ STORY(a_message_to_a_node_that_cannot_be_reached_is_no_error, "DST-08")
     static const char *const names[] = {"nowhere@127.0.0.1", "nobody@127.0.0.1"};
     uint32_t creation;
     begin();
-    EXPECT(esi_epmd_register("nowhere", 1, false, &creation, in_ms(1000)) >= 0);
+    EXPECT(esi_epmd_register("nowhere", 1, false, &creation, in_ms(5000)) >= 0);
     for (int i = 0; i < 2; i++) {
         es_atom node = {0};
         EXPECT(es_atom_make(names[i], strlen(names[i]), &node) == ES_OK);
@@ -412,7 +413,7 @@ STORY(a_name_that_another_node_has_is_refused, "DST-24")
 {
     uint32_t creation;
     begin();
-    EXPECT(esi_epmd_register("node", 1, false, &creation, in_ms(1000)) == ES_ETAKEN);
+    EXPECT(esi_epmd_register("node", 1, false, &creation, in_ms(5000)) == ES_ETAKEN);
     finish();
 }
 

@@ -18,7 +18,8 @@
 
 ES_ATOMS(echo, stop, hello);
 
-enum { TICKTIME_MS = 4000 };
+/* A close that a test waits for comes within CLOSE_MS: a later one may be that of a silent peer. */
+enum { TICKTIME_MS = 4000, CLOSE_MS = TICKTIME_MS * 5 / 8 };
 
 static inline int64_t in_ms(int64_t time_ms)
 {

@@ -51,7 +51,7 @@ STORY(an_exit_signal_with_a_token_has_its_reason, "")
     write_control(fd, ES_TUPLE(32, ref, es_self(), 0, there, token), ES_T(es_none()));
     EXPECT(got(ES_TUPLE(es_am_spawn_reply, ref, there)));
     write_control(fd, ES_TUPLE(18, there, es_self(), hello), ES_T(es_none())); /* the token is missing */
-    EXPECT(is_closed_within(fd, STORY_PATIENCE_MS));
+    EXPECT(is_closed_within(fd, CLOSE_MS));
     es_close(fd);
     finish();
 }
