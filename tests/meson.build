@@ -42,12 +42,13 @@ if is_optimized and cc.get_id() == 'gcc' and get_option('optimization') in ['2',
   compiler_test_optimization = ['optimization=1']
 endif
 test_args = consumer_cflags
+outline_args = [] # not for tests of threads: a process that spins must be found in its own code
 if is_short_sanitized_run and get_option('b_sanitize').contains('address') and cc.get_id() == 'clang'
   # A test compiles in three quarters of the time. AddressSanitizer makes the same checks by calls. Pointer arithmetic that
   # overflows fails no test (scripts/test.sh); it is still reported in the library.
   test_args += '-fno-sanitize=pointer-overflow'
   if cc.has_multi_arguments('-fsanitize=address', '-fsanitize-address-outline-instrumentation')
-    test_args += '-fsanitize-address-outline-instrumentation'
+    outline_args += '-fsanitize-address-outline-instrumentation'
   endif
 endif
 cmocka = dependency('cmocka', required: get_option('tests'))
@@ -83,7 +84,7 @@ if cmocka.found()
       depends_on_compiler = name in module_compiler_tests or folder in ['torture', 'tls']
       program = executable('test_' + folder + '_' + name, folder / name + '.c',
         include_directories: [source_include, test_support_include],
-        c_args: test_args,
+        c_args: [test_args, name in module_thread_tests or depends_on_compiler ? [] : outline_args],
         link_args: test_link_args,
         override_options: depends_on_compiler ? compiler_test_optimization : unoptimized,
         dependencies: [layers_here, cmocka, dependencies_beside.get(folder, []), module_needs.get(name, [])])

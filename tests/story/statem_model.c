@@ -436,7 +436,13 @@ static void plays_scripts(void)
     }
 }
 
-STORY_WITH(a_machine_does_what_the_model_does, rounds(100000), "GST-31 GST-33", play_in_ten_worlds)
+/* Each world has scripts of its own, so each build plays all ten. */
+static void play_all_scripts(void (*body)(void))
+{
+    play_simulated(body, 10);
+}
+
+STORY_WITH(a_machine_does_what_the_model_does, rounds(100000), "GST-31 GST-33", play_all_scripts)
 {
     plays_scripts();
 }

@@ -10,7 +10,7 @@ endif
 foreach name : sweep_names
   program = executable('test_sweep_' + name, name + '.c',
     include_directories: [source_include, test_support_include],
-    c_args: test_args,
+    c_args: [test_args, outline_args],
     link_args: test_link_args,
     override_options: ['optimization=0'],
     dependencies: [module_dependencies[module_names[-1]], cmocka, name == 'tls' ? dependencies_beside['tls'] : []])
