@@ -110,7 +110,7 @@ describe() { # BUILD
                 "-Dc_link_args=-shared-libasan -Wl,-rpath,$(clang -print-runtime-dir) $lld_args") ;;
         tsan)
             compiler=clang
-            options+=(-Dtests=enabled -Dexamples=disabled -Db_sanitize=thread -Db_lundef=false "-Dc_args=$lines"
+            options+=(-Dtests=enabled -Dexamples=disabled -Db_sanitize=thread -Db_lundef=false -Doptimization=1 "-Dc_args=$lines"
                 "-Dc_link_args=$lld_args")
             select=(--suite threads) targets=(thread_tests) wrap=("${plain_addresses[@]}") ;;
         minimal)

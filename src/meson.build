@@ -6,7 +6,7 @@ module_names = ['base', 'platform', 'term', 'backtrace', 'proc', 'link', 'log', 
 debug_args = get_option('buildtype') == 'debug' ? ['-DESI_DEBUG_BUILD'] : []
 
 # The tests of ThreadSanitizer seldom run these. Those of AddressSanitizer would lose more time than the compiler saves.
-cold_modules = get_option('b_sanitize') == 'thread' ? ['behaviour', 'supervise', 'dist'] : []
+cold_modules = get_option('b_sanitize') == 'thread' ? ['behaviour', 'supervise', 'dist', 'simulate', 'code'] : []
 
 lower_layers = []           # the modules that stand so far, as libraries
 module_dependencies = {}  # module -> what its tests link: itself and the layers below it

@@ -139,13 +139,13 @@ static void one_life(int round)
         fail_msg("round %d: es_stop: %s", round, es_last_detail());
 }
 
-/* The long run makes 20,000 rounds, the short one 200. */
+/* The long run makes 20,000 rounds, the short one 200, or 100 with a sanitizer. */
 CASE(foreign_threads_survive_a_node_that_is_stopped_and_started_again_and_again, 20000, "")
 {
     pthread_t threads[THREADS];
     for (int i = 0; i < THREADS; i++)
         assert_int_equal(pthread_create(&threads[i], NULL, plays_on, (void *)(intptr_t)i), 0);
-    for (int round = 0; round < rounds(20000); round++)
+    for (int round = 0; round < rounds(20000) / ((ESI_ASAN || ESI_TSAN) && rounds(2) == 1 ? 2 : 1); round++)
         one_life(round);
     atomic_store(&is_over, true);
     for (int i = 0; i < THREADS; i++)

@@ -56,7 +56,8 @@ CASE(a_message_that_comes_when_its_receiver_goes_to_sleep_wakes_it, rounds(20000
     atomic_store(&heard, 0);
     assert_int_equal(es_node_start(&(es_options){.schedulers = 1}), ES_OK);
     es_pid receiver = es_spawn(hears);
-    long times = rounds(20000000), sent = 0;
+    /* A sanitizer makes each round three times as long. */
+    long times = rounds(20000000) / ((ESI_ASAN || ESI_TSAN) && rounds(2) == 1 ? 3 : 1), sent = 0;
     bool is_awake = true;
     while (is_awake && sent < times) {
         assert_int_equal(es_send(receiver, knock), ES_OK);
