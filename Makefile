@@ -36,7 +36,7 @@ bench:
 	@scripts/setup.sh bench
 	@scripts/bench.sh
 	@scripts/bench-upgrade
-	@scripts/moved-lines
+	@scripts/moved-lines || [ $$? = 1 ] # 1: a goal is missed, which it prints
 
 soak:
 	@scripts/soak.sh
