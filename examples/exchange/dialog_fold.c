@@ -118,10 +118,15 @@ bool leg_card_unfold(struct leg_card *card, const void *folded, size_t size)
 
 enum { IS_ZERO, IS_NEVER, IS_MINUS_ONE, IS_OTHER };
 
+static size_t word_offset(int i)
+{
+    return offsetof(struct leg, seed) + (size_t)i * sizeof(int64_t);
+}
+
 static int64_t word_of(const struct leg *leg, int i)
 {
     int64_t word;
-    memcpy(&word, (const char *)&leg->seed + (size_t)i * sizeof word, sizeof word);
+    memcpy(&word, (const char *)leg + word_offset(i), sizeof word);
     return word;
 }
 
@@ -165,7 +170,7 @@ bool leg_unfold(struct leg *leg, const struct leg_times *times, const void *fold
             memcpy(&word, from + at, sizeof word);
             at += sizeof word;
         }
-        memcpy((char *)&leg->seed + (size_t)i * sizeof word, &word, sizeof word);
+        memcpy((char *)leg + word_offset(i), &word, sizeof word);
     }
     leg->times = *times;
     if (!leg_card_unfold(&leg->card, from + at, size - at))

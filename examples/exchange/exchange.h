@@ -38,25 +38,28 @@ extern const struct exchange *exchange;
 /* What goes from process to process: a SIP message, and what it is about. Made by parcel_new(), which takes
  * as much memory as the message needs; so there are four types of one shape. It is given on by es_give() or by a
  * function of talks.contract, and taken by parcel_in(). */
-#define PARCEL_OF(bytes)                                                        \
-    {                                                                           \
-        int64_t arrived_ns; /* when the datagram came */                        \
-        es_pid leg;         /* of news: whose */                                \
-        uint32_t what;      /* what it means: see talks.contract */             \
-        int32_t reason;                                                         \
-        uint32_t number;                                                        \
-        uint32_t room; /* for the message; 0: there is none */                  \
-        uint16_t status;                                                        \
-        bool is_done; /* news: nothing more comes, the telephone is released */ \
-        bool is_over; /* news: the leg ends */                                  \
-        bool is_new;  /* it begins a call, whoever has its Call-ID */           \
-        uint64_t message[(bytes) / 8];                                          \
+#define PARCEL_OF(bytes)                                                               \
+    {                                                                                  \
+        int64_t arrived_ns; /* when the datagram came */                               \
+        es_pid leg;         /* of news: whose */                                       \
+        uint32_t what;      /* what it means: see talks.contract */                    \
+        int32_t reason;                                                                \
+        uint32_t number;                                                               \
+        uint32_t room; /* for the message; 0: there is none */                         \
+        uint16_t status;                                                               \
+        bool is_done; /* news: nothing more comes, the telephone is released */        \
+        bool is_over; /* news: the leg ends */                                         \
+        bool is_new;  /* it begins a call, whoever has its Call-ID */                  \
+        uint8_t padding[3];                                                            \
+        uint8_t message[bytes]; /* as a term one binary; words would be a long list */ \
     }
-#define PARCEL_FIELDS arrived_ns, leg, what, reason, number, room, status, is_done, is_over, is_new, message
+#define PARCEL_FIELDS \
+    arrived_ns, leg, what, reason, number, room, status, is_done, is_over, is_new, padding, message
 typedef struct parcel PARCEL_OF(3968) parcel;
 typedef struct bare_parcel PARCEL_OF(8) bare_parcel;
 typedef struct large_parcel PARCEL_OF(16000) large_parcel;
 typedef struct huge_parcel PARCEL_OF(160000) huge_parcel;
+_Static_assert(offsetof(parcel, message) % 8 == 0, "a struct sip_message lies there");
 ES_STRUCT(parcel, PARCEL_FIELDS);
 ES_STRUCT(bare_parcel, PARCEL_FIELDS);
 ES_STRUCT(large_parcel, PARCEL_FIELDS);
