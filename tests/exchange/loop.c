@@ -556,7 +556,7 @@ static void two_hundred_calls_go_well_while_garbage_arrives(void **state)
     (void)state;
     struct scene s = open_scene();
     pid_t sipp[2];
-    sipp[0] = start_sipp(&s, "uas", s.callee_port, 200, 1, 0);
+    sipp[0] = start_sipp(&s, "uas", s.callee_port, 200, 1, 1);
     sipp[1] = start_sipp(&s, "uac", free_port(), 200, 100, 500);
     send_garbage(s.x, 90);
     serve_until_gone(&s, sipp, 2);
@@ -572,7 +572,7 @@ static void calls_go_well_though_one_datagram_in_twenty_is_lost(void **state)
     struct scene s = open_scene();
     s.x->lost_in_1000 = 50;
     pid_t sipp[2];
-    sipp[0] = start_sipp(&s, "uas", s.callee_port, 50, 1, 0);
+    sipp[0] = start_sipp(&s, "uas", s.callee_port, 50, 1, 1);
     sipp[1] = start_sipp(&s, "uac", free_port(), 50, 50, 200);
     serve_until_gone(&s, sipp, 2);
     assert_true(s.x->dropped > 5);
@@ -599,7 +599,7 @@ static void a_call_that_the_exchange_ends_gets_a_bye_and_is_told_apart(void **st
     struct scene s = open_scene();
     s.x->cut_after_ms = 100;
     pid_t sipp[2];
-    sipp[0] = start_sipp(&s, "uas", s.callee_port, 50, 1, 0);
+    sipp[0] = start_sipp(&s, "uas", s.callee_port, 50, 1, 1);
     sipp[1] = start_sipp(&s, "uac", free_port(), 50, 100, 20000);
     serve_until_gone(&s, sipp, 2);
     assert_int_equal(s.x->confirmed, 50);
