@@ -222,8 +222,33 @@ static void loosen(struct esi_pool_centre *centre, struct esi_pool_block *chain)
     }
 }
 
+/* Takes a spare batch of that class, of which the cache has one. */
+static struct esi_pool_block *take_spare(struct esi_pool_cache *cache, unsigned class_)
+{
+    struct esi_pool_block *batch = cache->spares[class_];
+    cache->spares[class_] = batch->next_batch;
+    cache->spare_count--;
+    return batch;
+}
+
+void esi_pool_cache_shed(struct esi_pool_cache *cache)
+{
+    for (unsigned class_ = 0; cache->spare_count > 0; class_++) {
+        if (!cache->spares[class_])
+            continue;
+        struct esi_pool_centre *centre = &cache->pool->centres[class_];
+        centre_lock(centre);
+        while (cache->spares[class_]) {
+            push_batch(centre, cache->home, take_spare(cache, class_));
+            centre->out_count -= batch_blocks(class_);
+        }
+        centre_unlock(centre);
+    }
+}
+
 void esi_pool_cache_flush(struct esi_pool_cache *cache)
 {
+    esi_pool_cache_shed(cache);
     for (unsigned class_ = 0; class_ < ESI_POOL_CLASSES; class_++) {
         struct esi_pool_bin *bin = &cache->bins[class_];
         struct esi_pool_centre *centre = &cache->pool->centres[class_];
@@ -316,6 +341,10 @@ void *esi_pool_alloc_slow(struct esi_pool_cache *cache, size_t bytes)
         bin->hot_count = bin->hot_limit;
         bin->cold = NULL;
     }
+    if (!bin->hot && cache->spares[class_]) {
+        bin->hot = take_spare(cache, class_);
+        bin->hot_count = bin->hot_limit;
+    }
     if (!bin->hot) {
         struct esi_pool_centre *centre = &cache->pool->centres[class_];
         centre_lock(centre);
@@ -338,7 +367,7 @@ void esi_pool_free_slow(struct esi_pool_cache *cache, void *memory, size_t bytes
     }
     unsigned class_ = esi_pool_class(bytes);
     struct esi_pool_bin *bin = &cache->bins[class_];
-    /* `hot` is full: it becomes `cold`, and the old `cold` goes to the centre as one batch. */
+    /* `hot` is full: it becomes `cold`, and the old `cold` becomes a spare or goes to the centre. */
     struct esi_pool_block *full = bin->cold, *block = memory;
     bin->cold = bin->hot;
     block->next = NULL;
@@ -346,6 +375,12 @@ void esi_pool_free_slow(struct esi_pool_cache *cache, void *memory, size_t bytes
     bin->hot_count = 1;
     if (!full)
         return;
+    if (cache->spare_count < cache->spare_limit) {
+        full->next_batch = cache->spares[class_];
+        cache->spares[class_] = full;
+        cache->spare_count++;
+        return;
+    }
     struct esi_pool_centre *centre = &cache->pool->centres[class_];
     centre_lock(centre);
     push_batch(centre, cache->home, full);

@@ -5,7 +5,8 @@
  * a fifth of a block above 64 bytes is unused). Larger blocks come from malloc. Each scheduler has a cache
  * with two short stacks for each class. When both are empty or full, the cache exchanges one whole batch with
  * the shared centre, under the lock of that class. So a core that only sends and a core that only receives
- * synchronise once a batch. A cache gets its own batches back first: its core may still hold their lines.
+ * synchronise once a batch. A cache may also keep some spare batches, so that a burst of messages on one core
+ * takes no lock that other cores take. A cache gets its own batches back first: its core may still hold their lines.
  *
  * The caller that frees a block gives the size that was requested. Blocks are aligned to 16 bytes. Their
  * contents are undefined. Under AddressSanitizer, and with ES_POOL=malloc in the environment when the pool is
@@ -86,6 +87,8 @@ struct esi_pool_cache {
     struct esi_pool_bin bins[ESI_POOL_CLASSES];
     struct esi_pool *pool;
     unsigned home;
+    uint32_t spare_count, spare_limit;               /* batches of all classes; the owner may set the limit */
+    struct esi_pool_block *spares[ESI_POOL_CLASSES]; /* stacks of batches, through next_batch */
 };
 
 struct esi_pool_stats {
@@ -103,8 +106,11 @@ ES_CHECKED es_err esi_pool_init(struct esi_pool *pool);
  * malloc that were never freed remain, so that leak checkers find them.) */
 void esi_pool_fini(struct esi_pool *pool);
 
-/* Makes an empty cache of `pool`, which must outlive it. Undone by esi_pool_cache_fini(). */
+/* Makes an empty cache of `pool`, which must outlive it. It keeps no spare batches. Undone by esi_pool_cache_fini(). */
 void esi_pool_cache_init(struct esi_pool_cache *cache, struct esi_pool *pool);
+
+/* Returns the spare batches of the cache to the centre. The cache's owner only. */
+void esi_pool_cache_shed(struct esi_pool_cache *cache);
 
 /* Returns the blocks in the cache to the centre. The cache can still be used. The cache's owner only. */
 void esi_pool_cache_flush(struct esi_pool_cache *cache);

@@ -358,6 +358,26 @@ static void test_a_cache_gets_its_own_batches_back_and_then_those_of_others(void
     esi_pool_cache_fini(&other);
 }
 
+static void test_a_cache_keeps_spare_batches_up_to_its_limit_until_it_sheds_them(void **state)
+{
+    (void)state;
+    if (pool.is_malloc)
+        return;
+    enum { BATCH = 4, KEPT = 2 * BATCH, SPARES = 3, COUNT = 10 * BATCH }; /* of the largest class */
+    void *blocks[COUNT];
+    cache.spare_limit = SPARES;
+    for (int round = 0; round < 2; round++) {
+        for (int i = 0; i < COUNT; i++)
+            assert_non_null(blocks[i] = esi_pool_alloc(&cache, ESI_POOL_LARGEST));
+        assert_int_equal(esi_pool_stats(&pool).used_count, COUNT); /* the spares were taken first */
+        for (int i = 0; i < COUNT; i++)
+            esi_pool_free(&cache, blocks[i], ESI_POOL_LARGEST);
+        assert_int_equal(esi_pool_stats(&pool).used_count, KEPT + SPARES * BATCH);
+    }
+    esi_pool_cache_shed(&cache);
+    assert_int_equal(esi_pool_stats(&pool).used_count, KEPT);
+}
+
 static void test_a_trim_reaches_the_first_and_the_last_class_each_time(void **state)
 {
     (void)state;
@@ -392,6 +412,7 @@ int main(void)
         POOL_TEST(test_the_figures_count_whole_blocks_and_large_ones_as_requested),
         POOL_TEST(test_two_caches_count_their_large_blocks_apart),
         POOL_TEST(test_a_cache_gets_its_own_batches_back_and_then_those_of_others),
+        POOL_TEST(test_a_cache_keeps_spare_batches_up_to_its_limit_until_it_sheds_them),
         POOL_TEST(test_a_trim_reaches_the_first_and_the_last_class_each_time),
     };
     int failed = cmocka_run_group_tests_name("pools", tests, NULL, NULL);
