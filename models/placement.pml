@@ -24,7 +24,8 @@
 #define HANDOVER  3                             /* a process keeps its scheduler for so many ticks more at most */
 #define WAIT_MOST ((N - 1) * (HANDOVER + 1))    /* each other process has one turn */
 #define NOWHERE   2
-#define HAS_BACKLOG(k) ((length[k] > 1 && state[k] != KEEPS) || (length[k] > 0 && is_starving[k]))
+#define STARVES(k)     (is_starving[k] && !has_picked[k])
+#define HAS_BACKLOG(k) ((length[k] > 1 && state[k] != KEEPS) || (length[k] > 0 && STARVES(k)))
 mtype = { SHARES, KEEPS, OFFERS };
 
 mtype state[2] = SHARES;
@@ -55,12 +56,19 @@ inline pop(k)
     fi
 }
 
+/* Rule 3 */
+inline presume_talkative(k)
+{
+    if :: state[k] == SHARES -> state[k] = KEEPS; offer_in[k] = OFFER; unused[k] = 0 :: else fi
+}
+
 /* esi_make_runnable_after_turn() and esi_placement_of_sender() */
 inline after_turn(k)
 {
     if
     :: push(k)
-    :: state[k] != SHARES ->
+    :: state[k] != SHARES && !STARVES(1 - k) ->
+        presume_talkative(1 - k);
 #if BUG == 4
         length[1 - k]++;
         if :: place == 1 - k -> ahead++ :: else fi;
@@ -85,7 +93,7 @@ inline judge(k)
 {
     if
     :: share(k)
-    :: state[k] == SHARES -> state[k] = KEEPS; offer_in[k] = OFFER; unused[k] = 0
+    :: state[k] == SHARES -> presume_talkative(k)
     :: state[k] != SHARES && offer_in[k] == 0 -> state[k] = OFFERS; offer_in[k] = OFFER
     :: state[k] != SHARES && offer_in[k] > 0 ->
 #if BUG == 1
@@ -103,8 +111,9 @@ inline steal(k, victim)
     :: !HAS_BACKLOG(victim) -> count = 0
     :: else ->
         if
-        :: state[victim] == SHARES || (BUG != 2 && is_starving[victim]) -> count = (length[victim] + 1) / 2
-        :: else -> count = (state[victim] == OFFERS); state[victim] = KEEPS
+        :: state[victim] == SHARES || (BUG != 2 && STARVES(victim)) -> count = (length[victim] + 1) / 2
+        :: else -> count = (state[victim] == OFFERS); state[victim] = KEEPS;
+            if :: count > 0 -> presume_talkative(k) :: else fi
         fi
     fi;
     if
@@ -161,7 +170,7 @@ inline tick()
     }
     for (i : 0 .. 1) {
         if
-        :: HAS_BACKLOG(i) && (BUG != 5 || state[i] == SHARES || is_starving[i]) -> is_idle[1 - i] = false
+        :: HAS_BACKLOG(i) && (BUG != 5 || state[i] == SHARES || STARVES(i)) -> is_idle[1 - i] = false
         :: else
         fi
     }

@@ -8,6 +8,10 @@ endif
 # AddressSanitizer keeps freed memory from being used again: 16 MB of it instead of 256, each page of which would be new
 # to the kernel.
 test_env.set('ASAN_OPTIONS', 'quarantine_size_mb=16')
+# Processes that stay on one core show no race.
+if get_option('b_sanitize') == 'thread'
+  test_env.set('ES_SPREAD', '1')
+endif
 # The seeds of a simulated cluster are played by the build without a sanitizer; with one a third of them.
 cluster_env = test_env
 if get_option('b_sanitize') != 'none' and get_option('rounds') > 1

@@ -219,6 +219,7 @@ static const char *read_all(int fd, struct esi_peer *peer)
         gathering.got_bytes += got;
         bool is_full = used == room;
         const char *fault = take_frames(peer, in, &used);
+        esi_receive_flush(peer);
         size_t before = used;
         if (!fault)
             fault = read_fragment(fd, peer, in, &used);

@@ -60,7 +60,16 @@ static const char *what_is(es_err error)
 
 /* ---- messages ---- */
 
-/* Decodes the payload into a block, behind `before` words, and sends that to the local process `to`. */
+void esi_receive_flush(struct esi_peer *peer)
+{
+    if (!peer->batch.count)
+        return;
+    esi_batch_send(esi_enter_here(), &peer->batch);
+    esi_leave_here();
+}
+
+/* Decodes the payload into a block for the local process `to`. It goes to `alias` at once, or into the batch
+ * if that is 0. */
 static const char *deliver(struct esi_peer *peer, uint64_t to, uint64_t alias, bool has_priority,
                            struct payload payload)
 {
@@ -77,16 +86,18 @@ static const char *deliver(struct esi_peer *peer, uint64_t to, uint64_t alias, b
     error = block ? esi_decode(&decoder, payload.bytes, block->words + before, &block->offheap, &block->term)
                   : ES_ENOMEM;
     peer->new_atoms = decoder.new_atoms;
-    if (error == ES_OK && !esi_is_restricted(block->term)) {
+    const bool is_sent = error == ES_OK && !esi_is_restricted(block->term);
+    if (is_sent)
         block->tag = esi_term_tag(block->term);
-        if (alias)
+    if (is_sent && !alias) {
+        esi_batch_add(self, &peer->batch, to, block);
+    } else {
+        if (is_sent)
             esi_send_to_alias(to, alias, block, has_priority);
-        else
-            esi_send_block(self, to, block);
-    } else if (block) {
-        esi_message_free(block);
+        else if (block)
+            esi_message_free(block);
+        esi_charge(self, ESI_REDUCTIONS_A_SEND);
     }
-    esi_charge(self, 4);
     esi_leave_here();
     return what_is(error);
 }
@@ -373,8 +384,11 @@ static const char *act(struct esi_peer *peer, es_term control, struct payload pa
     size_t size = es_tuple_size(control);
     number = without_token(number, &size);
     es_term second = es_tuple_get(control, 2), third = es_tuple_get(control, 3);
-    if (peer->child && (number == ESI_CONTROL_SEND || number == ESI_CONTROL_SEND_SENDER ||
-                        number == ESI_CONTROL_REG_SEND || number == ESI_CONTROL_ALIAS_SEND))
+    const bool is_plain_message =
+        number == ESI_CONTROL_SEND || number == ESI_CONTROL_SEND_SENDER || number == ESI_CONTROL_REG_SEND;
+    if (!is_plain_message)
+        esi_receive_flush(peer); /* no signal overtakes a message */
+    if (peer->child && (is_plain_message || number == ESI_CONTROL_ALIAS_SEND))
         return send_for_child(peer, number == ESI_CONTROL_REG_SEND ? third : second, payload);
     if (peer->child && number == ESI_CONTROL_LINK)
         return refuse_link(peer, control);
@@ -542,7 +556,9 @@ uint8_t *esi_receive_place(const struct esi_peer *peer, const uint8_t *head, siz
 
 const char *esi_receive_placed(struct esi_peer *peer, const uint8_t *head, const uint8_t *place, size_t size)
 {
-    return act_on_part(peer, head + 2, es_none(), place, size);
+    const char *fault = act_on_part(peer, head + 2, es_none(), place, size);
+    esi_receive_flush(peer);
+    return fault;
 }
 
 const char *esi_receive_frame(struct esi_peer *peer, const uint8_t *frame, size_t size)

@@ -4,6 +4,7 @@
 
 #include <engset/term.h>
 #include "dist/parts.h"
+#include "proc/mailbox/batch.h"
 #include "term/alias.h"
 
 enum { ESI_HEAD_MOST = 112 };
@@ -27,6 +28,7 @@ struct esi_peer {
     uint8_t head[ESI_HEAD_MOST];
     size_t head_size; /* 0: none */
     es_term control;
+    struct esi_batch batch; /* messages that are decoded and not yet delivered */
 };
 
 /* What stands in front of the bytes in a later fragment of a long message. */
@@ -39,7 +41,10 @@ uint8_t *esi_receive_place(const struct esi_peer *peer, const uint8_t *head, siz
 const char *esi_receive_placed(struct esi_peer *peer, const uint8_t *head, const uint8_t *place, size_t size);
 
 /* Acts on one frame, without its length. Returns NULL, or what is wrong with it: then the connection ends.
- * Process only. */
+ * A message may wait for the following ones, until esi_receive_flush(). Process only. */
 const char *esi_receive_frame(struct esi_peer *peer, const uint8_t *frame, size_t size);
+
+/* Delivers the messages that wait. Call it after the last frame that is at hand. Process only. */
+void esi_receive_flush(struct esi_peer *peer);
 
 #endif

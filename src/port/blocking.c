@@ -228,7 +228,7 @@ void *esi_job_new(struct esi_process *self, size_t bytes, void (*run)(void *), v
     job->run = run;
     job->release = release;
     esi_list_init(&job->in_queue);
-    esi_attachment_insert(self, &job->attachment, &job_kind, esi_reference_next());
+    esi_attachment_insert(self, &job->attachment, &job_kind, esi_reference_any());
     return job->block;
 }
 

@@ -199,7 +199,12 @@ static void write_long(int fd, int number, int part)
            size = part == LONG_PARTS - 1 ? whole.size - from : third,
            head = put_head(frame, part == 0, (uint8_t)number, (uint8_t)(LONG_PARTS - part));
     memcpy(frame + head, whole.data + from, size);
-    write_frame(fd, frame, head + size);
+    const uint8_t length[] = {0, 0, (uint8_t)((head + size) >> 8), (uint8_t)(head + size)};
+    es_write(fd, length, sizeof length, in_ms(5000));
+    es_write(fd, frame, head, in_ms(5000));
+    if (number == 2 && part == LONG_PARTS - 1)
+        es_sleep(100); /* simulated: the node then reads the rest to its place in the message */
+    es_write(fd, frame + head, size, in_ms(5000));
     es_drop(term);
 }
 

@@ -401,6 +401,60 @@ SHORT_STORY(senders_wait_when_more_than_busy_bytes_wait_and_go_on_when_they_are_
     EXPECT(es_send_wait(pid_there(), hello, 0) == ES_OK);
 }
 
+/* Returns the size of the frame, with its length. */
+static size_t put_frame(uint8_t *to, es_literal control, es_literal payload)
+{
+    enum { HEAD = 5, PASS_THROUGH = 112 };
+    const es_term terms[] = {es_lend(control), es_lend(payload)};
+    size_t size = HEAD;
+    for (int i = 0; i < 2; i++) {
+        es_bin bytes = {0};
+        es_term binary = es_term_to_binary(terms[i], 0);
+        if (EXPECT(es_get_bin(binary, &bytes)))
+            memcpy(to + size, bytes.data, bytes.size);
+        size += bytes.size;
+        es_drop(binary);
+    }
+    const uint8_t head[HEAD] = {0, 0, (uint8_t)((size - 4) >> 8), (uint8_t)(size - 4), PASS_THROUGH};
+    memcpy(to, head, HEAD);
+    return size;
+}
+
+static bool oldest_is(es_literal pattern)
+{
+    es_term oldest;
+    bool is_it = false;
+    es_receive {
+        es_case(&oldest)
+            is_it = is_like(oldest, pattern);
+        es_after(0) {
+        }
+    }
+    return is_it;
+}
+
+/* The frames are written at once, so that the node reads them together. */
+SHORT_STORY(no_signal_overtakes_a_message)
+{
+    const int fd = join_and_meet();
+    const es_pid self = es_self(), there = pid_there();
+    const es_ref alias = es_alias(ES_ALIAS_EXPLICIT_UNALIAS), ref = es_monitor(there);
+    uint8_t frames[1024];
+    es_trap_exit(true);
+    settle();
+    size_t size = put_frame(frames, ES_TUPLE(22, there, self), ES_T(1));
+    size += put_frame(frames + size, ES_TUPLE(33, there, alias), ES_T(2));
+    size += put_frame(frames + size, ES_TUPLE(22, there, self), ES_T(3));
+    size += put_frame(frames + size, ES_TUPLE(26, there, self), ES_T(4));
+    size += put_frame(frames + size, ES_TUPLE(22, there, self), ES_T(5));
+    size += put_frame(frames + size, ES_TUPLE(28, there, self, ref), ES_T(6));
+    EXPECT(es_write(fd, frames, size, in_ms(1000)) == (int64_t)size);
+    settle();
+    EXPECT(oldest_is(ES_T(1)) && oldest_is(ES_T(2)) && oldest_is(ES_T(3)));
+    EXPECT(oldest_is(ES_TUPLE(es_am_EXIT, there, 4)) && oldest_is(ES_T(5)));
+    EXPECT(oldest_is(ES_TUPLE(es_am_DOWN, ref, es_am_process, there, 6)));
+}
+
 int main(void)
 {
     be_quiet();
@@ -408,6 +462,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_message_names_its_sender_and_its_receiver),
         cmocka_unit_test(a_thread_sends_without_a_sender_and_can_neither_link_nor_monitor),
+        cmocka_unit_test(no_signal_overtakes_a_message),
         cmocka_unit_test(a_traced_signal_is_the_same_signal),
         cmocka_unit_test(signals_for_nobody_leave_the_connection_up),
         cmocka_unit_test(a_signal_with_a_wrong_element_ends_its_connection),

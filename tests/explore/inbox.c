@@ -119,7 +119,50 @@ static void sees_flag(void)
     explore_expect(queued == (is_parked && pushed[0] != ESI_PUSH_WAKE));
 }
 
+/* ------------------------------------------------------------ a chain beside a single block */
+
+static struct esi_message chained[2];
+static int arrival_count;
+static const struct esi_message *arrivals[3]; /* the oldest first */
+
+static void push_chain(void)
+{
+    chained[1].next = &chained[0];
+    pushed[1] = esi_inbox_push_chain(&inbox, &chained[1], &chained[0]);
+}
+
+static void note_arrivals(const struct esi_message *newest)
+{
+    for (const struct esi_message *it = newest; it; it = it->next)
+        explore_expect(++arrival_count <= 3);
+    int at = arrival_count;
+    for (const struct esi_message *it = newest; it; it = it->next)
+        arrivals[--at] = it;
+}
+
+static void note_and_park(void)
+{
+    note_arrivals(esi_inbox_take(&inbox));
+    is_parked = esi_inbox_park(&inbox);
+}
+
+static void chain_arrives_whole(void)
+{
+    int wakes = (pushed[0] == ESI_PUSH_WAKE) + (pushed[1] == ESI_PUSH_WAKE);
+    explore_expect(wakes == (is_parked && esi_inbox_has_any(&inbox)));
+    note_arrivals(esi_inbox_take(&inbox));
+    explore_expect(arrival_count == 3);
+    const int first = arrivals[0] == &block[0];
+    explore_expect(arrivals[first] == &chained[0] && arrivals[first + 1] == &chained[1]);
+    explore_expect(first || arrivals[2] == &block[0]);
+}
+
 static const struct explore_script scripts[] = {
+    {"a chain arrives whole and in order, and wakes once",
+     open_inbox,
+     {push_first, push_chain, note_and_park},
+     chain_arrives_whole,
+     0},
     {"who sleeps is made runnable once, and no message is lost",
      open_inbox,
      {push_first, push_second, take_and_park},

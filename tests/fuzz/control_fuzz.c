@@ -182,6 +182,7 @@ static void reads(es_term carrier)
         free(input.frame);
         input.frame = NULL;
     }
+    esi_receive_flush(&peer);
     es_exit(ES_TUPLE(connection, fault ? fault : "the end"));
 }
 

@@ -625,6 +625,7 @@ STORY(an_exit_signal_ends_a_process_that_waits_hibernates_or_is_suspended, "LNK-
 
 int main(void)
 {
+    setenv("ES_SPREAD", "1", 1); /* the races need two cores */
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_exit_reason_reaches_a_linked_process),
         cmocka_unit_test(a_normal_exit_is_nothing_to_a_linked_process_that_does_not_trap),

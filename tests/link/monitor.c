@@ -546,6 +546,7 @@ STORY(a_message_through_the_alias_of_the_dead_is_dropped, "ALI-08")
 
 int main(void)
 {
+    setenv("ES_SPREAD", "1", 1); /* the races need two cores */
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_monitor_of_the_dead_is_answered_at_once),
         cmocka_unit_test(a_monitor_of_oneself_is_nothing),

@@ -260,6 +260,7 @@ CASE(joining_a_process_that_ends_leaves_nothing_behind, rounds(1000000), "GRP-02
 
 int main(void)
 {
+    setenv("ES_SPREAD", "1", 1); /* the races need two cores */
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_dead_process_gets_no_name),
         cmocka_unit_test(a_name_in_use_stays_with_its_holder),

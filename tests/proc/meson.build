@@ -9,7 +9,9 @@ if not get_option('b_lto')
   thread_test_programs += worker_threads_program
 endif
 
-module_tests = ['checks', 
+module_tests = [
+  'batch',
+  'checks',
   'fault_dump',
   'fault_rules',
   'fault_report',
@@ -26,4 +28,4 @@ module_tests = ['checks',
   'suspend',
 ]
 module_compiler_tests = ['hibernate', 'own']
-module_thread_tests = ['hibernate', 'info', 'mutex', 'own', 'suspend']
+module_thread_tests = ['batch', 'hibernate', 'info', 'mutex', 'own', 'suspend']

@@ -7,7 +7,7 @@
 enum { MS = 1000000, ALL = 64 };
 
 static struct esi_scheduler here, there;
-static struct esi_worker worker_there;
+static struct esi_worker worker_here = {.scheduler = &here}, worker_there;
 static struct esi_process receiver;
 static uint64_t now_ns;
 
@@ -15,6 +15,8 @@ static int set_up(void **state)
 {
     (void)state;
     here = (struct esi_scheduler){.runq.length = 5};
+    there = (struct esi_scheduler){.runq.length = 5};
+    esi_worker_become(&worker_here);
     atomic_store(&worker_there.holds, &there);
     receiver.last_worker = &worker_there;
     esi_placement_rest(&here, now_ns);
@@ -25,14 +27,14 @@ static int set_up(void **state)
 static void talk_for_a_millisecond(int gap_ns)
 {
     for (int i = 0; i < MS / gap_ns; i++)
-        esi_placement_note(&here, &receiver);
+        esi_placement_note_here(&receiver, 1);
     esi_placement_judge(&here, now_ns += MS);
 }
 
 static void test_processes_that_compute_between_messages_are_shared(void **state)
 {
     (void)state;
-    talk_for_a_millisecond(1000);
+    talk_for_a_millisecond(2000);
     assert_true(esi_scheduler_has_backlog(&here));
     assert_int_equal(esi_placement_take_offer(&here, ALL), ALL);
     assert_ptr_equal(esi_placement_of_sender(&here), &here);
@@ -44,8 +46,30 @@ static void test_processes_that_only_talk_are_kept_until_they_compute(void **sta
     talk_for_a_millisecond(100);
     assert_false(esi_scheduler_has_backlog(&here));
     assert_int_equal(esi_placement_take_offer(&here, ALL), 0);
-    talk_for_a_millisecond(1000);
+    talk_for_a_millisecond(2000);
     assert_true(esi_scheduler_has_backlog(&here));
+}
+
+static void test_a_message_counts_once_where_it_is_sent_and_taken(void **state)
+{
+    (void)state;
+    esi_placement_note_taken(MS / 1500);
+    talk_for_a_millisecond(1500);
+    assert_true(esi_scheduler_has_backlog(&here));
+    esi_placement_note_taken(MS / 1000);
+    esi_placement_judge(&here, now_ns += MS);
+    assert_false(esi_scheduler_has_backlog(&here));
+    esi_placement_judge(&here, now_ns += MS);
+    assert_true(esi_scheduler_has_backlog(&here));
+}
+
+static void test_signals_count_and_their_sender_does_not_follow_them(void **state)
+{
+    (void)state;
+    esi_placement_note_here(NULL, MS / 1000);
+    esi_placement_judge(&here, now_ns += MS);
+    assert_false(esi_scheduler_has_backlog(&here));
+    assert_ptr_equal(esi_placement_of_sender(&here), &here);
 }
 
 static void test_one_process_is_offered_every_20_ms(void **state)
@@ -67,6 +91,9 @@ static void test_no_process_is_kept_behind_a_holder_that_does_not_come_back(void
     atomic_store(&here.is_starving, 1);
     assert_true(esi_scheduler_has_backlog(&here));
     assert_int_equal(esi_placement_take_offer(&here, ALL), ALL);
+    here.picks++; /* it is back, before the watchdog's next tick */
+    assert_false(esi_scheduler_has_backlog(&here));
+    assert_int_equal(esi_placement_take_offer(&here, ALL), 0);
 }
 
 static void test_a_scheduler_that_has_slept_keeps_nothing(void **state)
@@ -126,6 +153,56 @@ static void test_a_sender_that_only_talks_follows_its_receiver(void **state)
     assert_ptr_equal(esi_placement_of_sender(&here), &here);
 }
 
+static void test_a_sender_does_not_follow_to_a_holder_that_does_not_come_back(void **state)
+{
+    (void)state;
+    talk_for_a_millisecond(100);
+    atomic_store(&there.is_starving, 1);
+    assert_ptr_equal(esi_placement_of_sender(&here), &here);
+}
+
+static void test_a_follower_is_not_stolen_back_until_its_new_scheduler_judges(void **state)
+{
+    (void)state;
+    talk_for_a_millisecond(100);
+    assert_true(esi_scheduler_has_backlog(&there));
+    assert_ptr_equal(esi_placement_of_sender(&here), &there);
+    assert_false(esi_scheduler_has_backlog(&there));
+    esi_placement_judge(&there, now_ns += MS);
+    assert_true(esi_scheduler_has_backlog(&there));
+}
+
+static void test_the_thief_of_an_offer_keeps_what_follows(void **state)
+{
+    (void)state;
+    esi_placement_stole(&there, &here, 2, now_ns);
+    assert_true(esi_scheduler_has_backlog(&there));
+    talk_for_a_millisecond(100);
+    esi_placement_stole(&there, &here, 1, now_ns);
+    assert_false(esi_scheduler_has_backlog(&there));
+}
+
+static void test_a_node_that_spreads_keeps_nothing(void **state)
+{
+    (void)state;
+    esi_node.spreads = true;
+    talk_for_a_millisecond(100);
+    esi_node.spreads = false;
+    assert_true(esi_scheduler_has_backlog(&here));
+}
+
+static void test_no_more_schedulers_are_woken_than_there_are_cores(void **state)
+{
+    (void)state;
+    esi_node.surplus_count = 62; /* 64 schedulers on two cores */
+    esi_node.idle_count = 63;
+    assert_true(esi_rouse_is_useful());
+    esi_node.idle_count = 62;
+    assert_false(esi_rouse_is_useful());
+    esi_node.surplus_count = 0;
+    esi_node.idle_count = 0;
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -138,6 +215,13 @@ int main(void)
         cmocka_unit_test_setup(test_processes_that_begin_to_compute_are_shared_whatever_a_thief_has_found,
                                set_up),
         cmocka_unit_test_setup(test_a_sender_that_only_talks_follows_its_receiver, set_up),
+        cmocka_unit_test_setup(test_a_message_counts_once_where_it_is_sent_and_taken, set_up),
+        cmocka_unit_test_setup(test_signals_count_and_their_sender_does_not_follow_them, set_up),
+        cmocka_unit_test_setup(test_a_sender_does_not_follow_to_a_holder_that_does_not_come_back, set_up),
+        cmocka_unit_test_setup(test_a_follower_is_not_stolen_back_until_its_new_scheduler_judges, set_up),
+        cmocka_unit_test_setup(test_the_thief_of_an_offer_keeps_what_follows, set_up),
+        cmocka_unit_test_setup(test_no_more_schedulers_are_woken_than_there_are_cores, set_up),
+        cmocka_unit_test_setup(test_a_node_that_spreads_keeps_nothing, set_up),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -157,6 +157,25 @@ static void a_thief_takes_half_from_the_line_first_and_then_the_oldest_of_the_yo
     assert_int_equal(esi_runq_steal(&queue, &loot, 64), 0);
 }
 
+static void test_processes_that_are_put_together_keep_their_order_and_priorities(void **state)
+{
+    (void)state;
+    struct esi_list list;
+    int32_t count;
+    esi_list_init(&list);
+    put(0);
+    processes[2].priority = ES_PRIORITY_HIGH;
+    for (int i = 1; i <= 3; i++)
+        esi_list_push_back(&list, &processes[i].in_queue);
+    assert_int_equal(esi_runq_put_all(&queue, &list, &count), 4);
+    assert_int_equal(count, 3);
+    assert_true(esi_list_is_empty(&list));
+    assert_false(esi_runq_has_no_higher(&queue));
+    const int expected[] = {2, 0, 1, 3, -1};
+    for (size_t i = 0; i < sizeof expected / sizeof *expected; i++)
+        assert_int_equal(take_turn(), expected[i]);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -171,6 +190,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(who_was_young_for_long_gets_into_the_line, set_up, tear_down),
         cmocka_unit_test_setup_teardown(
             a_thief_takes_half_from_the_line_first_and_then_the_oldest_of_the_young, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_processes_that_are_put_together_keep_their_order_and_priorities,
+                                        set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

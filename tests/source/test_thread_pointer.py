@@ -15,6 +15,8 @@ and what the call gives is one more address that a compiler may keep.
 
 It knows the library's functions one by one, so it sees nothing of what user code keeps, or memory that is no stack.
 """
+import heapq
+import math
 import pathlib
 import platform
 import re
@@ -36,7 +38,7 @@ SCHEDULER, WORKER, TLS = 1, 2, 3
 NAMES = {SCHEDULER: 'the scheduler', WORKER: 'the worker', TLS: "a thread-local's address"}
 HERE = platform.machine()
 MACHINES = {'x86_64': machine_code.X86, 'aarch64': machine_code.Aarch64}
-BY_TABLE = 'by a table'  # where all jumps by a table meet before they go on to each place that may be meant
+BY_TABLE = math.inf  # behind all addresses: where all jumps by a table meet before they go on to each place that may be meant
 
 
 # Compiled with the runtime, so that a test that has gone blind says so.
@@ -114,7 +116,7 @@ def joined_states(a, b):
     if a == b:
         return a
     result, changed = dict(a), False
-    for key in set(a) | set(b):
+    for key in {key for key, _ in a.items() ^ b.items()}:
         value = joined(a.get(key), b.get(key))
         if value != a.get(key):
             changed = True
@@ -151,6 +153,7 @@ class Library:
         self.gives = {}           # function -> value
         self.given = {}           # function -> state at its beginning
         self.faults = {}
+        self.leaders = {}         # function -> Flow.leaders()
 
     @staticmethod
     def calls_of(function):
@@ -187,7 +190,7 @@ class Library:
         while True:
             known = len(self.returns)
             for function in self.functions.values():
-                if function.name not in self.returns and Flow(self, function).run({}):
+                if function.name not in self.returns and Flow(self, function).run({}, until_back=True):
                     self.returns.add(function.name)
             if len(self.returns) == known:
                 break
@@ -221,12 +224,12 @@ class Flow:
         self.faults, self.given, self.gives = {}, {}, None
         self.came_back = False
 
-    def run(self, given):
-        """Does it come back?"""
+    def run(self, given, until_back=False):
+        """Does it come back? The lowest address is taken first, so most blocks are walked after all that lead to them."""
         start = dict(given)
         start[self.machine.stack] = ('sp', self.machine.stack_at_entry)
         steps = self.function.steps
-        leaders = self.leaders()
+        leaders = self.library.leaders.get(self.function.name) or self.library.leaders.setdefault(self.function.name, self.leaders())
         states, todo = {self.function.start: start}, [self.function.start]
 
         def reach(goal, state):
@@ -234,10 +237,11 @@ class Flow:
             after = dict(state) if before is None else joined_states(before, state)
             if after is not before:
                 states[goal] = after
-                todo.insert(0 if goal == BY_TABLE else len(todo), goal)
+                if goal not in todo:
+                    heapq.heappush(todo, goal)
 
-        while todo:
-            address = todo.pop()
+        while todo and not (until_back and self.came_back):
+            address = heapq.heappop(todo)
             if address == BY_TABLE:
                 # A jump leaves the stack pointer as it is, so it does not lead where that is known to be another.
                 sp = states[BY_TABLE].get(self.machine.stack)

@@ -93,7 +93,7 @@ bool es_is_alive(es_pid pid)
         struct esi_message *request = esi_request_new(&alive_kind);
         if (!request)
             esi_end_with(self, es_from_atom(es_am_system_limit));
-        esi_ask_until(self, pid.id, request, esi_reference_next(), ESI_NO_DEADLINE, tell_watchdog, &answer);
+        esi_ask_until(self, pid.id, request, esi_reference_any(), ESI_NO_DEADLINE, tell_watchdog, &answer);
     }
     esi_leave();
     return es_is(answer, es_am_true);

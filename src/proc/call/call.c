@@ -89,7 +89,7 @@ es_err esi_ask_until(struct esi_process *self, uint64_t to, struct esi_message *
 
 es_err esi_ask(struct esi_process *self, uint64_t to, struct esi_message *request, es_term *answer)
 {
-    return esi_ask_until(self, to, request, esi_reference_next(), ESI_NO_DEADLINE, NULL, answer);
+    return esi_ask_until(self, to, request, esi_reference_any(), ESI_NO_DEADLINE, NULL, answer);
 }
 
 /* {Label, {Pid, [alias | Ref]}, Request} as it is laid out in a block: the message that es_case_call()

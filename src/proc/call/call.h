@@ -28,7 +28,7 @@ struct esi_message *esi_request_new(const struct esi_signal_kind *kind);
  * runtime. */
 es_err esi_ask(struct esi_process *self, uint64_t to, struct esi_message *request, es_term *answer);
 
-/* As esi_ask(), with a reference that the caller chooses (esi_reference_next()), and at most until
+/* As esi_ask(), with a reference that the caller chooses (esi_reference_any()), and at most until
  * `deadline_ns`: ES_ETIMEOUT. `is_vain(self, to)` is called before each wait, so also after a wake-up
  * without the answer. If it returns true, the result is ES_EDEADLK. */
 typedef bool esi_is_vain(struct esi_process *self, uint64_t to);

@@ -30,9 +30,11 @@ typedef _Atomic(uintptr_t) esi_inbox;
 
 enum esi_push { ESI_PUSH_CLOSED, ESI_PUSH_DONE, ESI_PUSH_WAKE };
 
-/* Puts `block` into the inbox. CLOSED: the caller still owns the block. WAKE: the block is in the inbox, and
- * the caller must make the owner runnable. */
-static inline enum esi_push esi_inbox_push(esi_inbox *inbox, struct esi_message *block)
+/* Puts the chain from `block` through `next` to `oldest` into the inbox, in one step. CLOSED: the caller still
+ * owns the chain, and `oldest->next` is undefined. WAKE: the chain is in the inbox, and the caller must make the
+ * owner runnable. */
+static inline enum esi_push esi_inbox_push_chain(esi_inbox *inbox, struct esi_message *block,
+                                                 struct esi_message *oldest)
 {
     /* acquire, here and on failure below: a push that finds the inbox closed sees what the owner wrote
      * before. Pairs with close(). */
@@ -40,13 +42,19 @@ static inline enum esi_push esi_inbox_push(esi_inbox *inbox, struct esi_message 
     do {
         if (top == ESI_INBOX_CLOSED)
             return ESI_PUSH_CLOSED;
-        block->next = top <= ESI_INBOX_WAITING ? NULL : (struct esi_message *)top;
+        oldest->next = top <= ESI_INBOX_WAITING ? NULL : (struct esi_message *)top;
         /* Takes effect when it succeeds. release would be enough for the take() that gets the block. seq_cst:
          * a sender sets a signal's flag after the push, and the owner reads the flag after park(). All
          * threads must see both in the same order. */
     } while (!atomic_compare_exchange_weak_explicit(inbox, &top, (uintptr_t)block, memory_order_seq_cst,
                                                     memory_order_acquire));
     return top == ESI_INBOX_WAITING ? ESI_PUSH_WAKE : ESI_PUSH_DONE;
+}
+
+/* The same for one block. */
+static inline enum esi_push esi_inbox_push(esi_inbox *inbox, struct esi_message *block)
+{
+    return esi_inbox_push_chain(inbox, block, block);
 }
 
 /* Is there a block to take? A hint: the owner's next park() decides. */

@@ -87,7 +87,7 @@ void esi_send_block(struct esi_process *self, uint64_t to, struct esi_message *m
     struct esi_process *p = esi_process_slot(to);
     esi_probe(SEND, self ? self->id : 0, to, (uintptr_t)message);
     uint32_t flags = p ? atomic_load_explicit(&p->flags, memory_order_relaxed) : 0;
-    if (__builtin_expect(flags & (ESI_FLAG_LIMITED | ESI_FLAG_BEHIND | ESI_FLAG_PROXY), 0) &&
+    if (__builtin_expect(flags & ESI_FLAGS_HEEDED_BY_SENDERS, 0) &&
         !heed_receiver(self, p, flags, to, message)) {
         esi_message_free(message);
         return;
@@ -119,14 +119,9 @@ static es_err send_local(struct esi_process *self, uint64_t to, es_term term)
     return ES_OK;
 }
 
-/* A message costs its sender more than its receiver, which pays one reduction to take it from the inbox and
- * one to receive it. So a process that only sends has shorter turns than its receiver needs to keep up, and
- * the mailbox between them stays as short as one turn. */
-enum { REDUCTIONS_A_SEND = 4 };
-
 static inline es_err done(struct esi_process *self, es_err error)
 {
-    esi_charge(self, REDUCTIONS_A_SEND);
+    esi_charge(self, ESI_REDUCTIONS_A_SEND);
     esi_leave_here();
     return error;
 }

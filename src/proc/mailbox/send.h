@@ -4,6 +4,14 @@
 
 #include "proc/process/process.h"
 
+/* A message costs its sender more than its receiver, which pays one reduction to take it from the inbox and
+ * one to receive it. So a process that only sends has shorter turns than its receiver needs to keep up, and
+ * the mailbox between them stays as short as one turn. */
+enum { ESI_REDUCTIONS_A_SEND = 4 };
+
+/* With one of these flags of the receiver, esi_send_block() decides about each message. */
+#define ESI_FLAGS_HEEDED_BY_SENDERS (ESI_FLAG_LIMITED | ESI_FLAG_BEHIND | ESI_FLAG_PROXY)
+
 /* Sends `message`, a block for user code, to the local process with the id `to`, within its message limit.
  * Takes ownership of the block. `self` is NULL in a thread that is no process. In the runtime. */
 void esi_send_block(struct esi_process *self, uint64_t to, struct esi_message *message);

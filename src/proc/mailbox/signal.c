@@ -26,13 +26,6 @@ static inline bool arrive_at_sleeper(struct esi_process *p, struct esi_message *
     return true;
 }
 
-static inline void note_awake_receiver(struct esi_process *p)
-{
-    struct esi_worker *worker = esi_worker_here();
-    if (worker && worker->scheduler)
-        esi_placement_note(worker->scheduler, p);
-}
-
 bool esi_signal_push_at(struct esi_process *p, uint64_t to, struct esi_message *block)
 {
     /* The id is a hint that keeps most blocks for an ended process out of the inbox of the next one; `to` in
@@ -49,7 +42,7 @@ bool esi_signal_push_at(struct esi_process *p, uint64_t to, struct esi_message *
         esi_make_runnable(p, true);
         return true;
     default:
-        note_awake_receiver(p);
+        esi_placement_note_here(p, 1);
         return true;
     }
 }
@@ -80,6 +73,8 @@ static bool push_signal(struct esi_process *p, uint64_t to, struct esi_message *
     atomic_fetch_or_explicit(&p->flags, flags, memory_order_seq_cst);
     if (pushed == ESI_PUSH_WAKE)
         esi_make_runnable(p, true);
+    else
+        esi_placement_note_here(NULL, 1);
     return true;
 }
 
@@ -300,6 +295,7 @@ bool esi_signals_take(struct esi_process *self, int budget)
     }
     if (self->turning) {
         int allowed = budget * TURNS_A_REDUCTION, steps = turn(self, allowed);
+        esi_placement_note_taken((uint32_t)(allowed - steps));
         if (allowed - steps >= BEHIND_FROM)
             note_behind(self);
         if (self->turning) {

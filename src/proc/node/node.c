@@ -125,7 +125,10 @@ static es_err make_schedulers(int count, uint64_t seed)
     if (!esi_node.schedulers)
         return ES_ENOMEM;
     esi_node.scheduler_count = count;
-    esi_node.may_spin = count > 1 && esi_platform_cores() > 1;
+    const int cores = count > 1 ? esi_platform_cores() : 1;
+    esi_node.spreads = node_number_from("ES_SPREAD", 0) != 0;
+    esi_node.surplus_count = count > cores && !esi_node.spreads ? count - cores : 0;
+    esi_node.may_spin = cores > 1;
     for (int i = 0; i < count; i++)
         esi_scheduler_init(&esi_node.schedulers[i], i, seed);
     return ES_OK;

@@ -18,7 +18,7 @@ struct esi_attachment_kind {
     /* The high word of the keys: kinds with a lower number are told first. Unique. */
     uint64_t order;
     /* `self` ended with `reason`. The function owns `attachment`, which is no longer in the map. Must not
-     * wait. */
+     * wait or leave the runtime. */
     void (*ended)(struct esi_process *self, struct esi_attachment *attachment, es_term reason);
 };
 

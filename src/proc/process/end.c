@@ -209,17 +209,41 @@ static void free_messages(struct esi_process *self, bool may_yield)
     answer_rest(self, may_yield);
 }
 
+static void tell_first_attachment(struct esi_process *self)
+{
+    struct esi_map_node *node = esi_map_first(&self->attachments);
+    struct esi_attachment *attachment = ESI_CONTAINER_OF(node, struct esi_attachment, node);
+    esi_map_remove(&self->attachments, node);
+    attachment->kind->ended(self, attachment, self->reason);
+}
+
+enum { TOLD_AT_ONCE = 64 };
+
+/* Tells up to TOLD_AT_ONCE attachments, and returns how many. */
+static __attribute__((noinline)) int tell_some_attachments(struct esi_process *self)
+{
+    int count = 0;
+    esi_woken_gather();
+    for (; self->attachments.root && count < TOLD_AT_ONCE; count++)
+        tell_first_attachment(self);
+    esi_woken_queue();
+    return count;
+}
+
 static void tell_attachments(struct esi_process *self, bool may_yield)
 {
     esi_check(atomic_load_explicit(&self->inbox, memory_order_relaxed) == ESI_INBOX_CLOSED);
     esi_check(esi_attachments_are_counted(self));
-    while (self->attachments.root) {
-        struct esi_map_node *node = esi_map_first(&self->attachments);
-        struct esi_attachment *attachment = ESI_CONTAINER_OF(node, struct esi_attachment, node);
-        esi_map_remove(&self->attachments, node);
-        attachment->kind->ended(self, attachment, self->reason);
+    /* Most processes have one attachment. A simulated world may run other processes after each. */
+    for (int count = 0; self->attachments.root;) {
+        if (count == 0 || esi_node.is_sim) {
+            tell_first_attachment(self);
+            count = 1;
+        } else {
+            count = tell_some_attachments(self);
+        }
         if (may_yield)
-            esi_charge(self, 1);
+            esi_charge(self, count);
     }
 }
 

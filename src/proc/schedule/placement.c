@@ -1,9 +1,9 @@
 /* placement.c - see placement.h. */
 #include "proc/schedule/placement.h"
 
-/* Two cores halve the work for a message, and add the time of its cache lines, about 250 ns. So they win
- * nothing below twice that time. */
-enum { MESSAGE_NS = 500, JUDGE_NS = 200000, OFFER_NS = 20000000 };
+/* Two cores halve the work for a message, and add the time of its cache lines: 250 ns on a good machine, and four
+ * times that on a bad one. So they may lose below this time. */
+enum { MESSAGE_NS = 1000, JUDGE_NS = 200000, OFFER_NS = 20000000 };
 
 /* A stolen process moves some tens of cache lines. So it must give the thief work for WORTH_NS, on average of
  * at least STOLEN_LEAST. A turn of more than LONG_TURN_NS is worth moving, whatever a thief has found before. */
@@ -16,9 +16,18 @@ static void placement_set(struct esi_scheduler *s, enum esi_placement_state stat
         atomic_store_explicit(&s->placement.state, state, memory_order_relaxed);
 }
 
+/* Rule 3. Any thread. relaxed: as above. */
+static void placement_presume_talkative(struct esi_scheduler *s)
+{
+    uint32_t state = ESI_PLACEMENT_SHARES;
+    if (atomic_load_explicit(&s->placement.state, memory_order_relaxed) == state)
+        atomic_compare_exchange_strong_explicit(&s->placement.state, &state, ESI_PLACEMENT_KEEPS,
+                                                memory_order_relaxed, memory_order_relaxed);
+}
+
 static void placement_count_anew(struct esi_scheduler *s, uint64_t now_ns)
 {
-    s->placement.messages = 0;
+    s->placement.messages = s->placement.taken = 0;
     s->placement.picks = atomic_load_explicit(&s->picks, memory_order_relaxed);
     s->placement.since_ns = now_ns;
 }
@@ -29,7 +38,9 @@ static bool placement_is_talkative(struct esi_scheduler *s, uint64_t now_ns)
     const uint64_t time_ns = now_ns - p->since_ns;
     /* relaxed: the holder's own count, and a hint. */
     const uint32_t picks = atomic_load_explicit(&s->picks, memory_order_relaxed) - p->picks;
-    return time_ns <= (uint64_t)p->messages * MESSAGE_NS ||
+    /* On one core both counts are of the same messages. */
+    const uint32_t messages = p->messages > p->taken ? p->messages : p->taken;
+    return time_ns <= (uint64_t)messages * MESSAGE_NS ||
            (now_ns < atomic_load_explicit(&p->no_gain_ns, memory_order_relaxed) &&
             time_ns <= (uint64_t)picks * LONG_TURN_NS);
 }
@@ -39,13 +50,11 @@ void esi_placement_judge(struct esi_scheduler *s, uint64_t now_ns)
     struct esi_placement *p = &s->placement;
     if (now_ns - p->since_ns < JUDGE_NS)
         return;
-    if (!placement_is_talkative(s, now_ns)) {
+    if (esi_node.spreads || !placement_is_talkative(s, now_ns)) {
         placement_set(s, ESI_PLACEMENT_SHARES);
-    } else if (atomic_load_explicit(&p->state, memory_order_relaxed) == ESI_PLACEMENT_SHARES) {
-        placement_set(s, ESI_PLACEMENT_KEEPS);
-        p->offer_ns = now_ns + OFFER_NS;
+        p->offer_ns = 0;
     } else if (now_ns >= p->offer_ns) {
-        placement_set(s, ESI_PLACEMENT_OFFERS);
+        placement_set(s, p->offer_ns ? ESI_PLACEMENT_OFFERS : ESI_PLACEMENT_KEEPS);
         p->offer_ns = now_ns + OFFER_NS;
     }
     placement_count_anew(s, now_ns);
@@ -54,6 +63,7 @@ void esi_placement_judge(struct esi_scheduler *s, uint64_t now_ns)
 void esi_placement_rest(struct esi_scheduler *s, uint64_t now_ns)
 {
     placement_set(s, ESI_PLACEMENT_SHARES);
+    s->placement.offer_ns = 0;
     placement_count_anew(s, now_ns);
 }
 
@@ -62,6 +72,10 @@ void esi_placement_stole(struct esi_scheduler *s, struct esi_scheduler *victim, 
     s->placement.victim = victim;
     s->placement.stolen += (uint64_t)count;
     s->placement.steal_ns = now_ns;
+    if (esi_placement_keeps(victim) && !esi_scheduler_starves(victim)) { /* the loot was an offer */
+        placement_presume_talkative(s);
+        placement_count_anew(s, now_ns);
+    }
 }
 
 void esi_placement_ran_out(struct esi_scheduler *s, uint64_t now_ns)
@@ -82,9 +96,9 @@ void esi_placement_ran_out(struct esi_scheduler *s, uint64_t now_ns)
 int esi_placement_take_offer(struct esi_scheduler *s, int most)
 {
     uint32_t state = ESI_PLACEMENT_OFFERS;
-    /* relaxed, all three: the queue has a lock of its own. */
+    /* relaxed, here and below: the queue has a lock of its own. */
     if (atomic_load_explicit(&s->placement.state, memory_order_relaxed) == ESI_PLACEMENT_SHARES ||
-        atomic_load_explicit(&s->is_starving, memory_order_relaxed))
+        esi_scheduler_starves(s))
         return most;
     return atomic_compare_exchange_strong_explicit(&s->placement.state, &state, ESI_PLACEMENT_KEEPS,
                                                    memory_order_relaxed, memory_order_relaxed);
@@ -105,5 +119,9 @@ struct esi_scheduler *esi_placement_of_sender(struct esi_scheduler *s)
         return s;
     struct esi_worker *worker = placement_worker_of(receiver);
     struct esi_scheduler *other = worker ? atomic_load_explicit(&worker->holds, memory_order_relaxed) : NULL;
-    return other ? other : s;
+    /* From a holder that does not come back the process would be stolen again at once. */
+    if (!other || other == s || esi_scheduler_starves(other))
+        return s;
+    placement_presume_talkative(other);
+    return other;
 }

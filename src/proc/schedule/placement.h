@@ -2,12 +2,14 @@
  *
  * A process that is woken runs on the core of its waker, so a request and its reply need no rule. A message to
  * a process that is awake does: if that process runs on another core, the message moves three or four cache
- * lines. A scheduler counts such messages. If it has more of them than a second core could make up for, it is
- * *talkative*, and two rules hold:
+ * lines. A scheduler counts such messages, where they are sent and where they are taken. If it has more of them
+ * than a second core could make up for, it is *talkative*, and three rules hold:
  *
  *   1  Other schedulers do not steal from its queue. They take one process every OFFER_NS, and all if the
- *      holder does not come back (is_starving).
+ *      holder does not come back (esi_scheduler_starves()).
  *   2  A process that has used up its turn goes to the scheduler of the process to which it sent last.
+ *   3  A scheduler that gets a process by one of these rules counts as talkative until it judges itself.
+ *      Otherwise the process would be stolen back before its partners have followed.
  *
  * So a process that was taken goes back to its partners, or they follow it. Groups that do not talk to each
  * other end up on different cores.
@@ -20,11 +22,24 @@
 
 #include "proc/schedule/worker.h"
 
-/* The running process has given `receiver`, which is awake, something to do. The holder. */
-static inline void esi_placement_note(struct esi_scheduler *s, struct esi_process *receiver)
+/* The running process has sent `count` messages to `receiver`, which is awake. `receiver` is NULL for a signal,
+ * which its sender does not follow. Any thread; only the holder of a scheduler counts. */
+static inline void esi_placement_note_here(struct esi_process *receiver, uint32_t count)
 {
-    s->placement.messages++;
-    s->placement.receiver = receiver;
+    struct esi_worker *worker = esi_worker_here();
+    if (!worker || !worker->scheduler)
+        return;
+    worker->scheduler->placement.messages += count;
+    if (receiver)
+        worker->scheduler->placement.receiver = receiver;
+}
+
+/* A process has taken `count` blocks from its inbox at once. Any thread, likewise. */
+static inline void esi_placement_note_taken(uint32_t count)
+{
+    struct esi_worker *worker = esi_worker_here();
+    if (worker && worker->scheduler)
+        worker->scheduler->placement.taken += count;
 }
 
 /* Decides whether the scheduler is talkative, from what it has counted since the last call. The holder. */

@@ -2,6 +2,7 @@
  *
  * scheduler.c takes them from there. */
 #include "base/assert.h"
+#include "platform/clock.h"
 #include "platform/poller.h"
 #include "proc/node/node.h"
 #include "proc/schedule/placement.h"
@@ -47,24 +48,40 @@ void esi_rouse_one(void)
         }
 }
 
+bool esi_rouse_is_useful(void)
+{
+    /* seq_cst: as in esi_rouse_one(). */
+    return atomic_load_explicit(&esi_node.idle_count, memory_order_seq_cst) > esi_node.surplus_count;
+}
+
 /* ---- queues ---- */
 
-static void rouse_for(struct esi_scheduler *s, int32_t length)
+/* The queue has grown by `count` to `length`. Wakes one scheduler if it has reached a
+ * multiple of ROUSE_LENGTH. */
+static void rouse_for(struct esi_scheduler *s, int32_t count, int32_t length)
 {
-    if (length >= ROUSE_LENGTH && length % ROUSE_LENGTH == 0 && !esi_placement_keeps(s))
+    if ((uint32_t)length % ROUSE_LENGTH < (uint32_t)count && !esi_placement_keeps(s) && esi_rouse_is_useful())
         esi_rouse_one();
 }
 
 void esi_runq_push(struct esi_scheduler *s, struct esi_process *p)
 {
-    rouse_for(s, esi_runq_put(&s->runq, p));
+    rouse_for(s, 1, esi_runq_put(&s->runq, p));
+}
+
+void esi_runq_push_all(struct esi_scheduler *s, struct esi_list *list)
+{
+    if (esi_list_is_empty(list))
+        return;
+    int32_t count;
+    const int32_t length = esi_runq_put_all(&s->runq, list, &count);
+    rouse_for(s, count, length);
 }
 
 bool esi_scheduler_has_backlog(struct esi_scheduler *s)
 {
     int32_t length = atomic_load_explicit(&s->runq.length, memory_order_seq_cst);
-    return (length > 1 && !esi_placement_keeps(s)) ||
-           (length > 0 && atomic_load_explicit(&s->is_starving, memory_order_seq_cst));
+    return (length > 1 && !esi_placement_keeps(s)) || (length > 0 && esi_scheduler_starves(s));
 }
 
 /* ---- pinned processes ---- */
@@ -153,15 +170,40 @@ void esi_make_runnable(struct esi_process *p, bool is_next)
         return;
     }
     s->next = p;
-    if (before) {
-        s->placement.messages++; /* another core would take `before` with its message */
+    if (!before)
+        return;
+    s->placement.messages++; /* another core would take `before` with its message */
+    if (s->is_gathering)
+        esi_list_push_back(&s->woken, &before->in_queue);
+    else
         esi_runq_push(s, before);
-    }
+}
+
+void esi_woken_gather(void)
+{
+    struct esi_worker *w = esi_worker_here();
+    if (!w || !w->scheduler)
+        return;
+    esi_check(!w->scheduler->is_gathering);
+    w->scheduler->is_gathering = true;
+}
+
+void esi_woken_queue(void)
+{
+    struct esi_worker *w = esi_worker_here();
+    if (!w || !w->scheduler)
+        return;
+    esi_check(w->scheduler->is_gathering);
+    w->scheduler->is_gathering = false;
+    esi_runq_push_all(w->scheduler, &w->scheduler->woken);
 }
 
 void esi_make_runnable_after_turn(struct esi_process *p)
 {
     struct esi_scheduler *s = esi_worker_here()->scheduler;
+    /* A scheduler from which all else is stolen picks rarely. It must judge before `p` is stolen, too. */
+    if (s && esi_node.scheduler_count > 1 && !esi_placement_keeps(s))
+        esi_placement_judge(s, esi_clock_now_ns());
     struct esi_scheduler *there = s && !p->is_pinned ? esi_placement_of_sender(s) : s;
     if (there == s) {
         esi_make_runnable(p, false);
@@ -182,5 +224,5 @@ void esi_make_runnable_new(struct esi_process *p)
         return;
     }
     esi_process_show(p, ES_STATE_RUNNABLE);
-    rouse_for(s, esi_runq_put_young(&s->runq, p));
+    rouse_for(s, 1, esi_runq_put_young(&s->runq, p));
 }

@@ -36,14 +36,36 @@ static void count_higher(struct esi_runq *q, int32_t more)
                           memory_order_relaxed);
 }
 
-int32_t esi_runq_put(struct esi_runq *q, struct esi_process *p)
+static struct esi_process *runq_process_of(struct esi_list *node)
+{
+    return node ? ESI_CONTAINER_OF(node, struct esi_process, in_queue) : NULL;
+}
+
+/* Under the lock, before runq_count(). */
+static void runq_append(struct esi_runq *q, struct esi_process *p)
 {
     esi_check(!esi_list_is_linked(&p->in_queue));
-    esi_spin_lock(&q->lock);
     esi_list_push_back(&q->of[p->priority], &p->in_queue);
     if (p->priority >= ES_PRIORITY_HIGH)
         count_higher(q, 1);
+}
+
+int32_t esi_runq_put(struct esi_runq *q, struct esi_process *p)
+{
+    esi_spin_lock(&q->lock);
+    runq_append(q, p);
     int32_t length = runq_count(q, 1);
+    esi_spin_unlock(&q->lock);
+    return length;
+}
+
+int32_t esi_runq_put_all(struct esi_runq *q, struct esi_list *list, int32_t *count)
+{
+    *count = 0;
+    esi_spin_lock(&q->lock);
+    for (struct esi_list *node; (node = esi_list_pop_front(list)); ++*count)
+        runq_append(q, runq_process_of(node));
+    int32_t length = runq_count(q, *count);
     esi_spin_unlock(&q->lock);
     return length;
 }
@@ -106,11 +128,6 @@ static struct esi_list *pop_oldest(struct esi_runq *q)
     struct esi_list *node = q->young.prev;
     esi_list_remove(node);
     return node;
-}
-
-static struct esi_process *runq_process_of(struct esi_list *node)
-{
-    return node ? ESI_CONTAINER_OF(node, struct esi_process, in_queue) : NULL;
 }
 
 static void grow_up(struct esi_runq *q)

@@ -2,8 +2,8 @@
  *
  * A woken process goes to the next slot of the scheduler whose process woke it, so that a request and its
  * answer stay in one core's cache. It inherits what is left of the slice, so two such processes cannot keep
- * the queue waiting for ever. A second core is woken only for a backlog: a queue that stayed non-empty over
- * several picks, or grew long, or that the watchdog finds waiting. A needless wake-up costs as much as a
+ * the queue waiting for ever. A second core is woken only for a backlog: a queue that stayed non-empty for
+ * some time, or grew long, or that the watchdog finds waiting. A needless wake-up costs as much as a
  * hundred messages. */
 #include "proc/schedule/scheduler.h"
 
@@ -19,6 +19,7 @@
 #include "proc/schedule/placement.h"
 #include "proc/schedule/rules.h"
 #include "proc/schedule/quiet.h"
+#include "proc/schedule/schedule.h"
 
 enum {
     LOOK_ONE_IN = 4,
@@ -26,13 +27,17 @@ enum {
     YIELDS_FOR_NOTHING = 1000,
     YIELDS_A_MS = 100
 }; /* simulated, per pick */
-enum { ROUSE_PICKS = 6, BIRTH_COST = 4, SPIN_LOOKS = 200, STEAL_MOST = 64 };
+enum { BIRTH_COST = 4, SPIN_LOOKS = 200, STEAL_MOST = 64 };
+/* Of its pool, while the scheduler is awake: 16,000 small messages, and at most 4 MiB. */
+enum { SPARE_BATCHES = 256 };
 
 void esi_scheduler_init(struct esi_scheduler *s, int index, uint64_t seed)
 {
     *s = (struct esi_scheduler){.index = index};
     esi_runq_init(&s->runq);
+    esi_list_init(&s->woken);
     esi_pool_cache_init(&s->pool, &esi_node.pool);
+    s->pool.spare_limit = SPARE_BATCHES;
     esi_stack_cache_init(&s->stacks);
     esi_random_seed(&s->random, seed + (uint64_t)index);
     pthread_spin_init(&s->wheel_lock, PTHREAD_PROCESS_PRIVATE);
@@ -77,8 +82,7 @@ static struct esi_process *steal_from(struct esi_scheduler *s, struct esi_schedu
     s->lives_on_others = true;
     esi_placement_stole(s, victim, got, esi_clock_now_ns());
     struct esi_process *first = ESI_CONTAINER_OF(esi_list_pop_front(&loot), struct esi_process, in_queue);
-    for (struct esi_list *node; (node = esi_list_pop_front(&loot));)
-        esi_runq_push(s, ESI_CONTAINER_OF(node, struct esi_process, in_queue));
+    esi_runq_push_all(s, &loot);
     return first;
 }
 
@@ -210,6 +214,25 @@ static struct esi_process *pick_next(struct esi_scheduler *s)
     return p;
 }
 
+/* The clock is read at each BACKLOG_PICKS picks. A burst shorter than BACKLOG_NS is over before another core has
+ * woken up and filled its cache. */
+enum { BACKLOG_PICKS = 3, BACKLOG_NS = 250000 };
+
+static __attribute__((noinline)) void rouse_if_backlog_lasts(struct esi_scheduler *s)
+{
+    if (!esi_rouse_is_useful()) {
+        s->backlog = 0;
+        return;
+    }
+    const uint64_t now_ns = esi_clock_now_ns();
+    if (s->backlog == BACKLOG_PICKS) {
+        s->backlog_since_ns = now_ns;
+    } else if (now_ns - s->backlog_since_ns >= BACKLOG_NS || esi_node.spreads) {
+        s->backlog = 0;
+        esi_rouse_one();
+    }
+}
+
 struct esi_process *esi_scheduler_pick(struct esi_worker *w)
 {
     struct esi_scheduler *s = w->scheduler;
@@ -246,12 +269,10 @@ struct esi_process *esi_scheduler_pick(struct esi_worker *w)
         goto fresh;
     if (!p)
         return NULL;
-    if (!esi_scheduler_has_backlog(s)) {
+    if (!esi_scheduler_has_backlog(s))
         s->backlog = 0;
-    } else if (++s->backlog >= ROUSE_PICKS) {
-        s->backlog = 0;
-        esi_rouse_one();
-    }
+    else if (++s->backlog % BACKLOG_PICKS == 0)
+        rouse_if_backlog_lasts(s);
 fresh:
     p->budget = ESI_BUDGET;
     return p;
@@ -259,13 +280,17 @@ fresh:
 
 /* ---------------------------------------------------------------- sleeping */
 
-static int poll_until(uint64_t deadline_ns)
+static int poll_until(struct esi_scheduler *s, uint64_t deadline_ns)
 {
     struct esi_poll_event events[64];
     int count = esi_poller_wait(esi_node.poller, deadline_ns, events, 64);
     atomic_store_explicit(&esi_node.polls, esi_node.polls + 1, memory_order_relaxed);
+    if (count > 1) /* so that a wake-up for these processes goes to another scheduler */
+        esi_scheduler_end_idle(s);
+    esi_woken_gather();
     for (int i = 0; i < count; i++)
         esi_descriptor_hooks.ready(events[i].tag, events[i].ready);
+    esi_woken_queue();
     return count;
 }
 
@@ -277,14 +302,14 @@ void esi_poll_now(struct esi_scheduler *s)
     if (!atomic_compare_exchange_strong_explicit(&esi_node.polling, &nobody, (uint32_t)s->index + 1,
                                                  memory_order_seq_cst, memory_order_relaxed))
         return;
-    poll_until(0);
+    poll_until(s, 0);
     atomic_store_explicit(&esi_node.polling, 0, memory_order_seq_cst);
 }
 
 /* Simulated, with nothing to run: a descriptor is ready, or the time advances to the next event. */
 static void sleep_simulated(struct esi_scheduler *s)
 {
-    if (atomic_load_explicit(&esi_node.polled, memory_order_relaxed) && poll_until(0) > 0)
+    if (atomic_load_explicit(&esi_node.polled, memory_order_relaxed) && poll_until(s, 0) > 0)
         return;
     if (!go_on_in_time(s))
         esi_node_stuck();
@@ -306,8 +331,8 @@ static bool something_came(struct esi_worker *w)
 static void announce_idle(struct esi_scheduler *s)
 {
     atomic_fetch_add_explicit(&esi_node.idle_count, 1, memory_order_seq_cst);
-    /* seq_cst: announced before the queues are read; pairs with esi_runq_push(), which lengthens a queue and
-     * then reads which schedulers are idle. */
+    /* seq_cst: announced before the queues are read; pairs with a push (runnable.c), which lengthens a queue
+     * and then reads which schedulers are idle. */
     atomic_store_explicit(&s->is_idle, 1, memory_order_seq_cst);
 }
 
@@ -339,6 +364,7 @@ void esi_scheduler_sleep(struct esi_worker *w)
     if (atomic_load_explicit(&s->runq.length, memory_order_relaxed) || s->next || !spins_in_vain(w))
         return;
     esi_placement_rest(s, 0);
+    esi_pool_cache_shed(&s->pool);
     uint64_t quiet_ns = esi_quiet_work(w, now_ns);
     announce_idle(s);
     if (!something_came(w)) {
@@ -348,7 +374,7 @@ void esi_scheduler_sleep(struct esi_worker *w)
         if (atomic_compare_exchange_strong_explicit(&esi_node.polling, &nobody, (uint32_t)s->index + 1,
                                                     memory_order_seq_cst, memory_order_relaxed)) {
             if (atomic_load_explicit(&s->is_idle, memory_order_seq_cst))
-                poll_until(deadline);
+                poll_until(s, deadline);
             atomic_store_explicit(&esi_node.polling, 0, memory_order_seq_cst);
         } else {
             esi_park_wait(&w->park, deadline);
@@ -366,6 +392,7 @@ uint64_t esi_scheduler_pause(struct esi_worker *w)
     const uint64_t now_ns = fire_timers_now(s);
     if (atomic_load_explicit(&s->runq.length, memory_order_relaxed) || s->next)
         return 0;
+    esi_pool_cache_shed(&s->pool);
     uint64_t quiet_ns = esi_quiet_work(w, now_ns);
     announce_idle(s);
     /* seq_cst: written before is_idle is read below. A thread that wakes this scheduler clears is_idle and
@@ -387,5 +414,5 @@ void esi_scheduler_resume(struct esi_worker *w)
     atomic_store_explicit(&esi_node.polling, 0, memory_order_seq_cst);
     esi_scheduler_end_idle(s);
     fire_timers_now(s);
-    poll_until(0);
+    poll_until(s, 0);
 }

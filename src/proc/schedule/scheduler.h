@@ -12,6 +12,9 @@ void esi_scheduler_fini(struct esi_scheduler *scheduler);
 /* Puts a runnable process at the end of `scheduler`'s queue. Any thread. */
 void esi_runq_push(struct esi_scheduler *scheduler, struct esi_process *p);
 
+/* The same for all processes of `list`, which is empty afterwards. */
+void esi_runq_push_all(struct esi_scheduler *scheduler, struct esi_list *list);
+
 /* Takes the process that runs next on `worker`'s scheduler: a pinned one, the next slot, the queue, a stolen
  * one; NULL: none. */
 struct esi_process *esi_scheduler_pick(struct esi_worker *worker);
@@ -61,6 +64,10 @@ void esi_scheduler_rouse(struct esi_scheduler *scheduler);
 
 /* Wakes one sleeping scheduler, if there is one. Any thread. */
 void esi_rouse_one(void);
+
+/* Does a scheduler sleep for which a core is free? Otherwise it would only take turns with those that are awake.
+ * The watchdog wakes one all the same, since a scheduler may be awake and blocked. Any thread. */
+bool esi_rouse_is_useful(void);
 
 /* Sleeps until it is woken, until there are events, or until the wheel's next timer. The holder. */
 void esi_scheduler_sleep(struct esi_worker *worker);

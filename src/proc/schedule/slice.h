@@ -40,6 +40,7 @@ static inline void esi_slice_end(struct esi_worker *w, struct esi_process *p)
 {
     esi_check(atomic_load_explicit(&w->in_runtime, memory_order_relaxed));
     esi_check(!w->leaving); /* the last one that left has got what it asked for */
+    esi_check(!w->scheduler || !w->scheduler->is_gathering);
     w->leaving = p;
     if (w->scheduler)
         w->scheduler->slice_budget = p->budget;

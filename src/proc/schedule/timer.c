@@ -37,6 +37,7 @@ void esi_scheduler_fire_timers(struct esi_scheduler *scheduler, uint64_t now_ns)
         return;
     struct esi_list fired;
     esi_list_init(&fired);
+    esi_woken_gather();
     esi_wheel_lock((unsigned)scheduler->index);
     esi_wheel_expire(&scheduler->wheel, now_ns, &fired);
     for (struct esi_list *it; (it = esi_list_pop_front(&fired));) {
@@ -48,6 +49,7 @@ void esi_scheduler_fire_timers(struct esi_scheduler *scheduler, uint64_t now_ns)
     }
     atomic_store_explicit(&scheduler->wheel_next_ns, esi_wheel_next(&scheduler->wheel), memory_order_seq_cst);
     esi_wheel_unlock((unsigned)scheduler->index);
+    esi_woken_queue();
 }
 
 uint64_t esi_deadline_in_ms(int64_t time_ms)

@@ -298,8 +298,8 @@ static bool spread_work(void)
         struct esi_scheduler *s = &esi_node.schedulers[i];
         atomic_store_explicit(&s->ticked, 1, memory_order_relaxed);
         uint32_t picks = atomic_load_explicit(&s->picks, memory_order_relaxed);
-        atomic_store_explicit(&s->is_starving, picks == s->seen_picks, memory_order_seq_cst);
-        s->seen_picks = picks;
+        uint32_t before = atomic_exchange_explicit(&s->seen_picks, picks, memory_order_relaxed);
+        atomic_store_explicit(&s->is_starving, picks == before, memory_order_seq_cst);
         if (esi_scheduler_has_backlog(s)) {
             has_work = true;
             esi_rouse_one();

@@ -28,10 +28,13 @@ enum esi_placement_state { ESI_PLACEMENT_SHARES, ESI_PLACEMENT_KEEPS, ESI_PLACEM
 
 /* See placement.h. Only the holder uses the fields, except the atomic ones. */
 struct esi_placement {
-    uint32_t messages;            /* to processes that were awake, from since_ns on */
-    struct esi_process *receiver; /* of the last one; NULL: none since a turn was used up */
-    uint64_t since_ns, offer_ns;
-    uint32_t picks; /* the scheduler's, at since_ns */
+    /* From since_ns on: messages and signals to processes that were awake, and those that processes have taken
+     * from their inboxes several at once. */
+    uint32_t messages, taken;
+    struct esi_process *receiver; /* of the last message; NULL: none since a turn was used up */
+    uint64_t since_ns;
+    uint64_t offer_ns; /* when it offers a process next; 0: it has not judged itself talkative */
+    uint32_t picks;    /* the scheduler's, at since_ns */
     _Atomic(uint32_t) state;
     _Atomic(uint64_t) no_gain_ns; /* a thief has found that stealing here gains nothing; valid until then */
     /* As a thief: from whom it last stole and when, until it is out of work; else NULL. */
@@ -45,6 +48,9 @@ struct esi_scheduler {
     struct esi_runq runq;
     struct esi_process *next;   /* the next slot; only the holder uses it */
     struct esi_pool_cache pool; /* only the holder uses it and the following ones */
+    /* While is_gathering: the processes that have lost the next slot, on their way to the queue. */
+    struct esi_list woken;
+    bool is_gathering;
     struct esi_stack_cache stacks;
     /* the default-sized stack that was given back last, for the next process; or NULL */
     struct esi_stack *hot_stack;
@@ -56,6 +62,7 @@ struct esi_scheduler {
     int free_block_count;
     bool lives_on_others; /* it has stolen since it last slept */
     int slices, backlog;  /* slices since it read clock and poller; picks while others waited */
+    uint64_t backlog_since_ns;
     int yields;           /* simulated: calls of es_yield() since all processes last waited */
     int32_t slice_budget; /* what the process in the next slot inherits */
     struct esi_random random;
@@ -66,11 +73,21 @@ struct esi_scheduler {
     _Atomic(struct esi_worker *) holder; /* NULL: between two holders */
     _Atomic(uint32_t) ticked;            /* the watchdog asks it to read clock and poller */
     _Atomic(uint32_t) picks;             /* grows with each process it picks; relaxed, for the watchdog */
-    _Atomic(uint32_t) is_starving; /* the watchdog saw its queue waiting over two ticks without a pick */
-    uint32_t seen_picks;           /* only the watchdog uses it */
-    _Atomic(uint32_t) is_idle;     /* its holder sleeps */
-    char apart[64];                /* the next scheduler's queue lies in another cache line */
+    _Atomic(uint32_t) is_starving;       /* the watchdog saw no pick between its last two ticks */
+    _Atomic(uint32_t) seen_picks;        /* `picks` at its last tick; only the watchdog writes it */
+    _Atomic(uint32_t) is_idle;           /* its holder sleeps */
+    char apart[64];                      /* the next scheduler's queue lies in another cache line */
 };
+
+/* Has the holder picked no process since the tick before the last one? Then it computes, is blocked, or sleeps.
+ * seq_cst: the watchdog sets the flag and then reads which schedulers are idle. relaxed: a pick that is missed
+ * lets another scheduler steal. Any thread. */
+static inline bool esi_scheduler_starves(struct esi_scheduler *s)
+{
+    return atomic_load_explicit(&s->is_starving, memory_order_seq_cst) &&
+           atomic_load_explicit(&s->picks, memory_order_relaxed) ==
+               atomic_load_explicit(&s->seen_picks, memory_order_relaxed);
+}
 
 enum esi_lost {
     ESI_LOST_NOT,
@@ -189,31 +206,39 @@ void esi_arrived(struct esi_worker *worker);
 void **esi_leave_at_top(struct esi_process *self, enum esi_request request);
 ES_NORETURN void esi_leave_for_good(struct esi_process *self, enum esi_request request);
 
+/* Each switch of processes reads the first group of fields, so the fields that change often have cache lines
+ * of their own. */
 struct esi_node {
     int scheduler_count;
+    int surplus_count;                /* schedulers beyond the number of cores */
     struct esi_scheduler *schedulers; /* array */
-    struct esi_worker *_Atomic workers[ESI_WORKERS_MAX];
-    _Atomic(int32_t) worker_count, spare_count, idle_count, stranded_count;
-    pthread_mutex_t lock; /* guards spares and the making of workers */
-    struct esi_list spares;
-    struct esi_pool pool;
     struct esi_poller *poller;
     _Atomic(uint64_t) coarse_ns; /* the clock, at most some ms old while a process runs */
     _Atomic(uint32_t) wanted;    /* workers without a scheduler may have pinned processes to run */
-    _Atomic(int32_t) polled;     /* descriptors that processes wait for */
+    _Atomic(uint32_t) state;     /* enum esi_node_state */
+    bool is_sim;
+    bool may_spin;  /* there are several schedulers and several cores */
+    bool spreads;   /* ES_SPREAD: no scheduler keeps its processes from the others */
+    bool is_driven; /* its only worker has no thread: proc/schedule/loop.h */
+
+    _Alignas(64) _Atomic(int32_t) polled; /* descriptors that processes wait for */
     /* 1 + the scheduler of the worker that is in the poller, asleep or not; 0: none is */
     _Atomic(uint32_t) polling;
     /* grows when a worker leaves the poller; only that worker writes it; relaxed, for the watchdog */
     _Atomic(uint32_t) polls;
-    _Atomic(uint32_t) state; /* enum esi_node_state */
+
+    _Alignas(64) _Atomic(int32_t) idle_count;
+    _Atomic(uint32_t) spinning; /* a scheduler spins */
+
+    struct esi_pool pool;
+    struct esi_worker *_Atomic workers[ESI_WORKERS_MAX];
+    _Atomic(int32_t) worker_count, spare_count, stranded_count;
+    pthread_mutex_t lock; /* guards spares and the making of workers */
+    struct esi_list spares;
     _Atomic(int64_t) crashes, contained, handovers, forced_kills, spawned;
     _Atomic(int64_t) forced_stops; /* for tests: nodes that `shutdown` alone did not end in time */
     int exit_status;
     const char *name;
-    bool is_sim;
-    bool may_spin;              /* there are several schedulers and several cores */
-    _Atomic(uint32_t) spinning; /* a scheduler spins */
-    bool is_driven;             /* its only worker has no thread: proc/schedule/loop.h */
     uint64_t trace_hash;
 };
 enum esi_node_state { ESI_NODE_DOWN, ESI_NODE_UP, ESI_NODE_STOPPING, ESI_NODE_STOPPED, ESI_NODE_FORKED };
