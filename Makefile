@@ -35,8 +35,10 @@ test-long:
 bench:
 	@scripts/setup.sh bench
 	@scripts/bench.sh
+	@scripts/bench-cores
+	@scripts/bench-exchange
 	@scripts/bench-upgrade
-	@scripts/moved-lines || [ $$? = 1 ] # 1: a goal is missed, which it prints
+	@scripts/moved-lines
 
 soak:
 	@scripts/soak.sh

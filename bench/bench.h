@@ -21,8 +21,8 @@ benchmark memory, memory_react, memory_hibernated, first_message, first_message_
 benchmark parallel, parallel_chatty;  /* parallel.c */
 benchmark echo;                       /* echo.c */
 benchmark terms_encode, terms_decode; /* terms.c */
-benchmark far_send, far_call, far_echo, far_binaries, tcp_binaries, far_links, far_node, isolated_send,
-    isolated_write, ei_messages, ei_node; /* cluster.c */
+benchmark far_send, far_call, tcp_call, far_echo, far_binaries, tcp_binaries, far_links, far_node,
+    isolated_send, isolated_write, ei_messages, ei_node; /* cluster.c */
 benchmark server_call, server_cast, server_memory, statem_functions, statem_handler, family_restart500,
     family_restart30k, family_100k, family_1m; /* behaviours.c */
 

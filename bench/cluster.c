@@ -209,28 +209,62 @@ static void read_all(int fd, char *bytes, int64_t size)
             _exit(1);
 }
 
-/* What far_binaries is compared with: the same bytes over a connection between two programs. */
-double tcp_binaries(int64_t count)
+/* Connects to a new OS process, in which `serve` gets the other end and a megabyte of memory. */
+static int tcp_connect_to_child(void (*serve)(int fd, char *bytes, int64_t count), char *bytes, int64_t count)
 {
     struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     socklen_t size = sizeof address;
-    char *bytes = new_megabyte(), answer;
     int listener = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0),
         fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     expect(bytes && bind(listener, (struct sockaddr *)&address, size) == 0 && listen(listener, 1) == 0 &&
            getsockname(listener, (struct sockaddr *)&address, &size) == 0);
-    pid_t reader = fork();
-    if (reader == 0) {
-        int other = accept(listener, NULL, NULL);
-        read_all(other, bytes, count * MEGABYTE);
-        _exit(write(other, bytes, 1) != 1);
+    if (fork() == 0) {
+        serve(accept(listener, NULL, NULL), bytes, count);
+        _exit(0);
     }
     expect(connect(fd, (struct sockaddr *)&address, size) == 0);
+    return fd;
+}
+
+static void reads_binaries(int fd, char *bytes, int64_t count)
+{
+    read_all(fd, bytes, count * MEGABYTE);
+    if (write(fd, bytes, 1) != 1)
+        _exit(1);
+}
+
+/* What far_binaries is compared with: the same bytes over a connection between two programs. */
+double tcp_binaries(int64_t count)
+{
+    char *bytes = new_megabyte(), answer;
+    int fd = tcp_connect_to_child(reads_binaries, bytes, count);
     int64_t start_ns = es_now_ns();
     for (int64_t i = 0; i < count; i++)
         for (ssize_t at = 0, put; at < MEGABYTE; at += put)
             expect((put = write(fd, bytes + at, (size_t)(MEGABYTE - at))) > 0);
     expect(read(fd, &answer, 1) == 1);
+    return since(start_ns, count);
+}
+
+static void answers_calls(int fd, char *bytes, int64_t count)
+{
+    for (; count > 0; count--) {
+        read_all(fd, bytes, BYTES);
+        if (write(fd, bytes, BYTES) != BYTES)
+            _exit(1);
+    }
+}
+
+/* What far_call is compared with: a round trip between two programs that only read and write. */
+double tcp_call(int64_t count)
+{
+    char *bytes = new_megabyte();
+    int fd = tcp_connect_to_child(answers_calls, bytes, count);
+    int64_t start_ns = es_now_ns();
+    for (int64_t i = 0; i < count; i++) {
+        expect(write(fd, bytes, BYTES) == BYTES);
+        read_all(fd, bytes, BYTES);
+    }
     return since(start_ns, count);
 }
 

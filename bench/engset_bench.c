@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/wait.h>
+#include <time.h>
 
 static const char NS[] = "ns_per_op", BYTES[] = "bytes";
 
@@ -57,12 +58,13 @@ static const struct {
     {"echo", 200000, 10000, echo, NULL, NS, false},
     {"terms_encode", 1000000, 50000, terms_encode, NULL, NS, false},
     {"terms_decode", 1000000, 50000, terms_decode, NULL, NS, false},
-    {"far_send", 5000000, 250000, far_send, NULL, NS, false},
+    {"far_send", 2000000, 100000, far_send, NULL, NS, false},
 #ifdef HAS_EI
     {"ei_send", 500000, 25000, ei_messages, NULL, NS, false},
     {"ei_node", 1, 1, ei_node, NULL, NS, true}, /* its other node */
 #endif
-    {"far_call", 100000, 5000, far_call, NULL, NS, false},
+    {"far_call", 20000, 1000, far_call, NULL, NS, false},
+    {"tcp_call", 20000, 1000, tcp_call, NULL, NS, false},
     {"far_echo", 1000000, 50000, far_echo, NULL, NS, false},
     {"far_binaries", 5000, 250, far_binaries, NULL, NS, false},
     {"tcp_binaries", 5000, 250, tcp_binaries, NULL, NS, false},
@@ -119,12 +121,31 @@ void also(const char *name, const char *unit, double figure)
     printf("\"%s\":%.*f}\n", unit, figure < 1 ? 6 : 2, figure);
 }
 
+static double processor_ns(void)
+{
+    struct timespec used;
+    expect(clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &used) == 0);
+    return (double)used.tv_sec * 1e9 + (double)used.tv_nsec;
+}
+
+/* Some benchmarks have a second figure NAME_cpu: the processor time of this OS process for an operation. */
+static void also_processor_time(const char *name, double used_ns)
+{
+    static const char *const names[] = {"echo", "far_send", "far_call", "commstime", "choice8"};
+    char row[32];
+    snprintf(row, sizeof row, "%s_cpu", name);
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        if (strcmp(name, names[i]) == 0)
+            also(row, NS, used_ns / (double)operations());
+}
+
 static void first(void *unused)
 {
     (void)unused;
     benchmark *run = asked.is_react ? benchmarks[asked.which].react : benchmarks[asked.which].direct;
-    double figure = run(operations());
+    const double before_ns = processor_ns(), figure = run(operations());
     also(benchmarks[asked.which].name, benchmarks[asked.which].unit, figure);
+    also_processor_time(benchmarks[asked.which].name, processor_ns() - before_ns);
     fflush(stdout);
     /* A million processes need not be ended one by one. */
     es_halt(0);

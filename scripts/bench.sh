@@ -145,6 +145,8 @@ for n in $core_counts; do
     [ -z "$go" ] || runners="$runners go:$n:-"
     runners="$runners floor:$n:-"
 done
+# Many schedulers on the same two cores; scripts/bench-cores has their column.
+[ -z "$engset" ] || [ "$core_counts" = 1 ] || runners="$runners engset:64:direct"
 
 program_of() {
     case $1 in
@@ -161,6 +163,8 @@ plan=$(for runner in $runners; do
     case $runner in
     floor:1:*) "$program" --list --cores 1 ;;
     floor:2:*) "$program" --list --cores 2 ;;
+    # Left out: what counts no time, runs without the node, or has more work with more schedulers.
+    engset:64:*) "$program" --list | grep -vE 'memory|^(idle|tcp_.*|isolated_write|wakeup_p99)$' ;;
     *) "$program" --list ;;
     esac 2>>"$log" | sed "s/^/$runner /"
 done)
@@ -169,7 +173,7 @@ on_demand=$([ -z "$engset" ] || "$engset" --list-more 2>>"$log")
 for bench in $only; do
     if echo "$on_demand" | grep -qxF -- "$bench"; then
         for runner in $runners; do
-            case $runner in engset:*) plan=$(printf '%s\n%s %s' "$plan" "$runner" "$bench") ;; esac
+            case $runner in engset:[12]:*) plan=$(printf '%s\n%s %s' "$plan" "$runner" "$bench") ;; esac
         done
     fi
 done
@@ -382,7 +386,7 @@ function other_side(bench, style, n, versus,    key) {
         return versus + 0
     if (versus == "one_core")
         key = bench "|engset|1|" style
-    else if (versus == "erlang" || versus == "go")
+    else if (versus == "erlang" || versus == "go" || versus == "floor")
         key = bench "|" versus "|" n "|"
     else
         key = versus "|engset|" n "|" style
