@@ -80,6 +80,8 @@ es_ref esi_ref_uncover(es_ref ref)
         ref.id ^= cover_round(ref, round, ref.pid);
     }
     ref.word_count = ref.first >> FIRST_BITS;
+    if (ref.word_count > 5 || (ref.word_count == 0 && ref.node != 0)) /* the child has forged it */
+        ref.word_count = 5;
     ref.first &= (1 << FIRST_BITS) - 1;
     return ref;
 }

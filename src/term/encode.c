@@ -149,7 +149,7 @@ static uint8_t *put_ref(const struct esi_encoder *e, uint8_t *at, es_ref ref)
         ref = esi_ref_cover(ref);
     const uint32_t words[] = {ref.first, (uint32_t)ref.id, (uint32_t)(ref.id >> 32), (uint32_t)ref.pid,
                               (uint32_t)(ref.pid >> 32)};
-    uint32_t count = ref.node != 0 || ref.word_count ? ref.word_count : ref.pid != 0 ? 5 : 3;
+    uint32_t count = ref.word_count >= 1 && ref.word_count <= 5 ? ref.word_count : ref.pid != 0 ? 5 : 3;
     at = put_u8(at, ESI_EXT_NEWER_REF);
     at = put_u16(at, (uint16_t)count);
     at = put_node(e, at, ref.node);

@@ -38,11 +38,24 @@ static void test_neighbours_differ_everywhere(void **state)
     assert_in_range(differ, PAIRS * BITS * 45 / 100, PAIRS * BITS * 55 / 100);
 }
 
+/* A child can send any bits where the number of words stands. */
+static void test_a_forged_reference_has_a_possible_number_of_words(void **state)
+{
+    (void)state;
+    for (uint32_t count = 0; count < 20; count++) {
+        es_ref forged = {.id = 1, .node = 40, .first = count << 18, .word_count = 5};
+        assert_in_range(esi_ref_uncover(forged).word_count, 1, 5);
+        forged.node = 0;
+        assert_in_range(esi_ref_uncover(forged).word_count, 0, 5);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_references_of_this_node_and_of_others_come_back),
         cmocka_unit_test(test_neighbours_differ_everywhere),
+        cmocka_unit_test(test_a_forged_reference_has_a_possible_number_of_words),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -346,6 +346,21 @@ static void test_pids_and_references_of_this_node_come_back_as_its_own(void **st
     esi_node_set(es_am_nonode_nohost, 0);
 }
 
+/* A program can fill an es_ref by hand. */
+static void test_a_reference_with_an_impossible_number_of_words_has_valid_bytes(void **state)
+{
+    const uint32_t counts[] = {0, 6, 7};
+    (void)state;
+    for (size_t i = 0; i < sizeof counts / sizeof *counts; i++) {
+        const es_ref ref = {.id = 1, .node = esi_atom_index(es_am_ok), .word_count = counts[i]};
+        struct decoded again;
+        struct bytes bytes = encoded(es_lend(ref));
+        assert_int_equal(decode(bytes.at, bytes.size, &again), ES_OK);
+        decoded_free(&again);
+        free(bytes.at);
+    }
+}
+
 /* ---- large terms ---- */
 
 /* Compares with `before`, then `count` times `item`, then `after`, all in hexadecimal. */
@@ -548,6 +563,7 @@ int main(void)
         cmocka_unit_test(test_a_fun_comes_back_with_its_size_and_the_funs_in_it),
         cmocka_unit_test(test_a_native_record_is_kept_whole_and_printed_as_otp_29_does),
         cmocka_unit_test(test_pids_and_references_of_this_node_come_back_as_its_own),
+        cmocka_unit_test(test_a_reference_with_an_impossible_number_of_words_has_valid_bytes),
         cmocka_unit_test(test_the_length_decides_the_form_of_lists_tuples_and_binaries),
         cmocka_unit_test(test_a_million_levels_need_no_stack),
         cmocka_unit_test(test_a_chain_of_empty_lists_is_its_tail),
