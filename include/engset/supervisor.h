@@ -82,8 +82,10 @@ typedef struct es_started {
 
 /* Limits for a child with .isolated. A field that is 0 sets no limit. */
 typedef struct es_isolation {
-    int64_t memory_bytes; /* of its OS process (RLIMIT_DATA): an allocation beyond it fails */
-    int64_t cpu_s;        /* processor time in all: then it ends with {signal, sigxcpu} */
+    /* Of its OS process (RLIMIT_DATA): an allocation beyond it fails. The child has at most one scheduler for
+     * each 64 MiB. */
+    int64_t memory_bytes;
+    int64_t cpu_s; /* processor time in all: then it ends with {signal, sigxcpu} */
     /* It can start no program, open no socket, write no file, read only the system's files, and neither
      * signal nor trace other OS processes (seccomp and landlock). If the kernel cannot do this, the start
      * fails. */

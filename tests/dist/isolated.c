@@ -570,7 +570,11 @@ REAL_STORY(an_isolated_child_has_limits, 1, "CRH-13")
     int64_t result = -1;
     es_term why = es_none();
     be_quiet();
-    if (es_pid_is_none(es_start_link(&limited, es_nil()))) {
+    setenv("ES_SCHEDULERS", "64",
+           1); /* as on a large machine: the stacks of so many threads exceed the limit */
+    const bool is_started = !es_pid_is_none(es_start_link(&limited, es_nil()));
+    unsetenv("ES_SCHEDULERS");
+    if (!is_started) {
         print_message("not tried: %s\n", es_last_detail()); /* an old kernel */
         return;
     }

@@ -15,11 +15,13 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/resource.h>
 #include <unistd.h>
 #include "behaviour/isolated.h"
 #include "platform/module_address.h"
 #include "port/descriptor.h"
 #include "proc/node/hooks.h"
+#include "proc/node/node.h"
 #include "proc/schedule/schedule.h"
 #include "term/compare.h"
 
@@ -170,6 +172,17 @@ static bool take_connection(void)
     return inside.fd >= 0 && empty >= 0 && dup2(empty, 0) == 0;
 }
 
+/* The stack of a worker thread, mostly 8 MiB, counts against the limit of memory. */
+static int isolated_schedulers(void)
+{
+    enum { BYTES_A_SCHEDULER = 64 << 20 };
+    const int wanted = esi_node_default_schedulers();
+    struct rlimit memory;
+    if (getrlimit(RLIMIT_DATA, &memory) != 0 || memory.rlim_cur / BYTES_A_SCHEDULER >= (rlim_t)wanted)
+        return wanted;
+    return memory.rlim_cur < BYTES_A_SCHEDULER ? 1 : (int)(memory.rlim_cur / BYTES_A_SCHEDULER);
+}
+
 void esi_isolated_run(void)
 {
     const char *rights = getenv(ESI_ISOLATED);
@@ -181,7 +194,7 @@ void esi_isolated_run(void)
         fprintf(stderr, "isolated: this kernel cannot confine a child (seccomp, landlock)\n");
         _exit(STATUS);
     }
-    int status = es_run(isolated_keeper, NULL, NULL);
+    int status = es_run(isolated_keeper, NULL, &(es_options){.schedulers = isolated_schedulers()});
     (void)fflush(NULL); /* nobody is left to be told */
     _exit(status);
 }

@@ -7,6 +7,7 @@
 #include <sched.h>
 #include <signal.h>
 #include <stdio.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -106,17 +107,20 @@ static int64_t node_number_from(const char *variable, int64_t otherwise)
     return text && *text ? strtoll(text, NULL, 10) : otherwise;
 }
 
+int esi_node_default_schedulers(void)
+{
+    const int64_t count = node_number_from("ES_SCHEDULERS", 0);
+    return count <= 0 ? esi_platform_cores() : count > INT_MAX ? INT_MAX : (int)count;
+}
+
 static int count_schedulers(const es_options *options)
 {
-    if (esi_node.is_driven)
+    if (esi_node.is_driven || esi_node.is_sim)
         return 1;
-    int64_t count =
-        options && options->schedulers ? options->schedulers : node_number_from("ES_SCHEDULERS", 0);
-    if (esi_node.is_sim)
-        return 1;
+    int64_t count = options && options->schedulers ? options->schedulers : esi_node_default_schedulers();
     if (count <= 0)
         count = esi_platform_cores();
-    return count < 1 ? 1 : count > ESI_SCHEDULERS_MAX ? ESI_SCHEDULERS_MAX : (int)count;
+    return count > ESI_SCHEDULERS_MAX ? ESI_SCHEDULERS_MAX : (int)count;
 }
 
 static es_err make_schedulers(int count, uint64_t seed)

@@ -118,4 +118,7 @@ void esi_watchdog_stop(void);
 /* A worker thread found a process to run after it slept: makes sure that the watchdog is awake. Cheap. */
 void esi_watchdog_rouse(void);
 
+/* Returns how many schedulers ES_SCHEDULERS asks for, or else the number of cores. Any thread. */
+int esi_node_default_schedulers(void);
+
 #endif
