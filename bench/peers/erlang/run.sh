@@ -38,7 +38,7 @@ fi
 
 case $what in
 far_*) # two nodes, with a port mapper of their own
-    ERL_EPMD_PORT=$((30000 + $$ % 10000))
+    ERL_EPMD_PORT=$((20000 + $$ % 10000)) # below the ports of clients, of which `echo` leaves thousands waiting
     export ERL_EPMD_PORT
     epmd -address 127.0.0.1 &
     mapper=$!
