@@ -6,7 +6,8 @@
  * with two short stacks for each class. When both are empty or full, the cache exchanges one whole batch with
  * the shared centre, under the lock of that class. So a core that only sends and a core that only receives
  * synchronise once a batch. A cache may also keep some spare batches, so that a burst of messages on one core
- * takes no lock that other cores take. A cache gets its own batches back first: its core may still hold their lines.
+ * takes no lock that other cores take. A cache gets its own batches back first: its core may still hold their
+ * lines.
  *
  * The caller that frees a block gives the size that was requested. Blocks are aligned to 16 bytes. Their
  * contents are undefined. Under AddressSanitizer, and with ES_POOL=malloc in the environment when the pool is
@@ -106,7 +107,8 @@ ES_CHECKED es_err esi_pool_init(struct esi_pool *pool);
  * malloc that were never freed remain, so that leak checkers find them.) */
 void esi_pool_fini(struct esi_pool *pool);
 
-/* Makes an empty cache of `pool`, which must outlive it. It keeps no spare batches. Undone by esi_pool_cache_fini(). */
+/* Makes an empty cache of `pool`, which must outlive it. It keeps no spare batches. Undone by
+ * esi_pool_cache_fini(). */
 void esi_pool_cache_init(struct esi_pool_cache *cache, struct esi_pool *pool);
 
 /* Returns the spare batches of the cache to the centre. The cache's owner only. */

@@ -2,7 +2,8 @@
  *
  * P1  Each block of a chunk is in exactly one place: fresh (never allocated), in the centre (in a batch,
  *     loose, or gathered by a trim), in a cache, or in use. out_count counts the last two.
- * P2  A batch in the centre or in a cache has batch_blocks() blocks. Its first block points to the next batch.
+ * P2  A batch in the centre or in a cache has batch_blocks() blocks. Its first block points to the next
+ *     batch.
  * P3  The fields of a centre are used only under its lock, and those of a cache only by its owner. A block
  *     moves from one core to another under the lock, which gives all the ordering that it needs. */
 #ifndef BASE_POOL_CENTRE_H

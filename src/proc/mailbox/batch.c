@@ -1,4 +1,4 @@
-/* batch.c - see batch.h. */
+/* batch.c - sends the messages that one process has at hand together: see batch.h. */
 #include "proc/mailbox/batch.h"
 
 #include "base/probe.h"

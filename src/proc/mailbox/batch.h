@@ -1,8 +1,8 @@
 /* proc/mailbox/batch.h - messages that one process has at hand together, and sends in one step.
  *
  * Messages in a row to one receiver move the line of its inbox once, not once each. The receivers that wake
- * up reach the run queue together. The order of the messages stays. es_send() cannot do this, since its caller
- * may compute for long before it sends again. */
+ * up reach the run queue together. The order of the messages stays. es_send() cannot do this, since its
+ * caller may compute for long before it sends again. */
 #ifndef PROC_MAILBOX_BATCH_H
 #define PROC_MAILBOX_BATCH_H
 
@@ -26,8 +26,8 @@ struct esi_batch {
  * the receiver has a limit or is far behind. The process itself, in the runtime. */
 void esi_batch_add(struct esi_process *self, struct esi_batch *batch, uint64_t to, struct esi_message *block);
 
-/* Sends each message as esi_send_block() does, and charges them to `self`, which may yield. The caller does this
- * before it waits, and before it sends anything that must not overtake them. The process itself, in the
+/* Sends each message as esi_send_block() does, and charges them to `self`, which may yield. The caller does
+ * this before it waits, and before it sends anything that must not overtake them. The process itself, in the
  * runtime. */
 void esi_batch_send(struct esi_process *self, struct esi_batch *batch);
 

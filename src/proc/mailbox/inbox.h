@@ -30,9 +30,9 @@ typedef _Atomic(uintptr_t) esi_inbox;
 
 enum esi_push { ESI_PUSH_CLOSED, ESI_PUSH_DONE, ESI_PUSH_WAKE };
 
-/* Puts the chain from `block` through `next` to `oldest` into the inbox, in one step. CLOSED: the caller still
- * owns the chain, and `oldest->next` is undefined. WAKE: the chain is in the inbox, and the caller must make the
- * owner runnable. */
+/* Puts the chain from `block` through `next` to `oldest` into the inbox, in one step. CLOSED: the caller
+ * still owns the chain, and `oldest->next` is undefined. WAKE: the chain is in the inbox, and the caller must
+ * make the owner runnable. */
 static inline enum esi_push esi_inbox_push_chain(esi_inbox *inbox, struct esi_message *block,
                                                  struct esi_message *oldest)
 {

@@ -1,8 +1,8 @@
 /* placement.c - see placement.h. */
 #include "proc/schedule/placement.h"
 
-/* Two cores halve the work for a message, and add the time of its cache lines: 250 ns on a good machine, and four
- * times that on a bad one. So they may lose below this time. */
+/* Two cores halve the work for a message, and add the time of its cache lines: 250 ns on a good machine, and
+ * four times that on a bad one. So two cores may be slower than one below MESSAGE_NS a message. */
 enum { MESSAGE_NS = 1000, JUDGE_NS = 200000, OFFER_NS = 20000000 };
 
 /* A stolen process moves some tens of cache lines. So it must give the thief work for WORTH_NS, on average of

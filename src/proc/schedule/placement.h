@@ -2,8 +2,8 @@
  *
  * A process that is woken runs on the core of its waker, so a request and its reply need no rule. A message to
  * a process that is awake does: if that process runs on another core, the message moves three or four cache
- * lines. A scheduler counts such messages, where they are sent and where they are taken. If it has more of them
- * than a second core could make up for, it is *talkative*, and three rules hold:
+ * lines. A scheduler counts such messages, where they are sent and where they are taken. If it has more of
+ * them than a second core could make up for, it is *talkative*, and three rules hold:
  *
  *   1  Other schedulers do not steal from its queue. They take one process every OFFER_NS, and all if the
  *      holder does not come back (esi_scheduler_starves()).
@@ -22,8 +22,8 @@
 
 #include "proc/schedule/worker.h"
 
-/* The running process has sent `count` messages to `receiver`, which is awake. `receiver` is NULL for a signal,
- * which its sender does not follow. Any thread; only the holder of a scheduler counts. */
+/* The running process has sent `count` messages to `receiver`, which is awake. `receiver` is NULL for a
+ * signal, which its sender does not follow. Any thread; only the holder of a scheduler counts. */
 static inline void esi_placement_note_here(struct esi_process *receiver, uint32_t count)
 {
     struct esi_worker *worker = esi_worker_here();

@@ -56,7 +56,7 @@ bool esi_rouse_is_useful(void)
 
 /* ---- queues ---- */
 
-/* The queue has grown by `count` to `length`. Wakes one scheduler if it has reached a
+/* The queue has grown by `count` to `length`. Wakes one scheduler if the length has reached a
  * multiple of ROUSE_LENGTH. */
 static void rouse_for(struct esi_scheduler *s, int32_t count, int32_t length)
 {

@@ -39,8 +39,8 @@ void esi_runq_init(struct esi_runq *runq);
 /* Puts `p` at the end of its priority's line; returns how many processes wait now. Any thread. */
 int32_t esi_runq_put(struct esi_runq *runq, struct esi_process *p);
 
-/* Puts all processes of `list`, which is empty afterwards, at the ends of their lines, under one lock. Returns
- * how many processes wait now, and in `count` how many it has put. Any thread. */
+/* Puts all processes of `list`, which is empty afterwards, at the ends of their lines, under one lock.
+ * Returns how many processes wait now, and in `count` how many it has put. Any thread. */
 int32_t esi_runq_put_all(struct esi_runq *runq, struct esi_list *list, int32_t *count);
 
 /* Puts `p`, which has never run, among the new processes; returns how many processes wait now. The holder. */

@@ -49,10 +49,10 @@ void esi_make_runnable_after_turn(struct esi_process *p);
 void esi_make_runnable_new(struct esi_process *p);
 void esi_make_runnable_pinned(struct esi_process *p);
 
-/* For a caller that wakes many processes at once. After esi_woken_gather() each of them takes the next slot as
- * usual, but those that lose it reach the run queue only in esi_woken_queue(): under one lock, and with at most
- * one wake-up of another scheduler. In between the caller neither waits nor leaves the runtime. In a thread
- * that holds no scheduler they do nothing. */
+/* For a caller that wakes many processes at once. After esi_woken_gather() each of them takes the next slot
+ * as usual, but those that lose it reach the run queue only in esi_woken_queue(): under one lock, and with at
+ * most one wake-up of another scheduler. In between the caller neither waits nor leaves the runtime. In a
+ * thread that holds no scheduler they do nothing. */
 void esi_woken_gather(void);
 void esi_woken_queue(void);
 

@@ -214,8 +214,8 @@ static struct esi_process *pick_next(struct esi_scheduler *s)
     return p;
 }
 
-/* The clock is read at each BACKLOG_PICKS picks. A burst shorter than BACKLOG_NS is over before another core has
- * woken up and filled its cache. */
+/* The clock is read at each BACKLOG_PICKS picks. A burst shorter than BACKLOG_NS is over before another core
+ * has woken up and filled its cache. */
 enum { BACKLOG_PICKS = 3, BACKLOG_NS = 250000 };
 
 static __attribute__((noinline)) void rouse_if_backlog_lasts(struct esi_scheduler *s)

@@ -65,8 +65,8 @@ void esi_scheduler_rouse(struct esi_scheduler *scheduler);
 /* Wakes one sleeping scheduler, if there is one. Any thread. */
 void esi_rouse_one(void);
 
-/* Does a scheduler sleep for which a core is free? Otherwise it would only take turns with those that are awake.
- * The watchdog wakes one all the same, since a scheduler may be awake and blocked. Any thread. */
+/* Does a scheduler sleep for which a core is free? Otherwise it would only take turns with those that are
+ * awake. The watchdog wakes one all the same, since a scheduler may be awake and blocked. Any thread. */
 bool esi_rouse_is_useful(void);
 
 /* Sleeps until it is woken, until there are events, or until the wheel's next timer. The holder. */

@@ -28,8 +28,8 @@ enum esi_placement_state { ESI_PLACEMENT_SHARES, ESI_PLACEMENT_KEEPS, ESI_PLACEM
 
 /* See placement.h. Only the holder uses the fields, except the atomic ones. */
 struct esi_placement {
-    /* From since_ns on: messages and signals to processes that were awake, and those that processes have taken
-     * from their inboxes several at once. */
+    /* From since_ns on: messages and signals to processes that were awake, and those that processes have
+     * taken from their inboxes several at once. */
     uint32_t messages, taken;
     struct esi_process *receiver; /* of the last message; NULL: none since a turn was used up */
     uint64_t since_ns;
@@ -79,9 +79,9 @@ struct esi_scheduler {
     char apart[64];                      /* the next scheduler's queue lies in another cache line */
 };
 
-/* Has the holder picked no process since the tick before the last one? Then it computes, is blocked, or sleeps.
- * seq_cst: the watchdog sets the flag and then reads which schedulers are idle. relaxed: a pick that is missed
- * lets another scheduler steal. Any thread. */
+/* Has the holder picked no process since the tick before the last one? Then it computes, is blocked, or
+ * sleeps. seq_cst: the watchdog sets the flag and then reads which schedulers are idle. relaxed: a pick that
+ * is missed lets another scheduler steal. Any thread. */
 static inline bool esi_scheduler_starves(struct esi_scheduler *s)
 {
     return atomic_load_explicit(&s->is_starving, memory_order_seq_cst) &&
