@@ -1,7 +1,7 @@
 #!/bin/sh
 # scripts/setup.sh [--list] GROUP... - makes sure that what a task needs is on this machine.
 #
-# Groups: build test demo soak bench docs ci. What is there already is not touched, and then nothing is printed. What is
+# Groups: build test demo soak bench tools docs ci. What is there already is not touched, and then nothing is printed. What is
 # missing is installed with apt-get, by root or through sudo. On another system the list of what is needed is
 # printed instead. A missing optional package is named with what is lost; only a missing required one stops.
 set -u
@@ -51,6 +51,11 @@ soak|erlang-base|cmd erl|required|the Erlang node that injects the faults
 bench|erlang-base|cmd erl|optional|Erlang, to compare with
 bench|erlang-dev|file /usr/lib/erlang/usr/lib/libei.a|optional|Erlang's library for C nodes, to compare with
 bench|golang-go|cmd go|optional|Go, to compare with
+tools|iproute2|cmd ip|required|starts the loopback interface of a network namespace
+tools|tshark|cmd tshark|required|decodes the handshake between nodes
+tools|xvfb|cmd Xvfb|required|a display for Erlang's observer
+tools|erlang-observer|file /var/lib/dpkg/info/erlang-observer.list|required|observer and etop
+tools|erlang-wx|file /var/lib/dpkg/info/erlang-wx.list|required|the windows of observer
 docs|python3|cmd python3|required|writes the reference from the headers
 END
 }
@@ -118,10 +123,10 @@ for word in "$@"; do
     case $word in
         --list) list=yes ;;
         build) groups="$groups build" ;;
-        test | demo | bench) groups="$groups build $word" ;;
+        test | demo | bench | tools) groups="$groups build $word" ;;
         soak) groups="$groups build demo soak" ;;
         docs | ci) groups="$groups $word" ;;
-        *) say "no such group: $word (build test demo soak bench docs ci)" >&2; exit 2 ;;
+        *) say "no such group: $word (build test demo soak bench tools docs ci)" >&2; exit 2 ;;
     esac
 done
 [ -n "$groups" ] || groups=' build'

@@ -21,7 +21,7 @@ ES_ATOMS(registered_name, initial_call, status, message_queue_len, links, trap_e
          reductions_, memory_, nofile, total, otp_release, process_count, process_limit, atom_count,
          schedulers, version_, engset, this_, known, preloaded, not_refused, admit_node);
 ES_ATOMS(current_function, dictionary, error_handler, priority_, total_heap_size, heap_size, stack_size,
-         garbage_collection, suspending);
+         garbage_collection, suspending, wordsize, proc_lib, init_p);
 
 void esi_builtin_is_wanted(void)
 {
@@ -254,6 +254,8 @@ static es_term system_info(es_term arguments)
         es_build(b, node.process_limit);
     else if (es_is(key, schedulers))
         es_build(b, node.schedulers);
+    else if (es_is(key, wordsize))
+        es_build(b, sizeof(es_term));
     else if (es_is(key, atom_count))
         es_build(b, (int64_t)esi_atom_count());
     else
@@ -329,18 +331,31 @@ static es_term applications(es_term arguments)
 ES_EXPORT(application, which_applications, 0, applications);
 ES_EXPORT(application, which_applications, 1, applications);
 
-/* [Pid]: the function of a process, for the window that shows one. */
+/* [Pid]: the function of a behaviour's process. For any other process the answer is OTP's for one that
+ * proc_lib has not started: observer then sends it no system message, which it would never receive. */
 static es_term translate_initial_call(es_term arguments)
 {
     es_pid pid;
     es_info info;
     if (!es_get_pid(first_of(arguments), &pid) || !es_process_info(pid, &info))
         es_exit(es_am_badarg);
+    if (!esi_seems_a_behaviour(pid))
+        return es_keep(ES_TUPLE(proc_lib, init_p, 5));
     es_builder *b = es_builder_new();
     esi_build_function(b, info.function);
     return es_builder_finish(b);
 }
 ES_EXPORT(proc_lib, translate_initial_call, 1, translate_initial_call);
+
+static es_term label_of(es_term arguments)
+{
+    es_pid pid;
+    es_info info;
+    if (!es_get_pid(first_of(arguments), &pid))
+        es_exit(es_am_badarg);
+    return es_process_info(pid, &info) && info.label[0] ? es_keep(info.label) : es_from_atom(es_am_undefined);
+}
+ES_EXPORT(proc_lib, get_label, 1, label_of);
 
 static es_term os_pid(es_term arguments)
 {

@@ -2,6 +2,7 @@
  * send. */
 #include "dist/parts.h"
 #include "dist/protocol.h"
+#include "dist/route.h"
 #include "peer.h"
 #include "process_memory.h"
 #include "term/copy.h"
@@ -72,6 +73,22 @@ SIMULATED_STORY(a_sender_of_short_messages_to_a_pid_waits_for_a_busy_connection,
     EXPECT(sent > 0 && sent < SHORT_ONES);
     es_send_exit(sender, es_am_kill);
     EXPECT(got(ES_TUPLE(es_am_DOWN, ref, ES_ANY, ES_ANY, es_am_killed)));
+    es_close(fd);
+    finish();
+}
+
+SIMULATED_STORY(only_long_messages_count_as_bytes_that_wait, "DST-16")
+{
+    static const char text[1000];
+    begin();
+    int fd = meet_and_wait(ESI_NODE_OURS);
+    const es_pid carrier = esi_route_find(peer_node());
+    EXPECT(es_suspend(carrier) == ES_OK);
+    es_send(ES_AT(hello, peer_node()), ES_TUPLE(hello, 1));
+    EXPECT(esi_route_wait(carrier.id, 0) == 0);
+    es_send(ES_AT(hello, peer_node()), es_bytes(text, sizeof text));
+    EXPECT(esi_route_wait(carrier.id, 0) / 100 == 10);
+    es_resume(carrier);
     es_close(fd);
     finish();
 }
@@ -368,6 +385,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_sender_goes_on_when_its_busy_connection_ends),
         cmocka_unit_test(a_sender_of_short_messages_to_a_pid_waits_for_a_busy_connection),
+        cmocka_unit_test(only_long_messages_count_as_bytes_that_wait),
         cmocka_unit_test(a_waiting_sender_is_killed_and_the_stream_stays_whole),
         cmocka_unit_test(the_first_fragment_may_have_no_bytes_of_the_message),
         cmocka_unit_test(fragments_of_two_messages_may_alternate),

@@ -55,6 +55,28 @@ REAL_STORY(numbers_are_written_as_by_erlang, 1, "")
     EXPECT(writes("~f", ES_LIST(3), NULL));
 }
 
+/* Returns whether 10^`zeros` is written in base 16. */
+static bool writes_in_hex(size_t zeros)
+{
+    char *decimal = es_alloc(zeros + 2), *text = NULL;
+    size_t size;
+    es_term number = es_none();
+    memset(decimal, '0', zeros + 1);
+    decimal[0] = '1';
+    decimal[zeros + 1] = '\0';
+    EXPECT(es_parse_term(decimal, &number) == ES_OK);
+    FILE *to = open_memstream(&text, &size);
+    const bool is_written = esi_write_format(to, es_lend(ES_T("~.16b")), es_lend(ES_LIST(number)));
+    EXPECT(fclose(to) == 0);
+    free(text);
+    return is_written;
+}
+
+REAL_STORY(a_number_in_another_base_has_at_most_ten_thousand_decimal_digits, 1, "")
+{
+    EXPECT(writes_in_hex(9999) && !writes_in_hex(10000));
+}
+
 REAL_STORY(a_float_has_its_digits_in_each_decade, 1, "")
 {
     EXPECT(writes("~g ~g ~g ~g", ES_LIST(0.1, 1.0, 10.0, 100.0), "0.100000 1.00000 10.0000 100.000"));
@@ -118,6 +140,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(texts_are_written_as_by_erlang),
         cmocka_unit_test(numbers_are_written_as_by_erlang),
+        cmocka_unit_test(a_number_in_another_base_has_at_most_ten_thousand_decimal_digits),
         cmocka_unit_test(a_float_has_its_digits_in_each_decade),
         cmocka_unit_test(a_value_that_just_fits_its_field_is_written),
         cmocka_unit_test(terms_are_written_as_by_erlang),

@@ -58,7 +58,8 @@ usual() ->
      {what_observer_asks, "DST-30", fun what_observer_asks/1},
      {what_etop_asks, "", fun what_etop_asks/1},
      {what_appmon_asks, "", fun what_appmon_asks/1},
-     {what_live_dashboard_asks, "", fun what_live_dashboard_asks/1}].
+     {what_live_dashboard_asks, "", fun what_live_dashboard_asks/1},
+     {what_live_dashboard_0_2_asks, "", fun what_live_dashboard_0_2_asks/1}].
 
 main([Name, Module]) ->
     Node = list_to_atom(Name),
@@ -339,6 +340,9 @@ what_observer_asks(N) ->
                      [uptime, process_count, total, processes, atom, binary, code, ets, schedulers_online]),
     %% It divides by each of them.
     true = lists:all(fun(K) -> proplists:get_value(K, Info) > 0 end, [process_limit, atom_limit, port_limit, ets_limit]),
+    [{pool, [{instance, 0, [{mbcs, [{blocks, [{pool, [{size, Used}]}]}, {carriers_size, Size, _, _}]}]}]}] =
+        proplists:get_value(alloc_info, Info),
+    true = Used > 0 andalso Size >= Used,
     Self = self(),
     Backend = spawn_link(N, observer_backend, procs_info, [Self]),
     receive {procs_info, Backend, Processes} -> ok after ?SHORT -> Processes = exit(no_processes) end,
@@ -346,15 +350,24 @@ what_observer_asks(N) ->
     {etop_proc_info, Pid, Memory, _, counter, 0, {engset, _, 1}, 0} = lists:keyfind(Pid, 2, Processes),
     true = Memory > 0,
     Stats = spawn_link(N, observer_backend, fetch_stats, [Self, 10]),
-    receive {stats, 1, [{1, _, _}], {{input, _}, {output, _}}, [{total, _} | _]} -> ok after ?SHORT -> exit(no_stats) end,
+    [{Active1, Total1}, {Active2, Total2}] =
+        [receive {stats, 1, [{1, A, T}], {{input, _}, {output, _}}, [{total, _} | _]} -> {A, T} after ?SHORT -> exit(no_stats) end
+         || _ <- [1, 2]],
+    true = Active1 > 0 andalso Active2 >= Active1 andalso Total2 > Total1, % it divides by the growth of the total
     Stats ! stop,
     [] = rpc:call(N, observer_backend, get_port_list, []),
     [] = rpc:call(N, observer_backend, get_table_list, [ets, []]),
     Items = [initial_call, current_function, registered_name, status, message_queue_len, group_leader, priority,
-             trap_exit, reductions, binary, links, monitors, monitored_by, suspending, dictionary, memory, heap_size],
+             trap_exit, reductions, binary, links, monitors, monitored_by, suspending, dictionary, memory, heap_size,
+             catchlevel, error_handler, garbage_collection, last_calls, sequential_trace_token, stack_size, trace,
+             total_heap_size, messages, current_stacktrace],
     Found = rpc:call(N, erlang, process_info, [Pid, Items]),
     Items = [K || {K, _} <- Found],
+    8 = rpc:call(N, erlang, system_info, [wordsize]),
     {engset, _, 1} = rpc:call(N, proc_lib, translate_initial_call, [Pid]),
+    undefined = rpc:call(N, proc_lib, get_label, [Pid]), % since OTP 27
+    [] = rpc:call(N, engset, module_info, [attributes]),
+    {proc_lib, init_p, 5} = rpc:call(N, proc_lib, translate_initial_call, [pid_of(N, rex)]),
     {status, Pid, _, _} = rpc:call(N, sys, get_status, [Pid, ?SHORT]).
 
 what_etop_asks(N) ->
@@ -375,8 +388,33 @@ what_appmon_asks(N) ->
     true = lists:member({"root_sup", "counter"}, Links),
     true = lists:keymember(Root, 2, Named).
 
-%% The calls of Phoenix.LiveDashboard.SystemInfo.
+%% The calls of Phoenix.LiveDashboard.SystemInfo in version 0.8.7, with the keys that its pages read.
 what_live_dashboard_asks(N) ->
+    M = 'Elixir.Phoenix.LiveDashboard.SystemInfo',
+    {file, _} = erpc:call(N, code, is_loaded, [M]),
+    #{system_info := _, 'dashboard_running?' := true, applications := [], modules := [], processes := []} =
+        erpc:call(N, M, capabilities_callback, [[{application, os_mon}]]),
+    #{system_info := #{banner := _, elixir_version := _, phoenix_version := _, app_version := _, system_architecture := _},
+      system_limits := #{atoms := _, ports := _, processes := _}, environment := nil,
+      system_usage := #{io := {_, _}, uptime := _, total_run_queue := _, cpu_run_queue := _, memory := #{other := _}}} =
+        erpc:call(N, M, info_callback, [nil, phoenix_live_dashboard]),
+    Counter = pid_of(N, counter),
+    {[_, _, _], _, #{Counter := _} = Before} = erpc:call(N, M, processes_callback, [nil, reductions_diff, desc, 3, nil]),
+    {[Row], 1, _} = erpc:call(N, M, processes_callback, [<<"counter">>, memory, asc, 5, Before]),
+    #{pid := Counter, name_or_initial_call := <<"counter">>, reductions_diff := _} = maps:from_list(Row),
+    {ok, Items} = erpc:call(N, M, process_info_callback, [Counter]),
+    #{registered_name := counter, initial_call := {_, _, _}, links := [], ancestors := []} = maps:from_list(Items),
+    20 = length(Items),
+    {[#{name := pool, block_size := _, carrier_size := Size, max_carrier_size := Size}], _} =
+        erpc:call(N, M, memory_allocators_callback, [nil]),
+    {[Application], 1} = erpc:call(N, M, applications_info_callback, [<<"engset">>, name, asc, 50]),
+    #{name := engset, state := started, 'tree?' := true} = maps:from_list(Application),
+    {{master, _, _}, Branches} = erpc:call(N, M, app_tree_callback, [engset]),
+    {_, Children} = lists:keyfind({supervisor, pid_of(N, root_sup), root_sup}, 1, Branches),
+    [counter, crasher, echo] = lists:sort([Name || {{worker, _, Name}, []} <- Children]),
+    [error, error, error] = [erpc:call(N, M, F, [none]) || F <- [app_tree_callback, port_info_callback, socket_info_callback]].
+
+what_live_dashboard_0_2_asks(N) ->
     M = 'Elixir.Phoenix.LiveDashboard.SystemInfo',
     {module, M} = rpc:call(N, code, ensure_loaded, [M]),
     #{dashboard := Pid} = rpc:call(N, M, capabilities_callback, []),

@@ -195,8 +195,13 @@ STORY(servers_and_supervisors_are_read_but_not_changed, "")
     const es_pid pid = es_whereis(box);
     int fd = meet("peer@127.0.0.1", "secret");
     EXPECT(returns_like(fd, sys, es_am_get_state, ES_LIST(box), ES_TUPLE(ES_ANY, 0)));
-    EXPECT(returns_like(fd, sys, es_am_get_state, ES_LIST(nobody, es_am_infinity), FAILS(es_am_noproc)));
-    EXPECT(returns_like(fd, sys, es_am_get_state, ES_LIST(echo, 1), FAILS(es_am_timeout)));
+    EXPECT(returns_like(
+        fd, sys, es_am_get_state, ES_LIST(nobody, es_am_infinity),
+        FAILS(ES_TUPLE(es_am_noproc, ES_TUPLE(sys, es_am_get_state, ES_LIST(nobody, es_am_infinity))))));
+    EXPECT(returns_like(fd, sys, es_am_get_state, ES_LIST(echo, 1),
+                        FAILS(ES_TUPLE(es_am_timeout, ES_TUPLE(sys, es_am_get_state, ES_LIST(echo, 1))))));
+    EXPECT(returns_like(fd, sys, es_am_get_state, ES_LIST(box, -1), FAILS(es_am_badarg)));
+    EXPECT(returns_like(fd, sys, es_am_get_state, ES_LIST(box, nobody), FAILS(es_am_badarg)));
     EXPECT(returns_like(fd, sys, es_am_get_state, ES_LIST(pid_there()), FAILS(es_am_badarg)));
     EXPECT(
         returns_like(fd, sys, es_am_get_status, ES_LIST(pid), ES_TUPLE(es_am_status, pid, ES_ANY, ES_ANY)));

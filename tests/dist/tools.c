@@ -125,6 +125,34 @@ SHORT_STORY(the_shell_gets_the_usual_items_of_a_process)
     EXPECT(es_list_length(result_of("erlang", "registered", ES_T(ES_NIL))) == es_registered(NULL, 0));
 }
 
+SHORT_STORY(observer_gets_the_label_of_a_process)
+{
+    EXPECT(es_is(result_of("proc_lib", "get_label", ES_LIST(es_self())), es_am_undefined));
+    es_label("a label");
+    EXPECT(is_like(result_of("proc_lib", "get_label", ES_LIST(es_self())), ES_T("a label")));
+    EXPECT(es_is(result_of("proc_lib", "get_label", ES_LIST(dead_pid())), es_am_undefined));
+}
+
+static int64_t all_reductions(void)
+{
+    size_t count;
+    int64_t sum = 0;
+    es_info *all = esi_all_processes(&count);
+    for (size_t i = 0; i < count; i++)
+        sum += all[i].reductions;
+    es_free(all);
+    return sum;
+}
+
+SHORT_STORY(the_reductions_of_the_node_are_those_of_its_processes)
+{
+    int64_t sum = 0;
+    example();
+    const int64_t before = all_reductions();
+    EXPECT(is_like(result_of("erlang", "statistics", ES_LIST(es_am_reductions)), ES_TUPLE(&sum, ES_ANY)));
+    EXPECT(before > 0 && sum >= before && sum <= all_reductions());
+}
+
 SHORT_STORY(a_wrong_argument_is_badarg)
 {
     static const char *const calls[][2] = {{"erlang", "whereis"},
@@ -134,6 +162,7 @@ SHORT_STORY(a_wrong_argument_is_badarg)
                                            {"erlang", "system_info"},
                                            {"code", "ensure_loaded"},
                                            {"proc_lib", "translate_initial_call"},
+                                           {"proc_lib", "get_label"},
                                            {"observer_backend", "procs_info"}};
     for (size_t i = 0; i < sizeof calls / sizeof *calls; i++) {
         es_ref ref;
@@ -361,6 +390,75 @@ SHORT_STORY(the_dashboard_sorts_by_memory_and_by_reductions)
                    ES_TUPLE(ES_LIST(ES_CONS(ES_TUPLE(ES_ANY, busy), ES_ANY)), ES_ANY)));
 }
 
+SHORT_STORY(the_dashboard_gets_the_reductions_since_it_asked_last)
+{
+    const es_atom by = atom_of("reductions_diff"), down = atom_of("desc");
+    const es_pid earlier = es_spawn(works), later = es_spawn_opt(ES_WITH(.name = "Later"), waits);
+    es_term before = es_none(), row = es_nil();
+    settle();
+    EXPECT(is_like(result_of(dashboard, "processes_callback", ES_LIST(nil, by, down, 1, nil)),
+                   ES_TUPLE(ES_LIST(&row), es_processes(NULL, 0), &before)));
+    EXPECT(is_like(value_in(row, "pid"), ES_T(earlier)) &&
+           number_in(row, "reductions_diff") == number_in(row, "reductions"));
+    for (int i = 0; i < 100; i++)
+        es_send(later, hello);
+    settle();
+    EXPECT(is_like(result_of(dashboard, "processes_callback", ES_LIST("works", by, down, 1, before)),
+                   ES_TUPLE(ES_LIST(&row), 1, ES_ANY)) &&
+           number_in(row, "reductions_diff") == 0);
+    EXPECT(is_like(result_of(dashboard, "processes_callback", ES_LIST(nil, by, down, 1, before)),
+                   ES_TUPLE(ES_LIST(&row), ES_ANY, ES_ANY)) &&
+           !es_match(value_in(row, "pid"), earlier));
+    EXPECT(is_like(listed("later", "memory", "asc", 1), ES_TUPLE(ES_LIST(ES_ANY), 1)));
+    EXPECT(is_like(listed("later!", "memory", "asc", 1), ES_TUPLE(ES_NIL, 0)));
+}
+
+static void never_waits(void)
+{
+    for (;;)
+        es_yield();
+}
+
+static es_term applications(es_literal search, const char *direction, int limit)
+{
+    return result_of(dashboard, "applications_info_callback",
+                     ES_LIST(search, es_am_name, atom_of(direction), limit));
+}
+
+SHORT_STORY(the_dashboard_gets_the_applications_and_their_trees)
+{
+    const es_atom name = atom_of("market");
+    const es_literal own = ES_CONS(ES_TUPLE(es_am_name, engset), ES_ANY),
+                     other = ES_CONS(ES_TUPLE(es_am_name, name), ES_ANY);
+    EXPECT(es_application_start("market", ES_START_TEMPORARY, 1000, NULL) == ES_OK);
+    EXPECT(is_like(applications(ES_T(nil), "asc", 9), ES_TUPLE(ES_LIST(own, other), 2)));
+    EXPECT(is_like(applications(ES_T(nil), "desc", 1), ES_TUPLE(ES_LIST(other), 2)));
+    EXPECT(is_like(applications(ES_T("ket"), "asc", 9), ES_TUPLE(ES_LIST(other), 1)));
+    es_term branch = result_of(dashboard, "app_tree_callback", ES_LIST(name));
+    EXPECT(is_like(branch, ES_TUPLE(ES_TUPLE(atom_of("master"), ES_ANY, ES_ANY), ES_ANY)));
+    while (es_match(branch, ES_TUPLE(ES_ANY, ES_LIST(&branch)))) {
+    }
+    EXPECT(is_like(branch,
+                   ES_TUPLE(ES_TUPLE(es_am_worker, es_whereis(atom_of("till")), atom_of("till")), ES_NIL)));
+}
+
+SHORT_STORY(the_dashboard_gets_the_largest_size_of_the_pool_and_the_processes_that_wait)
+{
+    es_term row = es_nil();
+    const int64_t large = INT64_C(1) << 40;
+    EXPECT(is_like(result_of(dashboard, "memory_allocators_callback", ES_LIST(large)),
+                   ES_TUPLE(ES_LIST(&row), large)));
+    EXPECT(number_in(row, "block_size") > 0 &&
+           number_in(row, "block_size") <= number_in(row, "carrier_size"));
+    EXPECT(number_in(row, "carrier_size") < large && number_in(row, "max_carrier_size") == large);
+    EXPECT(is_like(result_of(dashboard, "memory_allocators_callback", ES_LIST(1)),
+                   ES_TUPLE(ES_LIST(&row), ES_ANY)));
+    EXPECT(number_in(row, "max_carrier_size") == number_in(row, "carrier_size"));
+    for (int i = 0; i < 3; i++)
+        es_spawn(never_waits);
+    EXPECT(number_in(result_of(dashboard, "usage_callback", ES_T(ES_NIL)), "total_run_queue") == 3);
+}
+
 SHORT_STORY(the_dashboard_gets_the_usage_and_the_environment)
 {
     char banner[64];
@@ -389,7 +487,7 @@ SHORT_STORY(each_page_for_what_the_node_does_not_have_is_empty)
     EXPECT(es_is(result_of(dashboard, "socket_info_callback", ES_LIST(0, 0)), es_am_error));
     EXPECT(es_is(result_of(dashboard, "port_info_callback", ES_LIST(0, 0)), es_am_error));
     EXPECT(es_is(result_of(dashboard, "process_info_callback", ES_LIST(dead_pid(), ES_NIL)), es_am_error));
-    EXPECT(is_like(result_of(dashboard, "applications_info_callback", ES_LIST(0, 0, 0, 0)),
+    EXPECT(is_like(result_of(dashboard, "applications_info_callback", ES_LIST(nil, es_am_name, nil, 9)),
                    ES_TUPLE(ES_LIST(ES_ANY), 1)));
     EXPECT(es_is_nil(result_of(dashboard, "supervisor_children", ES_LIST(dead_pid()))));
     EXPECT(es_is_nil(result_of("observer_backend", "get_socket_list", ES_T(ES_NIL))));
@@ -405,6 +503,8 @@ int main(void)
         cmocka_unit_test(each_item_of_a_process_is_its_own_field),
         cmocka_unit_test(each_state_has_the_status_that_erlang_knows),
         cmocka_unit_test(the_shell_gets_the_usual_items_of_a_process),
+        cmocka_unit_test(observer_gets_the_label_of_a_process),
+        cmocka_unit_test(the_reductions_of_the_node_are_those_of_its_processes),
         cmocka_unit_test(a_wrong_argument_is_badarg),
         cmocka_unit_test(a_function_is_exported_with_its_module_name_and_arity),
         cmocka_unit_test(the_shell_and_observer_get_the_numbers_of_the_node),
@@ -417,6 +517,9 @@ int main(void)
         cmocka_unit_test(appmon_delivers_each_task_every_two_seconds_until_its_starter_ends),
         cmocka_unit_test(the_dashboard_finds_a_process_by_its_name_or_its_pid),
         cmocka_unit_test(the_dashboard_sorts_by_memory_and_by_reductions),
+        cmocka_unit_test(the_dashboard_gets_the_reductions_since_it_asked_last),
+        cmocka_unit_test(the_dashboard_gets_the_applications_and_their_trees),
+        cmocka_unit_test(the_dashboard_gets_the_largest_size_of_the_pool_and_the_processes_that_wait),
         cmocka_unit_test(the_dashboard_gets_the_usage_and_the_environment),
         cmocka_unit_test(each_page_for_what_the_node_does_not_have_is_empty),
     };

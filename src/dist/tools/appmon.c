@@ -1,9 +1,6 @@
 /* appmon.c - what the applications tab of Erlang's observer asks of a node: the module appmon_info.
  *
- * It shows each application as a tree of processes. Here the parent of a process is the one that has spawned
- * it, so that supervisors stand above their children. The application `engset` has all processes. Source:
- * lib/runtime_tools/src/appmon_info.erl. */
-#include <engset/application.h>
+ * It shows each application as a tree of processes (tree.h). Source: lib/runtime_tools/src/appmon_info.erl. */
 #include <engset/cluster.h>
 #include <engset/link.h>
 #include <engset/match.h>
@@ -13,9 +10,10 @@
 #include <engset/spawn.h>
 #include <stdio.h>
 #include "dist/tools/facts.h"
+#include "dist/tools/tree.h"
 #include "dist/wanted.h"
 
-ES_ATOMS(engset, app_ctrl, app, delivery);
+ES_ATOMS(app_ctrl, app, delivery);
 
 enum { INTERVAL_MS = 2000 };
 
@@ -32,74 +30,42 @@ struct task {
 
 /* ---- the answers ---- */
 
-static void name_of(const es_info *info, char out[96])
+static void build_name(es_builder *b, const struct esi_tree_node *node)
 {
-    if (info->name.w)
-        snprintf(out, 96, "%s", es_atom_text(info->name));
-    else
-        es_print(out, 96, es_lend(info->pid));
-}
-
-static bool is_in(const es_info *info, es_atom application)
-{
-    return es_atom_equal(application, engset) || es_atom_equal(es_application_of(info->pid), application);
-}
-
-static const es_info *find(const es_info *all, size_t count, es_pid pid)
-{
-    for (size_t i = 0; i < count; i++)
-        if (es_pid_equal(all[i].pid, pid))
-            return &all[i];
-    return NULL;
-}
-
-/* Processes whose parent has ended, or is in another application, stand below the oldest one. */
-static const es_info *parent_of(const es_info *all, size_t count, const es_info *info, es_atom application)
-{
-    const es_info *parent = find(all, count, info->parent);
-    return parent && parent != info && is_in(parent, application) ? parent : NULL;
+    char text[96] = "";
+    if (node && !node->info->name.w)
+        es_print(text, sizeof text, es_lend(node->info->pid));
+    esi_build_string(b, node && node->info->name.w ? es_atom_text(node->info->name) : text);
 }
 
 /* {Root, [{Pid, Name}], [{Parent, Child}], []} */
 static void build_tree(es_builder *b, es_atom application)
 {
-    char name[96], above[96];
-    size_t count;
-    es_info *all = esi_all_processes(&count);
-    const es_info *root = NULL;
-    for (size_t i = 0; i < count && !root; i++)
-        if (is_in(&all[i], application) && !parent_of(all, count, &all[i], application))
-            root = &all[i];
+    struct esi_tree tree;
+    esi_tree_init(&tree, application);
     es_build_tuple(b);
-    if (root)
-        name_of(root, name);
-    esi_build_string(b, root ? name : "");
+    build_name(b, tree.root);
     es_build_list(b);
-    for (size_t i = 0; i < count; i++)
-        if (is_in(&all[i], application)) {
-            name_of(&all[i], name);
-            es_build_tuple(b);
-            es_build(b, all[i].pid);
-            esi_build_string(b, name);
-            es_build_end(b);
-        }
+    for (size_t i = 0; i < tree.count; i++) {
+        es_build_tuple(b);
+        es_build(b, tree.nodes[i].info->pid);
+        build_name(b, &tree.nodes[i]);
+        es_build_end(b);
+    }
     es_build_end(b);
     es_build_list(b);
-    for (size_t i = 0; i < count; i++) {
-        if (!is_in(&all[i], application) || &all[i] == root)
+    for (size_t i = 0; i < tree.count; i++) {
+        if (!tree.nodes[i].parent)
             continue;
-        const es_info *parent = parent_of(all, count, &all[i], application);
-        name_of(parent ? parent : root, above);
-        name_of(&all[i], name);
         es_build_tuple(b);
-        esi_build_string(b, above);
-        esi_build_string(b, name);
+        build_name(b, tree.nodes[i].parent);
+        build_name(b, &tree.nodes[i]);
         es_build_end(b);
     }
     es_build_end(b);
     es_build(b, ES_NIL);
     es_build_end(b);
-    es_free(all);
+    esi_tree_fini(&tree);
 }
 
 static void build_application(es_builder *b, es_pid master, es_atom name)
@@ -118,25 +84,12 @@ static void build_application(es_builder *b, es_pid master, es_atom name)
 /* [{Master, Name, {Name, Description, Version}}] */
 static void build_applications(es_builder *b)
 {
-    enum { MOST = 256 };
-    es_atom known[MOST];
-    size_t count, known_count = 0;
-    es_info *all = esi_all_processes(&count);
+    struct esi_running_application all[ESI_APPLICATIONS_MOST];
+    const size_t count = esi_running_applications(all);
     es_build_list(b);
-    if (count > 0)
-        build_application(b, all[0].pid, engset);
-    for (size_t i = 0; i < count && known_count < MOST; i++) {
-        es_atom name = es_application_of(all[i].pid);
-        size_t at = 0;
-        while (at < known_count && !es_atom_equal(known[at], name))
-            at++;
-        if (!name.w || at < known_count)
-            continue;
-        known[known_count++] = name;
-        build_application(b, all[i].group_leader, name);
-    }
+    for (size_t i = 0; i < count; i++)
+        build_application(b, all[i].master, all[i].name);
     es_build_end(b);
-    es_free(all);
 }
 
 static void deliver(const struct task *task)

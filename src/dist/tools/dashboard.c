@@ -1,7 +1,8 @@
 /* dashboard.c - what Phoenix LiveDashboard asks of a node: the functions of its module SystemInfo.
  *
  * LiveDashboard sends that module to a node that does not have it, unless the node says that a dashboard of
- * its own runs. Texts are binaries here, and what is nil in Elixir is the atom nil. Source:
+ * its own runs. Texts are binaries here, and what is nil in Elixir is the atom nil. Where a function has two
+ * arities, the one that is exported first is that of version 0.8, and the other that of 0.2. Source:
  * lib/phoenix/live_dashboard/system_info.ex. */
 #include <engset/cluster.h>
 #include <engset/link.h>
@@ -11,8 +12,10 @@
 #include <engset/supervisor.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <sys/utsname.h>
 #include "dist/tools/facts.h"
+#include "dist/tools/tree.h"
 #include "dist/wanted.h"
 #include "term/atom.h"
 
@@ -22,6 +25,11 @@ ES_ATOMS(system_info, dashboard, os_mon, nil, net_kernel_, pid, name_or_initial_
 ES_ATOMS(atoms, ports, processes, io, uptime, total_run_queue, cpu_run_queue, total, process_, atom_, binary,
          code, ets, other, system_limits, system_usage, environment, banner, elixir_version, phoenix_version,
          dashboard_version, system_architecture, map_);
+ES_ATOMS(app_version, modules, reductions_diff, ancestors, master, pool, block_size, carrier_size,
+         max_carrier_size);
+ES_ATOMS(error_handler, garbage_collection, suspending, current_stacktrace);
+ES_ATOM(is_running, "dashboard_running?");
+ES_ATOM(has_tree, "tree?");
 ES_ATOM(struct_key, "__struct__");
 ES_ATOM(map_set, "Elixir.MapSet");
 
@@ -34,8 +42,10 @@ void esi_dashboard_is_wanted(void)
 static es_term capabilities(es_term arguments)
 {
     (void)arguments;
-    return es_keep(ES_MAP(system_info, nil, dashboard, es_whereis(net_kernel_), os_mon, nil));
+    return es_keep(ES_MAP(system_info, nil, dashboard, es_whereis(net_kernel_), os_mon, nil, is_running, true,
+                          es_am_applications, ES_NIL, modules, ES_NIL, processes, ES_NIL));
 }
+EXPORT(capabilities_callback, 1, capabilities);
 EXPORT(capabilities_callback, 0, capabilities);
 
 /* ---- the node ---- */
@@ -43,12 +53,14 @@ EXPORT(capabilities_callback, 0, capabilities);
 static void build_usage(es_builder *b)
 {
     struct esi_memory used = esi_memory_used();
+    const int64_t runnable = esi_runnable_count();
     es_node_info node;
     es_node_info_get(&node);
-    es_build(b, ES_MAP(atoms, (int64_t)esi_atom_count(), ports, 0, processes, node.processes, io,
-                       ES_TUPLE(0, 0), uptime, esi_uptime_ms(), total_run_queue, 0, cpu_run_queue, 0, memory,
-                       ES_MAP(total, used.total, process_, used.processes, atom_, 0, binary, 0, code, 0, ets,
-                              0, other, used.total - used.processes)));
+    es_build(b,
+             ES_MAP(atoms, (int64_t)esi_atom_count(), ports, 0, processes, node.processes, io, ES_TUPLE(0, 0),
+                    uptime, esi_uptime_ms(), total_run_queue, runnable, cpu_run_queue, runnable, memory,
+                    ES_MAP(total, used.total, process_, used.processes, atom_, 0, binary, 0, code, 0, ets, 0,
+                           other, used.total - used.processes)));
 }
 
 static es_term usage(es_term arguments)
@@ -85,7 +97,7 @@ static void build_environment(es_builder *b, es_term keys)
     es_build_end(b);
 }
 
-/* [Keys] */
+/* [Keys, Application] or [Keys] */
 static es_term info(es_term arguments)
 {
     es_term keys;
@@ -93,7 +105,7 @@ static es_term info(es_term arguments)
     struct utsname system = {0};
     es_node_info node;
     es_node_info_get(&node);
-    if (!es_match(arguments, ES_LIST(&keys)))
+    if (!es_match(arguments, ES_CONS(&keys, ES_ANY)))
         es_exit(es_am_badarg);
     (void)uname(&system); /* without it the text is empty */
     snprintf(text, sizeof text, "Engset %d.%d.%d", ES_VERSION_MAJOR, ES_VERSION_MINOR, ES_VERSION_PATCH);
@@ -101,7 +113,7 @@ static es_term info(es_term arguments)
     es_build_map(b);
     es_build(b, system_info);
     es_build(b, ES_MAP(banner, text, elixir_version, "None", phoenix_version, "None", dashboard_version,
-                       "None", system_architecture, system.machine));
+                       "None", app_version, "None", system_architecture, system.machine));
     es_build(b, system_limits);
     es_build(b, ES_MAP(atoms, esi_atom_limit(), ports, 0, processes, node.process_limit));
     es_build(b, system_usage);
@@ -111,99 +123,174 @@ static es_term info(es_term arguments)
     es_build_end(b);
     return es_builder_finish(b);
 }
+EXPORT(info_callback, 2, info);
 EXPORT(info_callback, 1, info);
+
+/* [Largest] -> {[Allocator], Largest}. Largest is nil, or the highest size that the page has seen. */
+static es_term list_allocators(es_term arguments)
+{
+    const struct esi_allocator now = esi_allocator_now();
+    uint64_t largest = 0;
+    if (!es_match(arguments, ES_LIST(&largest)) || largest < now.size)
+        largest = now.size;
+    return es_keep(ES_TUPLE(
+        ES_LIST(ES_MAP(name, pool, block_size, now.used, carrier_size, now.size, max_carrier_size, largest)),
+        largest));
+}
+EXPORT(memory_allocators_callback, 1, list_allocators);
 
 /* ---- processes ---- */
 
-struct order {
+/* What a page with a table asks for. */
+struct query {
+    es_term search; /* a binary, or nil */
     es_atom by;
     bool is_down;
+    int64_t limit;
+    es_term rest; /* of the arguments */
 };
 
-static int64_t value_of(const es_info *process, es_atom by)
+/* `arguments` is [Search, SortBy, Direction, Limit | _]. */
+static struct query query_of(es_term arguments)
 {
-    return es_atom_equal(by, memory)       ? process->memory_bytes
-           : es_atom_equal(by, reductions) ? process->reductions
-                                           : process->messages;
+    struct query query = {.limit = INT64_MAX};
+    es_term direction, limit;
+    if (!es_match(arguments, ES_CONS(&query.search,
+                                     ES_CONS(&query.by, ES_CONS(&direction, ES_CONS(&limit, &query.rest))))))
+        es_exit(es_am_badarg);
+    query.is_down = es_is(direction, desc_);
+    es_get_int64(limit, &query.limit);
+    return query;
 }
 
-static int compare_processes(const void *a, const void *b, void *order)
+/* Does `text` contain what the user looks for, in capitals or not? */
+static bool query_finds(const struct query *query, const char *text)
 {
-    const struct order *o = order;
-    int64_t x = value_of(a, o->by), y = value_of(b, o->by);
-    return o->is_down ? (x < y) - (x > y) : (x > y) - (x < y);
+    es_bin search;
+    if (!es_get_bin(query->search, &search))
+        return true;
+    for (size_t left = strlen(text); left >= search.size; left--, text++)
+        if (!search.size || strncasecmp(text, (const char *)search.data, search.size) == 0)
+            return true;
+    return false;
 }
 
-static void build_process(es_builder *b, const es_info *process, const char *text)
+struct row {
+    const es_info *process;
+    int64_t new_reductions; /* since the page asked last */
+    int64_t order;          /* the row with the lowest comes first */
+};
+
+/* `before` is #{Pid => Reductions}, or no map. */
+static struct row row_of(const es_info *process, const struct query *query, es_term before)
 {
+    int64_t reductions_before = 0;
+    es_get_int64(es_map_get(before, es_lend(process->pid)), &reductions_before);
+    const int64_t new_reductions = process->reductions - reductions_before;
+    const int64_t value = es_atom_equal(query->by, memory)            ? process->memory_bytes
+                          : es_atom_equal(query->by, reductions)      ? process->reductions
+                          : es_atom_equal(query->by, reductions_diff) ? new_reductions
+                                                                      : process->messages;
+    return (struct row){process, new_reductions, query->is_down ? -value : value};
+}
+
+static int compare_rows(const void *a, const void *b)
+{
+    const int64_t x = ((const struct row *)a)->order, y = ((const struct row *)b)->order;
+    return (x > y) - (x < y);
+}
+
+static void build_row(es_builder *b, const struct row *row, bool has_difference)
+{
+    char text[128];
+    esi_name_process(row->process, text, sizeof text);
     es_build_list(b);
-    es_build(b, ES_TUPLE(pid, process->pid));
+    es_build(b, ES_TUPLE(pid, row->process->pid));
     es_build(b, ES_TUPLE(name_or_initial_call, text));
-    es_build(b, ES_TUPLE(memory, process->memory_bytes));
-    es_build(b, ES_TUPLE(reductions, process->reductions));
-    es_build(b, ES_TUPLE(message_queue_len, process->messages));
+    es_build(b, ES_TUPLE(memory, row->process->memory_bytes));
+    es_build(b, ES_TUPLE(reductions, row->process->reductions));
+    if (has_difference)
+        es_build(b, ES_TUPLE(reductions_diff, row->new_reductions));
+    es_build(b, ES_TUPLE(message_queue_len, row->process->messages));
     es_build_tuple(b);
     es_build(b, current_function);
-    esi_build_function(b, process->function);
+    esi_build_function(b, row->process->function);
     es_build_end(b);
     es_build_end(b);
 }
 
-/* Does the name or the pid contain what the user looks for, in lower case? */
-static bool is_wanted(const es_info *process, const char *text, es_bin search)
+/* Does the name or the pid contain what the user looks for? */
+static bool is_wanted(const es_info *process, const struct query *query)
 {
-    char shown[64];
-    es_print(shown, sizeof shown, es_lend(process->pid));
-    return !search.data || memmem(text, strlen(text), search.data, search.size) ||
-           memmem(shown, strlen(shown), search.data, search.size);
+    char text[128];
+    es_print(text, sizeof text, es_lend(process->pid));
+    if (query_finds(query, text))
+        return true;
+    esi_name_process(process, text, sizeof text);
+    return query_finds(query, text);
 }
 
-/* [Search, SortBy, Direction, Limit] -> {[Process], Count} */
+static void build_reductions(es_builder *b, const struct row *rows, size_t count)
+{
+    es_build_map(b);
+    for (size_t i = 0; i < count; i++) {
+        es_build(b, rows[i].process->pid);
+        es_build(b, rows[i].process->reductions);
+    }
+    es_build_end(b);
+}
+
+/* [Search, SortBy, Direction, Limit, Reductions] -> {[Process], Count, Reductions}, or both without the last.
+ * The page hands back the map of its last call, or nil. */
 static es_term list_processes(es_term arguments)
 {
-    es_term search_term;
-    es_atom direction;
-    struct order order;
-    int64_t limit = INT64_MAX, shown = 0, matching = 0;
-    es_bin search = {0};
-    size_t count;
-    if (!es_match(arguments, ES_LIST(&search_term, &order.by, &direction, &limit)) &&
-        !es_match(arguments, ES_LIST(&search_term, &order.by, &direction, ES_ANY)))
-        es_exit(es_am_badarg);
-    es_get_bin(search_term, &search);
-    es_info *all = esi_all_processes(&count);
-    order.is_down = es_atom_equal(direction, desc_);
-    qsort_r(all, count, sizeof *all, compare_processes, &order);
+    const struct query query = query_of(arguments);
+    es_term before = es_nil();
+    const bool has_difference = es_match(query.rest, ES_LIST(&before));
+    size_t all_count, count = 0;
+    es_info *all = esi_all_processes(&all_count);
+    struct row *rows = es_alloc(all_count * sizeof *rows);
+    for (size_t i = 0; i < all_count; i++)
+        if (is_wanted(&all[i], &query))
+            rows[count++] = row_of(&all[i], &query, before);
+    qsort(rows, count, sizeof *rows, compare_rows);
     es_builder *b = es_builder_new();
     es_build_tuple(b);
     es_build_list(b);
-    for (size_t i = 0; i < count; i++) {
-        char text[128];
-        esi_name_process(&all[i], text, sizeof text);
-        if (!is_wanted(&all[i], text, search))
-            continue;
-        matching++;
-        if (shown < limit) {
-            build_process(b, &all[i], text);
-            shown++;
-        }
-    }
+    for (size_t i = 0; i < count && (int64_t)i < query.limit; i++)
+        build_row(b, &rows[i], has_difference);
     es_build_end(b);
-    es_build(b, matching);
+    es_build(b, count);
+    if (has_difference)
+        build_reductions(b, rows, count);
     es_build_end(b);
+    es_free(rows);
     es_free(all);
     return es_builder_finish(b);
 }
+EXPORT(processes_callback, 5, list_processes);
 EXPORT(processes_callback, 4, list_processes);
 
-/* [Pid, Keys] -> {ok, [{Key, Value}]} | error */
+/* The items that the window of a process shows. */
+static es_term usual_keys(void)
+{
+    return es_keep(ES_LIST(es_am_initial_call, es_am_registered_name, current_function, es_am_status,
+                           message_queue_len, es_am_links, es_am_monitors, es_am_monitored_by,
+                           es_am_trap_exit, error_handler, es_am_priority, es_am_group_leader,
+                           es_am_total_heap_size, es_am_heap_size, es_am_stack_size, reductions,
+                           garbage_collection, suspending, current_stacktrace, ancestors));
+}
+
+/* [Pid] or [Pid, Keys] -> {ok, [{Key, Value}]} | error */
 static es_term process_details(es_term arguments)
 {
     es_pid process;
     es_term keys, key;
     es_info found;
     es_atom atom;
-    if (!es_match(arguments, ES_LIST(&process, &keys)))
+    if (es_match(arguments, ES_LIST(&process)))
+        keys = usual_keys();
+    else if (!es_match(arguments, ES_LIST(&process, &keys)))
         es_exit(es_am_badarg);
     if (!es_process_info(process, &found))
         return es_from_atom(es_am_error);
@@ -224,6 +311,7 @@ static es_term process_details(es_term arguments)
     es_build_end(b);
     return es_builder_finish(b);
 }
+EXPORT(process_info_callback, 1, process_details);
 EXPORT(process_info_callback, 2, process_details);
 
 /* ---- applications ---- */
@@ -235,14 +323,72 @@ static es_term started_set(es_term arguments)
 }
 EXPORT(started_apps_set, 0, started_set);
 
+static int compare_applications(const void *a, const void *b)
+{
+    return strcmp(es_atom_text(((const struct esi_running_application *)a)->name),
+                  es_atom_text(((const struct esi_running_application *)b)->name));
+}
+
+/* [Search, SortBy, Direction, Limit] -> {[Application], Count}. All are started, so their names sort them. */
 static es_term list_applications(es_term arguments)
 {
-    (void)arguments;
-    return es_keep(ES_TUPLE(ES_LIST(ES_LIST(ES_TUPLE(name, engset), ES_TUPLE(description, "all processes"),
-                                            ES_TUPLE(version, "1"), ES_TUPLE(state, started))),
-                            1));
+    const struct query query = query_of(arguments);
+    struct esi_running_application all[ESI_APPLICATIONS_MOST];
+    const size_t all_count = esi_running_applications(all);
+    int64_t count = 0;
+    qsort(all, all_count, sizeof *all, compare_applications);
+    es_builder *b = es_builder_new();
+    es_build_tuple(b);
+    es_build_list(b);
+    for (size_t i = 0; i < all_count; i++) {
+        const es_atom application = all[query.is_down ? all_count - 1 - i : i].name;
+        const char *text = es_atom_equal(application, engset) ? "all processes" : "";
+        if (query_finds(&query, es_atom_text(application)) && count++ < query.limit)
+            es_build(b, ES_LIST(ES_TUPLE(name, application), ES_TUPLE(description, text),
+                                ES_TUPLE(version, "1"), ES_TUPLE(state, started), ES_TUPLE(has_tree, true)));
+    }
+    es_build_end(b);
+    es_build(b, count);
+    es_build_end(b);
+    return es_builder_finish(b);
 }
 EXPORT(applications_info_callback, 4, list_applications);
+
+/* Begins {{Type, Pid, Name}, [Child]}, up to the first child. */
+static void build_branch(es_builder *b, const struct esi_tree_node *node)
+{
+    const es_info *process = node->info;
+    const es_atom type = !node->parent                          ? master
+                         : esi_seems_a_supervisor(process->pid) ? es_am_supervisor
+                                                                : es_am_worker;
+    es_build_tuple(b);
+    es_build(b, ES_TUPLE(type, process->pid, process->name.w ? ES_T(process->name) : ES_NIL));
+    es_build_list(b);
+}
+
+/* [Application] -> Tree | error */
+static es_term application_tree(es_term arguments)
+{
+    es_atom application;
+    struct esi_tree tree;
+    if (!es_match(arguments, ES_LIST(&application)))
+        es_exit(es_am_badarg);
+    esi_tree_init(&tree, application);
+    es_builder *b = es_builder_new();
+    if (!tree.root)
+        es_build(b, es_am_error);
+    for (const struct esi_tree_node *node = tree.root, *next; node; node = next) {
+        build_branch(b, node);
+        for (next = node->first_child; !next && node; node = node->parent) {
+            es_build_end(b);
+            es_build_end(b);
+            next = node->next_sibling;
+        }
+    }
+    esi_tree_fini(&tree);
+    return es_builder_finish(b);
+}
+EXPORT(app_tree_callback, 1, application_tree);
 
 /* [Pid] */
 static es_term children_of(es_term arguments)
@@ -272,5 +418,7 @@ static es_term is_unknown(es_term arguments)
     return es_from_atom(es_am_error);
 }
 EXPORT(ets_info_callback, 1, is_unknown);
+EXPORT(socket_info_callback, 1, is_unknown);
 EXPORT(socket_info_callback, 2, is_unknown);
+EXPORT(port_info_callback, 1, is_unknown);
 EXPORT(port_info_callback, 2, is_unknown);

@@ -10,12 +10,16 @@
 #include "base/uninterrupted.h"
 #include "dist/io/leader.h"
 #include "platform/clock.h"
+#include "proc/node/node.h"
+#include "proc/process/process.h"
+#include "proc/schedule/worker.h"
 
 ES_ATOMS(running, runnable, waiting, suspended, exiting, engset, normal_, high_, low_, max_, priority_);
 ES_ATOMS(registered_name, status, message_queue_len, trap_exit, group_leader, reductions, memory,
          initial_call, current_function, current_stacktrace, priority, links, monitors, monitored_by,
          dictionary, messages, error_handler, total_heap_size, heap_size, stack_size, garbage_collection,
          suspending, binary, parent, label, current_location, message_queue_data, on_heap, backtrace_);
+ES_ATOMS(catchlevel, trace, last_calls, sequential_trace_token);
 ES_ATOMS(total, processes, processes_used, system_, atom_, atom_used, code, ets);
 
 void esi_build_string(es_builder *b, const char *text)
@@ -93,9 +97,14 @@ static bool build_number(es_builder *b, const es_info *info, es_atom key)
     const struct {
         const es_atom *key;
         int64_t value;
-    } numbers[] = {{&message_queue_len, info->messages}, {&reductions, info->reductions},
-                   {&memory, info->memory_bytes},        {&total_heap_size, info->memory_bytes / 8},
-                   {&heap_size, info->memory_bytes / 8}, {&stack_size, 0}};
+    } numbers[] = {{&message_queue_len, info->messages},
+                   {&reductions, info->reductions},
+                   {&memory, info->memory_bytes},
+                   {&total_heap_size, info->memory_bytes / 8},
+                   {&heap_size, info->memory_bytes / 8},
+                   {&stack_size, 0},
+                   {&catchlevel, 0},
+                   {&trace, 0}};
     for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
         if (es_atom_equal(*numbers[i].key, key)) {
             es_build(b, numbers[i].value);
@@ -107,8 +116,9 @@ static bool build_number(es_builder *b, const es_info *info, es_atom key)
 /* Lists that this node does not publish are empty. */
 static bool is_empty_list(es_atom key)
 {
-    const es_atom keys[] = {links,      monitors,           monitored_by, dictionary,        messages,
-                            suspending, garbage_collection, binary,       current_stacktrace};
+    const es_atom keys[] = {
+        links,      monitors,           monitored_by, dictionary,         messages,
+        suspending, garbage_collection, binary,       current_stacktrace, sequential_trace_token};
     for (size_t i = 0; i < sizeof keys / sizeof *keys; i++)
         if (es_atom_equal(keys[i], key))
             return true;
@@ -141,6 +151,8 @@ bool esi_build_item(es_builder *b, const es_info *info, es_atom key)
         es_build(b, on_heap);
     else if (es_atom_equal(key, backtrace_))
         es_build(b, "");
+    else if (es_atom_equal(key, last_calls))
+        es_build(b, false);
     else if (es_atom_equal(key, error_handler))
         es_build(b, es_am_undefined);
     else if (es_atom_equal(key, initial_call) || es_atom_equal(key, current_function))
@@ -148,6 +160,20 @@ bool esi_build_item(es_builder *b, const es_info *info, es_atom key)
     else
         return false;
     return true;
+}
+
+/* The process may write the field now. Its control block is always readable. */
+__attribute__((noinline, no_sanitize("thread"))) bool esi_seems_a_behaviour(es_pid pid)
+{
+    const volatile struct esi_process *p = esi_process_slot(pid.id);
+    return p && p->has_behaviour;
+}
+
+bool esi_seems_a_supervisor(es_pid pid)
+{
+    struct esi_process *p = esi_process_slot(pid.id);
+    /* relaxed: the flag is only shown. */
+    return p && (atomic_load_explicit(&p->flags, memory_order_relaxed) & ESI_FLAG_DECIDES);
 }
 
 es_info *esi_all_processes(size_t *count)
@@ -166,6 +192,15 @@ es_info *esi_all_processes(size_t *count)
 
 /* ---- the node ---- */
 
+int64_t esi_runnable_count(void)
+{
+    int64_t count = 0;
+    for (int i = 0; i < esi_node.scheduler_count; i++)
+        /* relaxed: the number is only shown. */
+        count += atomic_load_explicit(&esi_node.schedulers[i].runq.length, memory_order_relaxed);
+    return count;
+}
+
 struct esi_memory esi_memory_used(void)
 {
     struct esi_memory used = {0};
@@ -181,6 +216,16 @@ struct esi_memory esi_memory_used(void)
         used.processes += all[i].memory_bytes;
     es_free(all);
     return used;
+}
+
+struct esi_allocator esi_allocator_now(void)
+{
+    const uint32_t before = esi_uninterrupted_begin();
+    const struct esi_pool_stats now = esi_pool_stats(&esi_node.pool);
+    esi_uninterrupted_end(before);
+    /* Large blocks come from malloc(), and are not mapped by the pool. */
+    return (struct esi_allocator){now.used_bytes,
+                                  now.mapped_bytes > now.used_bytes ? now.mapped_bytes : now.used_bytes};
 }
 
 void esi_build_memory(es_builder *b)

@@ -18,14 +18,28 @@ void esi_build_function(es_builder *b, const void *function);
 /* Writes the name of a process, or else of its function, to `out`. */
 void esi_name_process(const es_info *info, char *out, size_t size);
 
+/* Is the process, of this node, one of any behaviour, and is it a supervisor? Hints. */
+bool esi_seems_a_behaviour(es_pid pid);
+bool esi_seems_a_supervisor(es_pid pid);
+
 /* Returns the existing processes, and writes how many they are. The caller frees them. */
 es_info *esi_all_processes(size_t *count);
+
+/* The number of processes that wait for a scheduler. */
+int64_t esi_runnable_count(void);
 
 /* Bytes of memory. */
 struct esi_memory {
     int64_t total, processes;
 };
 struct esi_memory esi_memory_used(void);
+
+/* Bytes of the pool of messages, which the tools show as the only allocator. `size` is above 0, and at least
+ * `used`. */
+struct esi_allocator {
+    uint64_t used, size;
+};
+struct esi_allocator esi_allocator_now(void);
 
 /* Adds [{total, Bytes}, ...] as memory/0 does. */
 void esi_build_memory(es_builder *b);

@@ -6,7 +6,7 @@
 #include "dist/wanted.h"
 #include "proc/call/call.h"
 
-ES_ATOMS(statistics, get_childspec, notsup);
+ES_ATOMS(statistics, get_childspec, notsup, sys, gen_server);
 
 enum { SYS_MS = 5000 }; /* as in OTP */
 
@@ -35,32 +35,38 @@ static int64_t timeout_of(es_term rest)
     return timeout_ms;
 }
 
-/* Returns the answer. Without one the caller ends with `timeout`, or with the reason of the process. */
-static es_term inspect(es_atom label, es_term to, es_literal request, int64_t timeout_ms)
+/* Returns the answer. Without one the caller ends with {Reason, Call}, as in OTP. Reason is `timeout`, or that
+ * of the process. */
+static es_term inspect(es_atom label, es_term to, es_literal request, int64_t timeout_ms, es_literal call)
 {
     es_term answer = es_none();
     es_err error = esi_try_call_as(es_from_atom(label), to, es_lend(request), timeout_ms, &answer);
     if (error == ES_ECLOSED)
-        es_exit(answer);
+        es_exit(ES_TUPLE(answer, call));
     if (error != ES_OK)
-        es_exit(error == ES_ETIMEOUT ? es_am_timeout : es_am_system_limit);
+        es_exit(ES_TUPLE(error == ES_ETIMEOUT ? es_am_timeout : es_am_system_limit, call));
     return answer;
 }
 
 /* ---- sys ---- */
 
+/* `function` of the module sys has the name of its request. */
+static es_term ask_system(es_term arguments, es_atom function)
+{
+    es_term rest = arguments, to = take_process(&rest);
+    return inspect(es_am_system, to, ES_T(function), timeout_of(rest), ES_TUPLE(sys, function, arguments));
+}
+
 static es_term state_of(es_term arguments)
 {
-    es_term to = take_process(&arguments);
-    return inspect(es_am_system, to, ES_T(es_am_get_state), timeout_of(arguments));
+    return ask_system(arguments, es_am_get_state);
 }
 ES_EXPORT(sys, get_state, 1, state_of);
 ES_EXPORT(sys, get_state, 2, state_of);
 
 static es_term status_of(es_term arguments)
 {
-    es_term to = take_process(&arguments);
-    return inspect(es_am_system, to, ES_T(es_am_get_status), timeout_of(arguments));
+    return ask_system(arguments, es_am_get_status);
 }
 ES_EXPORT(sys, get_status, 1, status_of);
 ES_EXPORT(sys, get_status, 2, status_of);
@@ -68,10 +74,11 @@ ES_EXPORT(sys, get_status, 2, status_of);
 /* [Process, get] or [Process, get, Timeout]. Another flag would change the process. */
 static es_term debug_data_of(es_term arguments, es_atom what)
 {
-    es_term to = take_process(&arguments), rest;
-    if (!es_match(arguments, ES_CONS(es_am_get, &rest)))
+    es_term rest = arguments, to = take_process(&rest);
+    if (!es_match(rest, ES_CONS(es_am_get, &rest)))
         es_exit(notsup);
-    return inspect(es_am_system, to, ES_TUPLE(es_am_debug, ES_TUPLE(what, es_am_get)), timeout_of(rest));
+    return inspect(es_am_system, to, ES_TUPLE(es_am_debug, ES_TUPLE(what, es_am_get)), timeout_of(rest),
+                   ES_TUPLE(sys, what, arguments));
 }
 
 static es_term log_of(es_term arguments)
@@ -90,15 +97,21 @@ ES_EXPORT(sys, statistics, 3, statistics_of);
 
 /* ---- supervisor ---- */
 
+static es_term ask_supervisor(es_term to, es_literal request)
+{
+    return inspect(es_am_gen_call, to, request, ES_INFINITY,
+                   ES_TUPLE(gen_server, es_am_call, ES_LIST(to, request, es_am_infinity)));
+}
+
 static es_term children_of(es_term arguments)
 {
-    return inspect(es_am_gen_call, take_process(&arguments), ES_T(es_am_which_children), ES_INFINITY);
+    return ask_supervisor(take_process(&arguments), ES_T(es_am_which_children));
 }
 ES_EXPORT(supervisor, which_children, 1, children_of);
 
 static es_term counts_of(es_term arguments)
 {
-    return inspect(es_am_gen_call, take_process(&arguments), ES_T(es_am_count_children), ES_INFINITY);
+    return ask_supervisor(take_process(&arguments), ES_T(es_am_count_children));
 }
 ES_EXPORT(supervisor, count_children, 1, counts_of);
 
@@ -107,6 +120,6 @@ static es_term specification_of(es_term arguments)
     es_term to = take_process(&arguments), id;
     if (!es_match(arguments, ES_LIST(&id)))
         es_exit(es_am_badarg);
-    return inspect(es_am_gen_call, to, ES_TUPLE(get_childspec, id), ES_INFINITY);
+    return ask_supervisor(to, ES_TUPLE(get_childspec, id));
 }
 ES_EXPORT(supervisor, get_childspec, 2, specification_of);

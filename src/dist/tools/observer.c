@@ -18,6 +18,7 @@
 
 ES_ATOMS(procs_info, etop_proc_info, etop_info, stats, input, output, total, processes, ets, atom_, code,
          binary, kernel_poll, smp_support, threads, alloc_info);
+ES_ATOMS(pool, instance, mbcs, blocks, carriers_size);
 
 enum { AT_ONCE = 10000 /* how many processes one message tells of */ };
 
@@ -160,7 +161,7 @@ static void build_numbers(es_builder *b)
         const char *key;
         int64_t value;
     } numbers[] = {{"uptime", esi_uptime_ms()},
-                   {"run_queue", 0},
+                   {"run_queue", esi_runnable_count()},
                    {"io_input", 0},
                    {"io_output", 0},
                    {"logical_processors", node.schedulers},
@@ -188,6 +189,17 @@ static void build_numbers(es_builder *b)
     }
 }
 
+/* As erlang:system_info({allocator_sizes, _}). observer divides by the size. */
+static void build_allocators(es_builder *b)
+{
+    const struct esi_allocator now = esi_allocator_now();
+    const es_literal used =
+        ES_TUPLE(blocks, ES_LIST(ES_TUPLE(pool, ES_LIST(ES_TUPLE(es_am_size, now.used)))));
+    const es_literal sizes = ES_LIST(used, ES_TUPLE(carriers_size, now.size, now.size, now.size));
+    const es_literal instances = ES_LIST(ES_TUPLE(instance, 0, ES_LIST(ES_TUPLE(mbcs, sizes))));
+    es_build(b, ES_TUPLE(alloc_info, ES_LIST(ES_TUPLE(pool, instances))));
+}
+
 static es_term sys_info(es_term arguments)
 {
     es_builder *b = es_builder_new(), *memory = es_builder_new();
@@ -201,7 +213,7 @@ static es_term sys_info(es_term arguments)
     es_build(b, ES_TUPLE(kernel_poll, true));
     es_build(b, ES_TUPLE(smp_support, true));
     es_build(b, ES_TUPLE(threads, true));
-    es_build(b, ES_TUPLE(alloc_info, ES_NIL));
+    build_allocators(b);
     for (es_term rest = used; es_get_cons(rest, &item, &rest);)
         es_build(b, item);
     es_build_end(b);
@@ -211,6 +223,21 @@ static es_term sys_info(es_term arguments)
 ES_EXPORT(observer_backend, sys_info, 0, sys_info);
 
 /* ---- load charts ---- */
+
+/* The chart of the schedulers has one line, their mean: the processor time of the OS process, divided by
+ * their number. observer divides by the growth of the last element. */
+static void send_stats(es_pid parent)
+{
+    es_node_info node;
+    es_builder *b = es_builder_new();
+    es_node_info_get(&node);
+    esi_build_memory(b);
+    es_term memory = es_builder_finish(b);
+    const int64_t active_ns = (int64_t)clock() * (1000000000 / CLOCKS_PER_SEC) / node.schedulers;
+    es_send(parent, ES_TUPLE(stats, 1, ES_LIST(ES_TUPLE(1, active_ns, es_now_ns())),
+                             ES_TUPLE(ES_TUPLE(input, 0), ES_TUPLE(output, 0)), memory));
+    es_drop(memory);
+}
 
 /* [Parent, IntervalMs]: tells until it gets any message. */
 static es_term fetch_stats(es_term arguments)
@@ -226,14 +253,8 @@ static es_term fetch_stats(es_term arguments)
         es_receive {
             es_case(ES_ANY)
                 goes_on = false;
-            es_after(interval_ms) {
-                es_builder *b = es_builder_new();
-                esi_build_memory(b);
-                es_term memory = es_builder_finish(b);
-                es_send(parent, ES_TUPLE(stats, 1, ES_LIST(ES_TUPLE(1, 0, 1)),
-                                         ES_TUPLE(ES_TUPLE(input, 0), ES_TUPLE(output, 0)), memory));
-                es_drop(memory);
-            }
+            es_after(interval_ms)
+                send_stats(parent);
         }
     return es_none();
 }
@@ -250,3 +271,5 @@ ES_EXPORT(observer_backend, get_port_list, 0, nothing);
 ES_EXPORT(observer_backend, get_socket_list, 0, nothing);
 ES_EXPORT(observer_backend, socket_info, 0, nothing);
 ES_EXPORT(observer_backend, get_table_list, 2, nothing);
+/* The window of a process asks the module of its function for attributes and exports. */
+ES_EXPORT(engset, module_info, 1, nothing);
