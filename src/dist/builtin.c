@@ -14,6 +14,7 @@
 #include "dist/quota.h"
 #include "dist/route.h"
 #include "dist/tools/facts.h"
+#include "dist/tools/tree.h"
 #include "dist/wanted.h"
 #include "term/atom.h"
 
@@ -22,6 +23,7 @@ ES_ATOMS(registered_name, initial_call, status, message_queue_len, links, trap_e
          schedulers, version_, engset, this_, known, preloaded, not_refused, admit_node);
 ES_ATOMS(current_function, dictionary, error_handler, priority_, total_heap_size, heap_size, stack_size,
          garbage_collection, suspending, wordsize, proc_lib, init_p);
+ES_ATOM(process_label, "$process_label");
 
 void esi_builtin_is_wanted(void)
 {
@@ -117,7 +119,11 @@ static void build_pair(es_builder *b, const es_info *info, es_term key)
     es_atom atom;
     es_build_tuple(b);
     es_build(b, key);
-    if (!es_get_atom(key, &atom) || !esi_build_item(b, info, atom))
+    if (es_match(key, ES_TUPLE(dictionary, process_label)) && info->label[0])
+        es_build(b, info->label);
+    else if (es_match(key, ES_TUPLE(dictionary, ES_ANY)))
+        es_build(b, es_am_undefined);
+    else if (!es_get_atom(key, &atom) || !esi_build_item(b, info, atom))
         es_exit(es_am_badarg);
     es_build_end(b);
 }
@@ -145,7 +151,7 @@ static es_term info_of_process(es_term arguments)
     if (es_is(key, registered_name) && !info.name.w)
         return es_nil();
     es_builder *b = es_builder_new();
-    if (es_is_atom(key)) {
+    if (es_is_atom(key) || es_is_tuple(key)) {
         build_pair(b, &info, key);
         return es_builder_finish(b);
     }
@@ -317,14 +323,18 @@ ES_EXPORT(erlang, function_exported, 3, function_exported);
 
 static es_term applications(es_term arguments)
 {
+    struct esi_running_application all[ESI_APPLICATIONS_MOST];
+    const size_t count = esi_running_applications(all);
     es_builder *b = es_builder_new();
     (void)arguments;
     es_build_list(b);
-    es_build_tuple(b);
-    es_build(b, engset);
-    esi_build_string(b, "all processes");
-    esi_build_string(b, "1");
-    es_build_end(b);
+    for (size_t i = 0; i < count; i++) {
+        es_build_tuple(b);
+        es_build(b, all[i].name);
+        esi_build_string(b, es_atom_equal(all[i].name, engset) ? "all processes" : "");
+        esi_build_string(b, "1");
+        es_build_end(b);
+    }
     es_build_end(b);
     return es_builder_finish(b);
 }

@@ -63,6 +63,7 @@ module_sources = files(
   'tools/inspect.c',
   'tools/observer.c',
   'tools/statistics.c',
+  'tools/tracing.c',
   'tools/tree.c',
   'watch.c',
   'write.c',

@@ -370,9 +370,10 @@ static void net_kernel(es_term unused)
 
 /* ---- the public functions ---- */
 
-static void (*const wanted[])(void) __attribute__((used)) = {
-    esi_carry_is_wanted,     esi_builtin_is_wanted,  esi_observer_is_wanted, esi_appmon_is_wanted,
-    esi_dashboard_is_wanted, esi_isolated_is_wanted, esi_inspect_is_wanted,  esi_statistics_is_wanted};
+static void (*const wanted[])(void)
+    __attribute__((used)) = {esi_carry_is_wanted,    esi_builtin_is_wanted, esi_observer_is_wanted,
+                             esi_appmon_is_wanted,   esi_tracing_is_wanted, esi_dashboard_is_wanted,
+                             esi_isolated_is_wanted, esi_inspect_is_wanted, esi_statistics_is_wanted};
 
 es_err esi_join_encrypted(const char *name, const es_join_options *options, esi_encrypt encrypt)
 {

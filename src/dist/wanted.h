@@ -11,6 +11,7 @@ void esi_statistics_is_wanted(void);
 void esi_observer_is_wanted(void);
 void esi_appmon_is_wanted(void);
 void esi_dashboard_is_wanted(void);
+void esi_tracing_is_wanted(void);
 void esi_isolated_is_wanted(void);
 
 #endif

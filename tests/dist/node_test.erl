@@ -57,6 +57,7 @@ usual() ->
      {what_the_shell_asks, "", fun what_the_shell_asks/1},
      {what_observer_asks, "DST-30", fun what_observer_asks/1},
      {what_etop_asks, "", fun what_etop_asks/1},
+     {etop_gets_a_trace_port_without_events, "", fun etop_gets_a_trace_port_without_events/1},
      {what_appmon_asks, "", fun what_appmon_asks/1},
      {what_live_dashboard_asks, "", fun what_live_dashboard_asks/1},
      {what_live_dashboard_0_2_asks, "", fun what_live_dashboard_0_2_asks/1}].
@@ -363,6 +364,7 @@ what_observer_asks(N) ->
              total_heap_size, messages, current_stacktrace],
     Found = rpc:call(N, erlang, process_info, [Pid, Items]),
     Items = [K || {K, _} <- Found],
+    [{{dictionary, '$initial_call'}, undefined}] = rpc:call(N, erlang, process_info, [Pid, [{dictionary, '$initial_call'}]]),
     8 = rpc:call(N, erlang, system_info, [wordsize]),
     {engset, _, 1} = rpc:call(N, proc_lib, translate_initial_call, [Pid]),
     undefined = rpc:call(N, proc_lib, get_label, [Pid]), % since OTP 27
@@ -373,10 +375,25 @@ what_observer_asks(N) ->
 what_etop_asks(N) ->
     {ok, _} = rpc:call(N, observer_backend, vsn, []),
     Pid = spawn_link(N, observer_backend, etop_collect, [self()]),
-    receive {Pid, {etop_info, {_, _, _}, Count, _, _, _, _, Memory, Processes}} -> ok
+    receive {Pid, {etop_info, {_, _, _}, Count, _, [{1, _, _}], _, _, Memory, Processes}} -> ok
     after ?SHORT -> Count = Memory = Processes = exit(no_answer) end,
     Count = length(Processes),
     true = proplists:get_value(total, Memory) > 0.
+
+%% As etop_tr:setup_tracer/1 and reader/1.
+etop_gets_a_trace_port_without_events(N) ->
+    {ok, Free} = gen_tcp:listen(0, [{ip, loopback}]),
+    {ok, Port} = inet:port(Free),
+    ok = gen_tcp:close(Free),
+    Host = "127.0.0.1" = rpc:call(N, net_adm, localhost, []),
+    {ok, N} = dbg:tracer(N, port, dbg:trace_port(ip, {Port, 5000})),
+    {ok, [{matched, N, 0, {error, notsup}}]} = dbg:p(all, [running, timestamp]),
+    {ok, Socket} = gen_tcp:connect(Host, Port, [{active, false}]),
+    {error, timeout} = gen_tcp:recv(Socket, 5, 100),
+    dbg:stop(),
+    {error, closed} = gen_tcp:recv(Socket, 5, ?SHORT),
+    {error, econnrefused} = gen_tcp:connect(Host, Port, []),
+    [] = rpc:call(N, code, all_loaded, []).
 
 what_appmon_asks(N) ->
     {ok, Pid} = rpc:call(N, appmon_info, start_link2, [self(), self(), []]),

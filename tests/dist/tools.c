@@ -95,6 +95,7 @@ SHORT_STORY(each_item_of_a_process_is_its_own_field)
     for (size_t i = 0; i < sizeof empty / sizeof *empty; i++)
         EXPECT(es_is_nil(item_of(&info, empty[i])));
     EXPECT(is_like(item_of(&info, "parent"), ES_T(info.parent)));
+    EXPECT(es_is(item_of(&(es_info){0}, "parent"), es_am_undefined));
     EXPECT(is_like(item_of(&info, "group_leader"), ES_T(info.group_leader)));
     EXPECT(is_like(item_of(&info, "label"), ES_T("a label")) &&
            es_is(item_of(&info, "trap_exit"), es_am_true));
@@ -130,6 +131,8 @@ SHORT_STORY(observer_gets_the_label_of_a_process)
     EXPECT(es_is(result_of("proc_lib", "get_label", ES_LIST(es_self())), es_am_undefined));
     es_label("a label");
     EXPECT(is_like(result_of("proc_lib", "get_label", ES_LIST(es_self())), ES_T("a label")));
+    const es_literal key = ES_TUPLE(atom_of("dictionary"), atom_of("$process_label"));
+    EXPECT(is_like(result_of("erlang", "process_info", ES_LIST(es_self(), key)), ES_TUPLE(key, "a label")));
     EXPECT(es_is(result_of("proc_lib", "get_label", ES_LIST(dead_pid())), es_am_undefined));
 }
 
@@ -333,16 +336,29 @@ SHORT_STORY(appmon_gets_each_application_once_and_only_its_processes)
            !has(links, ES_TUPLE(ES_ANY, es_tuple_get(tree, 0))));
 }
 
-SHORT_STORY(appmon_delivers_each_task_every_two_seconds_until_its_starter_ends)
+SHORT_STORY(appmon_gets_names_as_characters_and_ends_at_a_normal_exit_signal)
+{
+    const es_pid monitor = start_appmon(es_self()), pid = es_spawn_opt(ES_WITH(.name = "\u20ac1"), waits);
+    EXPECT(has(es_tuple_get(delivered(monitor, app, engset), 1), ES_TUPLE(pid, ES_LIST(0x20ac, '1'))));
+    es_send_exit(monitor, es_am_normal);
+    settle();
+    EXPECT(!es_is_alive(monitor));
+}
+
+SHORT_STORY(appmon_delivers_each_change_within_two_seconds_until_its_starter_ends)
 {
     const es_pid starter = es_spawn(waits), monitor = start_appmon(starter);
+    delivered(monitor, app_ctrl, shop); /* first: it starts the controller of applications */
     delivered(monitor, app, engset);
     delivered(monitor, app, engset);
     delivered(monitor, app, shop);
-    delivered(monitor, app_ctrl, shop);
     es_send(monitor, ES_TUPLE(es_am_gen_cast, ES_TUPLE(es_self(), app, shop, false, ES_NIL)));
-    EXPECT(!got_within(ES_ANY, 1990) && got_within(ES_TUPLE(delivery, monitor, app, engset, ES_ANY), 20));
-    EXPECT(got_within(ES_TUPLE(delivery, monitor, app_ctrl, shop, ES_ANY), 20) && is_quiet());
+    EXPECT(!got_within(ES_ANY, 2010));
+    es_spawn(waits);
+    EXPECT(!got_within(ES_ANY, 1980) && got_within(ES_TUPLE(delivery, monitor, app, engset, ES_ANY), 20));
+    EXPECT(is_quiet() && es_application_start("market", ES_START_TEMPORARY, 1000, NULL) == ES_OK);
+    EXPECT(got_within(ES_TUPLE(delivery, monitor, app_ctrl, shop, ES_ANY), 2010));
+    EXPECT(es_list_length(result_of("application", "which_applications", ES_T(ES_NIL))) == 2);
     es_send_exit(starter, es_am_kill);
     settle();
     EXPECT(!es_is_alive(monitor));
@@ -514,7 +530,8 @@ int main(void)
         cmocka_unit_test(observer_and_etop_get_a_record_for_each_process),
         cmocka_unit_test(load_charts_come_in_their_interval_until_a_message_or_the_end_of_their_window),
         cmocka_unit_test(appmon_gets_each_application_once_and_only_its_processes),
-        cmocka_unit_test(appmon_delivers_each_task_every_two_seconds_until_its_starter_ends),
+        cmocka_unit_test(appmon_gets_names_as_characters_and_ends_at_a_normal_exit_signal),
+        cmocka_unit_test(appmon_delivers_each_change_within_two_seconds_until_its_starter_ends),
         cmocka_unit_test(the_dashboard_finds_a_process_by_its_name_or_its_pid),
         cmocka_unit_test(the_dashboard_sorts_by_memory_and_by_reductions),
         cmocka_unit_test(the_dashboard_gets_the_reductions_since_it_asked_last),

@@ -5,6 +5,7 @@
 #include <engset/link.h>
 #include <engset/match.h>
 #include <engset/memory.h>
+#include <engset/process.h>
 #include <engset/receive.h>
 #include <engset/send.h>
 #include <engset/spawn.h>
@@ -26,6 +27,7 @@ struct task {
     struct task *next;
     es_pid client;
     es_atom what, about;
+    es_term delivered; /* the last result; none: there was none */
 };
 
 /* ---- the answers ---- */
@@ -92,7 +94,8 @@ static void build_applications(es_builder *b)
     es_build_end(b);
 }
 
-static void deliver(const struct task *task)
+/* Each delivery makes observer forget the process that the user has selected, so only a change is sent. */
+static void deliver_if_changed(struct task *task)
 {
     es_builder *b = es_builder_new();
     if (es_atom_equal(task->what, app))
@@ -100,8 +103,10 @@ static void deliver(const struct task *task)
     else
         build_applications(b);
     es_term result = es_builder_finish(b);
-    es_send(task->client, ES_TUPLE(delivery, es_self(), task->what, task->about, result));
-    es_drop(result);
+    if (es_is_none(task->delivered) || !es_equal(result, task->delivered))
+        es_send(task->client, ES_TUPLE(delivery, es_self(), task->what, task->about, result));
+    es_drop(task->delivered);
+    task->delivered = result;
 }
 
 /* ---- the process that answers ---- */
@@ -113,6 +118,10 @@ static void set_task(struct task **tasks, struct task wanted, bool is_on)
              es_atom_equal((*tasks)->about, wanted.about)))
         tasks = &(*tasks)->next;
     struct task *task = *tasks;
+    if (task) {
+        es_drop(task->delivered);
+        task->delivered = es_none();
+    }
     if (task && !is_on) {
         *tasks = task->next;
         es_free(task);
@@ -122,10 +131,10 @@ static void set_task(struct task **tasks, struct task wanted, bool is_on)
         *tasks = task;
     }
     if (is_on)
-        deliver(task);
+        deliver_if_changed(task);
 }
 
-/* Ends with the client that has started it. */
+/* Ends with the client that has started it, or at an exit signal: observer sends one with the reason normal. */
 static void monitor_main(es_term starter)
 {
     struct task *tasks = NULL, wanted = {0};
@@ -134,6 +143,7 @@ static void monitor_main(es_term starter)
     if (!es_get_pid(starter, &pid))
         return;
     es_ref ref = es_monitor(pid);
+    es_trap_exit(true);
     for (;;)
         es_receive {
             es_case(ES_TUPLE(es_am_gen_cast,
@@ -141,11 +151,13 @@ static void monitor_main(es_term starter)
                 set_task(&tasks, wanted, is_on);
             es_case(ES_TUPLE(es_am_DOWN, ref, ES_ANY, ES_ANY, ES_ANY))
                 return;
+            es_case(ES_TUPLE(es_am_EXIT, ES_ANY, ES_ANY))
+                return;
             es_case(ES_ANY) {
             }
             es_after(tasks ? INTERVAL_MS : ES_INFINITY)
-                for (const struct task *task = tasks; task; task = task->next)
-                    deliver(task);
+                for (struct task *task = tasks; task; task = task->next)
+                    deliver_if_changed(task);
         }
 }
 

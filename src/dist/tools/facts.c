@@ -8,6 +8,7 @@
 #include <unistd.h>
 #include "backtrace/symbol.h"
 #include "base/uninterrupted.h"
+#include "base/utf8.h"
 #include "dist/io/leader.h"
 #include "platform/clock.h"
 #include "proc/node/node.h"
@@ -25,8 +26,12 @@ ES_ATOMS(total, processes, processes_used, system_, atom_, atom_used, code, ets)
 void esi_build_string(es_builder *b, const char *text)
 {
     es_build_list(b);
-    for (; *text; text++)
-        es_build(b, (int)(unsigned char)*text);
+    for (const char *end = text + strlen(text); text < end;) {
+        uint32_t character = (unsigned char)*text; /* stays if the byte is no UTF-8 */
+        const unsigned size = esi_utf8_decode(text, (size_t)(end - text), &character);
+        es_build(b, character);
+        text += size ? size : 1;
+    }
     es_build_end(b);
 }
 
@@ -140,7 +145,7 @@ bool esi_build_item(es_builder *b, const es_info *info, es_atom key)
     else if (es_atom_equal(key, group_leader))
         es_build(b, leader_of(info));
     else if (es_atom_equal(key, parent))
-        es_build(b, info->parent);
+        es_build(b, es_pid_is_none(info->parent) ? ES_T(es_am_undefined) : ES_T(info->parent));
     else if (es_atom_equal(key, label))
         es_build(b, info->label);
     else if (es_atom_equal(key, priority))

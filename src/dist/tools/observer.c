@@ -93,6 +93,16 @@ static es_term tell_processes(es_term arguments)
 }
 ES_EXPORT(observer_backend, procs_info, 1, tell_processes);
 
+/* [{Scheduler, Active, Total}] with one element, the mean: the processor time of the OS process, divided by the
+ * number of schedulers. The tools divide by the growth of Total. */
+static void build_scheduler_times(es_builder *b)
+{
+    es_node_info node;
+    es_node_info_get(&node);
+    const int64_t active_ns = (int64_t)clock() * (1000000000 / CLOCKS_PER_SEC) / node.schedulers;
+    es_build(b, ES_LIST(ES_TUPLE(1, active_ns, es_now_ns())));
+}
+
 /* {etop_info, Now, Count, WallClock, RunTime, RunQueue, Areas, Memory, Processes} */
 static es_term collect(es_term arguments)
 {
@@ -108,8 +118,8 @@ static es_term collect(es_term arguments)
     es_build(b, ES_TUPLE((int64_t)now.tv_sec / 1000000, (int64_t)now.tv_sec % 1000000, now.tv_nsec / 1000));
     es_build(b, count);
     es_build(b, ES_TUPLE(esi_uptime_ms(), 0));
-    es_build(b, es_am_undefined);
-    es_build(b, 0);
+    build_scheduler_times(b);
+    es_build(b, esi_runnable_count());
     es_build(b, ES_NIL);
     es_build(b, ES_LIST(ES_TUPLE(total, used.total), ES_TUPLE(processes, used.processes), ES_TUPLE(ets, 0),
                         ES_TUPLE(atom_, 0), ES_TUPLE(code, 0), ES_TUPLE(binary, 0)));
@@ -176,7 +186,7 @@ static void build_numbers(es_builder *b)
                    {"process_count", node.processes},
                    {"process_limit", node.process_limit},
                    {"atom_count", esi_atom_count()},
-                   {"atom_limit", 1 << 20},
+                   {"atom_limit", esi_atom_limit()},
                    {"port_count", 0},
                    {"port_limit", 1},
                    {"ets_count", 0},
@@ -224,19 +234,19 @@ ES_EXPORT(observer_backend, sys_info, 0, sys_info);
 
 /* ---- load charts ---- */
 
-/* The chart of the schedulers has one line, their mean: the processor time of the OS process, divided by
- * their number. observer divides by the growth of the last element. */
 static void send_stats(es_pid parent)
 {
-    es_node_info node;
     es_builder *b = es_builder_new();
-    es_node_info_get(&node);
+    es_build_tuple(b);
+    es_build(b, stats);
+    es_build(b, 1);
+    build_scheduler_times(b);
+    es_build(b, ES_TUPLE(ES_TUPLE(input, 0), ES_TUPLE(output, 0)));
     esi_build_memory(b);
-    es_term memory = es_builder_finish(b);
-    const int64_t active_ns = (int64_t)clock() * (1000000000 / CLOCKS_PER_SEC) / node.schedulers;
-    es_send(parent, ES_TUPLE(stats, 1, ES_LIST(ES_TUPLE(1, active_ns, es_now_ns())),
-                             ES_TUPLE(ES_TUPLE(input, 0), ES_TUPLE(output, 0)), memory));
-    es_drop(memory);
+    es_build_end(b);
+    es_term all = es_builder_finish(b);
+    es_send(parent, all);
+    es_drop(all);
 }
 
 /* [Parent, IntervalMs]: tells until it gets any message. */

@@ -22,6 +22,11 @@ static struct esi_tree_node *tree_find(const struct esi_tree *tree, es_pid pid)
     return found && !pid.node ? &tree->nodes[found - tree->infos] : NULL;
 }
 
+static bool tree_is_master(const es_info *info)
+{
+    return es_pid_equal(info->group_leader, info->pid);
+}
+
 void esi_tree_init(struct esi_tree *tree, es_atom application)
 {
     size_t all_count;
@@ -33,15 +38,16 @@ void esi_tree_init(struct esi_tree *tree, es_atom application)
     qsort(tree->infos, tree->count, sizeof *tree->infos, tree_compare_pids);
     tree->nodes = es_alloc((tree->count + 1) * sizeof *tree->nodes);
     for (size_t i = 0; i < tree->count; i++) {
-        struct esi_tree_node *node = &tree->nodes[i], *parent = tree_find(tree, tree->infos[i].parent);
-        *node = (struct esi_tree_node){.info = &tree->infos[i],
-                                       .parent = parent && parent != node ? parent : tree->root};
-        if (!node->parent)
+        const es_info *info = &tree->infos[i];
+        struct esi_tree_node *node = &tree->nodes[i], *parent = tree_find(tree, info->parent);
+        *node = (struct esi_tree_node){.info = info, .parent = parent != node ? parent : NULL};
+        if (!node->parent && (!tree->root || (tree_is_master(info) && !tree_is_master(tree->root->info))))
             tree->root = node;
     }
     for (size_t i = tree->count; i-- > 0;) {
         struct esi_tree_node *node = &tree->nodes[i];
-        if (node->parent) {
+        if (node != tree->root) {
+            node->parent = node->parent ? node->parent : tree->root;
             node->next_sibling = node->parent->first_child;
             node->parent->first_child = node;
         }
