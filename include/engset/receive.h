@@ -70,11 +70,16 @@ ESI_INLINE struct esi_rx *esi_rx_begin(struct esi_rx *rx)
     return rx;
 }
 
-/* A clause: matches the current message, or notes the pattern in the pass that does so. */
-ESI_INLINE bool esi_rx_case(struct esi_rx *rx, es_literal pattern)
+/* A clause with a pattern sees a typed message as a tuple. */
+ESI_INLINE void esi_rx_untype(struct esi_rx *rx)
 {
     if (__builtin_expect(rx->cur.w == ESI_RX_TYPED, 0))
         esi_rx_as_tuple(rx);
+}
+
+/* A clause: matches the current message, or notes the pattern in the pass that does so. */
+ESI_INLINE bool esi_rx_case(struct esi_rx *rx, es_literal pattern)
+{
     if (rx->cur.w)
         return es_match_literal(rx->cur, pattern);
     if (rx->pass == ESI_RX_NOTE)
@@ -95,6 +100,10 @@ ESI_INLINE bool esi_rx_take(struct esi_rx *rx)
 
 #define ESI_RX es_case_outside_es_receive
 
+/* The pattern is built after the call that esi_rx_untype() may make. Otherwise the compiler must assume that
+ * the call has changed the pattern, and cannot reduce the match to a few comparisons. */
+#define ESI_RX_MATCHES(pattern) (esi_rx_untype(&ESI_RX), esi_rx_case(&ESI_RX, ES_T(pattern)))
+
 /* Waits for a message that matches one of the clauses in the block that follows: see above. */
 #define es_receive                                                      \
     for (struct esi_rx ESI_RX __attribute__((cleanup(esi_rx_end))),     \
@@ -102,13 +111,13 @@ ESI_INLINE bool esi_rx_take(struct esi_rx *rx)
          ESI_RX.pass != ESI_RX_DONE && esi_rx_next(&ESI_RX);)
 
 /* A clause: its statement runs for a message that matches the pattern (engset/match.h). */
-#define es_case(pattern)                                                  \
-    if (!(esi_rx_case(&ESI_RX, ES_T(pattern)) && esi_rx_take(&ESI_RX))) { \
+#define es_case(pattern)                                      \
+    if (!(ESI_RX_MATCHES(pattern) && esi_rx_take(&ESI_RX))) { \
     } else
 
 /* As es_case(), if `guard` is true too. It may use the variables of the pattern. */
-#define es_case_when(pattern, guard)                                                 \
-    if (!(esi_rx_case(&ESI_RX, ES_T(pattern)) && (guard) && esi_rx_take(&ESI_RX))) { \
+#define es_case_when(pattern, guard)                                     \
+    if (!(ESI_RX_MATCHES(pattern) && (guard) && esi_rx_take(&ESI_RX))) { \
     } else
 
 /* Matches a call, see es_call(). Binds `from` (es_term) for es_reply_to(), and matches the request with its

@@ -177,6 +177,22 @@ static inline size_t esi_pool_class_bytes(unsigned class_)
     return class_ == 0 ? 64 : base + (base / 4) * ((class_ + 3) % 4 + 1);
 }
 
+/* Returns the block that esi_pool_alloc() would take from the cache for 1..ESI_POOL_LARGEST bytes, and leaves
+ * it there; NULL: that call would do more. The caller may write behind the block's struct esi_pool_block. The
+ * cache's owner only. */
+static inline void *esi_pool_peek(struct esi_pool_cache *cache, size_t bytes)
+{
+    return __builtin_expect(esi_fail_is_armed(), 0) ? NULL : cache->bins[esi_pool_class(bytes)].hot;
+}
+
+/* Allocates `block`, which esi_pool_peek() has just returned for `bytes`. The cache's owner only. */
+static inline void esi_pool_take_peeked(struct esi_pool_cache *cache, size_t bytes, void *block)
+{
+    struct esi_pool_bin *bin = &cache->bins[esi_pool_class(bytes)];
+    bin->hot = ((struct esi_pool_block *)block)->next;
+    bin->hot_count--;
+}
+
 /* Allocates a block of at least `bytes`. The caller owns it until it is freed with the same `bytes`, through
  * this or any other cache of the same pool. NULL if there is no memory. The cache's owner only. */
 ES_CHECKED static inline void *esi_pool_alloc(struct esi_pool_cache *cache, size_t bytes)

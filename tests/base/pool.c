@@ -73,6 +73,25 @@ static void free_somehow(struct esi_random *random, struct held *held)
     held->bytes = NULL;
 }
 
+static void test_a_peek_shows_the_next_block_unless_allocations_may_fail(void **state)
+{
+    (void)state;
+    void *older = esi_pool_alloc(&cache, 100), *newer = esi_pool_alloc(&cache, 100);
+    esi_pool_free(&cache, older, 100);
+    esi_pool_free(&cache, newer, 100);
+    assert_ptr_equal(esi_pool_peek(&cache, 100), pool.is_malloc ? NULL : newer);
+    if (pool.is_malloc)
+        return;
+    esi_fail_after(5);
+    assert_null(esi_pool_peek(&cache, 100));
+    esi_fail_stop();
+    esi_pool_take_peeked(&cache, 100, newer);
+    assert_ptr_equal(esi_pool_peek(&cache, 100), older);
+    esi_pool_cache_flush(&cache);
+    assert_int_equal(esi_pool_stats(&pool).used_count, 1);
+    esi_pool_free(&cache, newer, 100);
+}
+
 static void test_blocks_are_whole_and_apart_whatever_is_done_in_between(void **state)
 {
     (void)state;
@@ -401,6 +420,7 @@ int main(void)
 #define POOL_TEST(test) cmocka_unit_test_setup_teardown(test, open_pool, close_pool)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_each_size_has_the_smallest_class_that_holds_it),
+        POOL_TEST(test_a_peek_shows_the_next_block_unless_allocations_may_fail),
         POOL_TEST(test_blocks_are_whole_and_apart_whatever_is_done_in_between),
         POOL_TEST(test_trim_leaves_a_chunk_that_has_one_block_in_use),
         POOL_TEST(test_steps_give_back_what_was_not_used_since_the_last_look),

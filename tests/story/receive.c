@@ -1,4 +1,5 @@
 /* receive.c - which message a receive takes, in which order messages arrive, and when a receive gives up. */
+#include <engset/build.h>
 #include <time.h>
 #include "story.h"
 
@@ -79,6 +80,38 @@ STORY(a_receive_takes_what_matches_and_leaves_the_rest, "SIG-03")
         }
     EXPECT(rest[0] == 1 && rest[1] == 3);
     EXPECT(is_quiet());
+}
+
+STORY(a_guard_sees_a_message_with_priority_once, "")
+{
+    int shown = 0;
+    EXPECT(es_send_priority(es_alias(ES_ALIAS_EXPLICIT_UNALIAS | ES_ALIAS_PRIORITY), one) == ES_OK);
+    EXPECT(!there_is(two)); /* the message is now in the mailbox */
+    es_receive {
+        es_case_when(ES_ANY, (shown++, false)) {
+        }
+        es_after(0)
+            EXPECT(shown == 1);
+    }
+    EXPECT(there_is(one));
+}
+
+STORY(tuples_of_each_small_size_arrive_whole, "")
+{
+    for (int size = 0; size <= 10; size++)
+        for (int with_float = -1; with_float < size; with_float++) {
+            es_builder *b = es_builder_new();
+            es_build_tuple(b);
+            for (int i = 0; i < size; i++)
+                es_build(b, i == with_float ? ES_T(0.5) : ES_T(i));
+            es_build_end(b);
+            es_term sent = es_builder_finish(b), kept = es_keep(sent);
+            es_send(es_self(), sent);
+            es_drop(sent);
+            es_drop(es_keep(ES_TUPLE(two, two, two, two, two, two, 1.5))); /* may reuse its memory */
+            EXPECT(there_is(kept));
+            es_drop(kept);
+        }
 }
 
 STORY(a_receive_that_does_not_wait_looks_once_and_removes_nothing, "SIG-04")
@@ -635,6 +668,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(signals_of_all_kinds_are_handled_in_the_order_sent),
         cmocka_unit_test(a_receive_takes_what_matches_and_leaves_the_rest),
+        cmocka_unit_test(a_guard_sees_a_message_with_priority_once),
+        cmocka_unit_test(tuples_of_each_small_size_arrive_whole),
         cmocka_unit_test(a_receive_that_does_not_wait_looks_once_and_removes_nothing),
         cmocka_unit_test(messages_that_match_nothing_do_not_restart_the_clock),
         cmocka_unit_test(a_receive_without_end_can_still_be_ended_by_a_signal),

@@ -213,6 +213,25 @@ static void is_flooded(void)
     }
 }
 
+static __attribute__((AS_WRITTEN)) void receives_too_much(void)
+{
+    static const char bytes[48];
+    for (int i = 0; i < 100; i++)
+        es_send(es_self(), es_bytes(bytes, sizeof bytes));
+    es_receive
+        es_case(go)
+            A_CALL;
+}
+
+static void floods_itself(void)
+{
+    es_ref ref = es_monitor(es_spawn_opt(ES_WITH(.memory_limit_bytes = 10000), receives_too_much));
+    es_receive {
+        es_case(ES_TUPLE(es_am_DOWN, ref, ES_ANY, ES_ANY, ES_ANY)) {
+        }
+    }
+}
+
 static void test_too_much_memory_is_told_with_its_figures(void **state)
 {
     (void)state;
@@ -222,6 +241,8 @@ static void test_too_much_memory_is_told_with_its_figures(void **state)
     assert_said("\n  memory          10");
     assert_said(" bytes, its limit is 100000\n");
     assert_said("\n  hint            raise .memory_limit_bytes, or find what it keeps\n");
+    told_of(floods_itself, NULL);
+    assert_said("(receives_too_much) crashed: killed\n  at              receives_too_much+0x");
     told_of(is_flooded, NULL);
     assert_int_equal(count, 1);
     assert_said("(gets_too_much) crashed: killed\n");

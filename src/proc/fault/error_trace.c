@@ -51,7 +51,8 @@ static enum whose whose(uintptr_t frame)
     esi_symbol_find(frame - 1, false, &symbol);
     if (strncmp(symbol.function, "es_", 3) != 0 && strncmp(symbol.function, "esi_", 4) != 0)
         return USERS;
-    return symbol.is_global ? PUBLIC : RUNTIMES;
+    /* esi_rx_next() may have jumped to a static function, which then has its frame. */
+    return symbol.is_global || strncmp(symbol.function, "esi_rx_", 7) == 0 ? PUBLIC : RUNTIMES;
 }
 
 int esi_error_trace_of_user(const struct esi_process *p, uintptr_t frames[ESI_FAULT_FRAMES])

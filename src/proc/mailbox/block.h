@@ -90,6 +90,38 @@ static inline es_err esi_message_copy_behind_here(size_t payload_bytes, es_term 
     return ES_OK;
 }
 
+/* The longest tuple that esi_message_copy_small() copies. */
+enum { ESI_SMALL_TUPLE = 7 };
+
+/* Returns a block with a copy of `term`, if that is one word or a short tuple of words, and if the cache of
+ * this thread's scheduler has a block ready. Otherwise NULL. Calls no function. */
+static inline __attribute__((always_inline)) struct esi_message *esi_message_copy_small(es_term term)
+{
+    const size_t words = esi_is_box(term.w, ESI_TUPLE) ? 1 + (size_t)esi_header_count(esi_box(term.w)[0]) : 0;
+    if (words ? words > 1 + ESI_SMALL_TUPLE : !esi_term_is_word(term))
+        return NULL;
+    const size_t size = sizeof(struct esi_message) + words * sizeof(uint64_t);
+    struct esi_pool_cache *cache = esi_own_cache_here();
+    struct esi_message *message = cache ? esi_pool_peek(cache, size) : NULL;
+    if (!message)
+        return NULL;
+    const uint32_t tag = esi_term_tag(term);
+    if (words) {
+        /* The block is still free: the pool uses only its header. */
+        const uint64_t *box = esi_box(term.w);
+        for (size_t i = words - 1; i > 0; i--) {
+            if (!esi_term_is_word((es_term){box[i]}))
+                return NULL;
+            message->words[i] = box[i];
+        }
+        message->words[0] = box[0];
+        term.w = esi_word_of_box(message->words);
+    }
+    esi_pool_take_peeked(cache, size, message);
+    *message = (struct esi_message){.term = term, .size_bytes = size, .state = ESI_BLOCK_SENT, .tag = tag};
+    return message;
+}
+
 /* As esi_message_copy(). */
 static inline es_err esi_message_copy_here(es_term term, struct esi_message **out)
 {

@@ -154,7 +154,7 @@ static inline void show_no_more(struct esi_process *self, struct esi_rx *rx)
         esi_block_become(rx->message, ESI_BLOCK_SENT);
 }
 
-static bool receive_show(struct esi_process *self, struct esi_rx *rx, struct esi_message *message)
+static inline bool receive_show(struct esi_process *self, struct esi_rx *rx, struct esi_message *message)
 {
     if (__builtin_expect(may_be_out(self, message), 1))
         receive_take_out(self, rx, message);
@@ -286,15 +286,24 @@ static bool goes_by_tags(struct esi_process *self, struct esi_rx *rx)
     return self->mailbox.index != NULL;
 }
 
-static bool receive_begin(struct esi_process *self, struct esi_rx *rx)
+static inline __attribute__((always_inline)) void spent_release(struct esi_process *self)
+{
+    struct esi_message *message = self->spent;
+    if (!message)
+        return;
+    self->spent = NULL;
+    esi_message_take_off(self, message);
+    esi_message_free_here(message);
+}
+
+static inline void receive_begin(struct esi_process *self, struct esi_rx *rx)
 {
     rx->process = self;
     rx->tag_count = -1;
     rx->deadline_ns = ESI_NO_DEADLINE;
     rx->number = ++self->mailbox.receives;
-    esi_spent_release(self);
+    spent_release(self);
     receive_start(self, rx);
-    return self->mailbox.index != NULL;
 }
 
 /* All messages were shown, and then the expression of es_after() was evaluated. Is the mailbox unchanged
@@ -310,10 +319,17 @@ static inline bool is_as_it_was(struct esi_process *self, struct esi_rx *rx)
            ((struct esi_list *)rx->at)->next == &self->mailbox.messages;
 }
 
+static bool show_note(struct esi_rx *rx)
+{
+    rx->tag_count = 0;
+    rx->is_noted = true;
+    return show_nothing(rx, ESI_RX_NOTE);
+}
+
 static inline __attribute__((always_inline)) bool next(struct esi_process *self, struct esi_rx *rx)
 {
-    if (rx->pass == ESI_RX_START && receive_begin(self, rx))
-        goto note;
+    if (rx->pass == ESI_RX_START && self->mailbox.index)
+        return show_note(rx);
     if (rx->pass == ESI_RX_NOTE)
         receive_start(self, rx);
     if (rx->pass == ESI_RX_ARM) {
@@ -329,12 +345,34 @@ static inline __attribute__((always_inline)) bool next(struct esi_process *self,
             return show_nothing(rx, ESI_RX_TIMEOUT);
     }
     if (__builtin_expect(++rx->looked > LOOKED_LONG, 0) && goes_by_tags(self, rx))
-        goto note;
+        return show_note(rx);
     return receive_show(self, rx, message);
-note:
-    rx->tag_count = 0;
-    rx->is_noted = true;
-    return show_nothing(rx, ESI_RX_NOTE);
+}
+
+/* Any round. Leaves the runtime, so that its caller can jump to it: see proc/schedule/wait.h. User code is then
+ * the next frame, which a crash report knows by this function's prefix: proc/fault/error_trace.c. */
+static __attribute__((noinline)) bool esi_rx_round(struct esi_process *self, struct esi_rx *rx)
+{
+    bool more = next(self, rx);
+    esi_leave_here();
+    return more;
+}
+
+/* The two usual first rounds, with the result of esi_rx_round() in fewer instructions: the first message of
+ * a short mailbox, or no message at all. False: this round is neither. */
+static inline bool receive_first_round(struct esi_process *self, struct esi_rx *rx)
+{
+    if (__builtin_expect(self->mailbox.index || must_heed(self), 0))
+        return false;
+    struct esi_list *first = esi_list_first(&self->mailbox.messages);
+    if (!first)
+        return all_is_taken(self) && show_nothing(rx, ESI_RX_ARM);
+    struct esi_message *message = ESI_CONTAINER_OF(first, struct esi_message, in_list);
+    if (__builtin_expect(message->state == ESI_BLOCK_SHOWN, 0))
+        return false;
+    rx->at = first;
+    rx->looked = 1;
+    return receive_show(self, rx, message);
 }
 
 bool esi_rx_next(struct esi_rx *rx)
@@ -342,13 +380,18 @@ bool esi_rx_next(struct esi_rx *rx)
     if (rx->pass == ESI_RX_DONE || rx->pass == ESI_RX_TIMEOUT)
         return false;
     struct esi_process *self = enter_receive();
+    if (rx->pass == ESI_RX_ARM)
+        return esi_rx_round(self, rx);
     if (rx->pass == ESI_RX_SHOW)
         show_no_more(self, rx);
-    if (rx->pass != ESI_RX_ARM)
-        esi_charge(self, 1);
-    bool more = next(self, rx);
+    esi_charge(self, 1);
+    if (rx->pass != ESI_RX_START)
+        return esi_rx_round(self, rx);
+    receive_begin(self, rx);
+    if (!receive_first_round(self, rx))
+        return esi_rx_round(self, rx);
     esi_leave_here();
-    return more;
+    return true;
 }
 
 bool esi_rx_arm(struct esi_rx *rx, int64_t timeout_ms)
@@ -403,12 +446,7 @@ void esi_rx_take_shown(struct esi_rx *rx)
 
 void esi_spent_release(struct esi_process *self)
 {
-    struct esi_message *message = self->spent;
-    if (!message)
-        return;
-    self->spent = NULL;
-    esi_message_take_off(self, message);
-    esi_message_free_here(message);
+    spent_release(self);
 }
 
 enum { SPENT_LARGEST = 1024 };

@@ -82,9 +82,10 @@ static __attribute__((noinline)) bool heed_receiver(struct esi_process *self, st
     return !(flags & ESI_FLAG_LIMITED) || admit(p, to, message);
 }
 
-void esi_send_block(struct esi_process *self, uint64_t to, struct esi_message *message)
+/* `p` is esi_process_slot(to). */
+static inline __attribute__((always_inline)) void
+send_block_at(struct esi_process *self, struct esi_process *p, uint64_t to, struct esi_message *message)
 {
-    struct esi_process *p = esi_process_slot(to);
     esi_probe(SEND, self ? self->id : 0, to, (uintptr_t)message);
     uint32_t flags = p ? atomic_load_explicit(&p->flags, memory_order_relaxed) : 0;
     if (__builtin_expect(flags & ESI_FLAGS_HEEDED_BY_SENDERS, 0) &&
@@ -96,6 +97,11 @@ void esi_send_block(struct esi_process *self, uint64_t to, struct esi_message *m
         esi_message_free(message);
 }
 
+void esi_send_block(struct esi_process *self, uint64_t to, struct esi_message *message)
+{
+    send_block_at(self, esi_process_slot(to), to, message);
+}
+
 void esi_send_uncounted(uint64_t to, struct esi_message *message)
 {
     esi_probe(SEND, 0, to, (uintptr_t)message);
@@ -103,7 +109,7 @@ void esi_send_uncounted(uint64_t to, struct esi_message *message)
         esi_message_free(message);
 }
 
-static es_err send_local(struct esi_process *self, uint64_t to, es_term term)
+static __attribute__((noinline)) es_err send_local(struct esi_process *self, uint64_t to, es_term term)
 {
     struct esi_process *p = esi_process_slot(to);
     if (p)
@@ -115,7 +121,7 @@ static es_err send_local(struct esi_process *self, uint64_t to, es_term term)
     if (error != ES_OK)
         return esi_fail(self, error, "send: %s",
                         error == ES_EINVAL ? "a pattern cannot be sent" : es_strerror(error));
-    esi_send_block(self, to, message);
+    send_block_at(self, p, to, message);
     return ES_OK;
 }
 
@@ -164,7 +170,14 @@ es_err esi_send_pid(es_pid to, es_term message)
         done(self, ES_OK);
         return send_far(es_lend(to), message);
     }
-    return done(self, send_local(self, to.id, message));
+    struct esi_process *p = esi_process_slot(to.id);
+    if (p)
+        esi_process_prefetch(p);
+    struct esi_message *block = esi_message_copy_small(message);
+    if (__builtin_expect(!block, 0))
+        return done(self, send_local(self, to.id, message));
+    send_block_at(self, p, to.id, block);
+    return done(self, ES_OK);
 }
 
 es_err esi_send_tagged(es_pid to, es_atom tag, es_term message)

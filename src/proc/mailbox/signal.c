@@ -26,6 +26,31 @@ static inline bool arrive_at_sleeper(struct esi_process *p, struct esi_message *
     return true;
 }
 
+/* Out of line, as the next function: a push to a receiver that is awake then saves no registers. */
+static __attribute__((noinline)) bool push_has_woken(struct esi_process *p)
+{
+    esi_make_runnable(p, true);
+    return true;
+}
+
+static inline bool push_to_inbox(struct esi_process *p, struct esi_message *block)
+{
+    switch (esi_inbox_push(&p->inbox, block)) {
+    case ESI_PUSH_CLOSED:
+        return false;
+    case ESI_PUSH_WAKE:
+        return push_has_woken(p);
+    default:
+        esi_placement_note_here(p, 1);
+        return true;
+    }
+}
+
+static __attribute__((noinline)) bool push_to_sleeper(struct esi_process *p, struct esi_message *block)
+{
+    return arrive_at_sleeper(p, block) || push_to_inbox(p, block);
+}
+
 bool esi_signal_push_at(struct esi_process *p, uint64_t to, struct esi_message *block)
 {
     /* The id is a hint that keeps most blocks for an ended process out of the inbox of the next one; `to` in
@@ -33,18 +58,7 @@ bool esi_signal_push_at(struct esi_process *p, uint64_t to, struct esi_message *
     if (!p || !esi_process_is(p, to))
         return false;
     block->to = to;
-    if (arrive_at_sleeper(p, block))
-        return true;
-    switch (esi_inbox_push(&p->inbox, block)) {
-    case ESI_PUSH_CLOSED:
-        return false;
-    case ESI_PUSH_WAKE:
-        esi_make_runnable(p, true);
-        return true;
-    default:
-        esi_placement_note_here(p, 1);
-        return true;
-    }
+    return esi_inbox_is_waiting(&p->inbox) ? push_to_sleeper(p, block) : push_to_inbox(p, block);
 }
 
 bool esi_signal_push(uint64_t to, struct esi_message *block)
@@ -216,7 +230,8 @@ static inline void arrive_message(struct esi_process *self, struct esi_message *
     }
 }
 
-static void signal_arrive(struct esi_process *self, struct esi_message *block)
+static inline __attribute__((always_inline)) void signal_arrive_here(struct esi_process *self,
+                                                                     struct esi_message *block)
 {
     if (block->to != atomic_load_explicit(&self->id, memory_order_relaxed))
         esi_signal_answer_for_nobody(block); /* sent to an earlier process in this slot */
@@ -224,6 +239,11 @@ static void signal_arrive(struct esi_process *self, struct esi_message *block)
         block->kind->arrive(self, block);
     else
         arrive_message(self, block);
+}
+
+static void signal_arrive(struct esi_process *self, struct esi_message *block)
+{
+    signal_arrive_here(self, block);
 }
 
 /* Reversing a block only moves a pointer. Handling a block costs one reduction. */
@@ -307,7 +327,7 @@ bool esi_signals_take(struct esi_process *self, int budget)
     while (self->taken && !self->is_doomed && budget > 0) {
         struct esi_message *block = self->taken;
         self->taken = block->next;
-        signal_arrive(self, block);
+        signal_arrive_here(self, block);
         budget--;
         self->budget--;
     }
