@@ -10,6 +10,7 @@
  *   no scheduler sleeps with a process in its own queue;
  *   no scheduler idles while work that is worth moving waits. It takes a process before the next tick from a queue whose holder does not come
  *   back, and from a queue of two or more. If that one is talkative, it waits OFFER ticks longer at most.
+ *   OFFER stands for the longer of the two times between offers, ONE_GROUP_NS.
  * The bounds for a queue of two or more begin anew when its scheduler becomes talkative or ceases to be so.
  * BUG=1  each judgement puts the offer off
  * BUG=2  a talkative scheduler keeps its queue although its holder does not come back

@@ -84,6 +84,39 @@ static void test_one_process_is_offered_every_20_ms(void **state)
     assert_int_equal(taken, 5);
 }
 
+/* This scheduler steals from the other one, which is in `state` and then has no more work, or has. */
+static void take_from_there(enum esi_placement_state state, bool was_all)
+{
+    atomic_store(&there.placement.state, state);
+    esi_placement_stole(&here, &there, 1, now_ns);
+    atomic_store(&there.is_idle, was_all);
+}
+
+/* Talks until this scheduler makes an offer, and takes that. */
+static int milliseconds_to_offer(void)
+{
+    int time_ms = 0;
+    do
+        talk_for_a_millisecond(100);
+    while (++time_ms < 1000 && !esi_placement_take_offer(&here, ALL));
+    return time_ms;
+}
+
+static void test_a_group_that_has_moved_as_a_whole_stays_for_half_a_second(void **state)
+{
+    (void)state;
+    take_from_there(ESI_PLACEMENT_KEEPS, false);
+    assert_int_equal(milliseconds_to_offer(), 21);
+    take_from_there(ESI_PLACEMENT_KEEPS, true);
+    assert_int_equal(milliseconds_to_offer(), 521);
+    assert_int_equal(milliseconds_to_offer(), 20);
+    take_from_there(ESI_PLACEMENT_SHARES, true); /* no offer */
+    assert_int_equal(milliseconds_to_offer(), 20);
+    take_from_there(ESI_PLACEMENT_KEEPS, true);
+    talk_for_a_millisecond(2000); /* it computes */
+    assert_int_equal(milliseconds_to_offer(), 21);
+}
+
 static void test_no_process_is_kept_behind_a_holder_that_does_not_come_back(void **state)
 {
     (void)state;
@@ -209,6 +242,7 @@ int main(void)
         cmocka_unit_test_setup(test_processes_that_compute_between_messages_are_shared, set_up),
         cmocka_unit_test_setup(test_processes_that_only_talk_are_kept_until_they_compute, set_up),
         cmocka_unit_test_setup(test_one_process_is_offered_every_20_ms, set_up),
+        cmocka_unit_test_setup(test_a_group_that_has_moved_as_a_whole_stays_for_half_a_second, set_up),
         cmocka_unit_test_setup(test_no_process_is_kept_behind_a_holder_that_does_not_come_back, set_up),
         cmocka_unit_test_setup(test_a_scheduler_that_has_slept_keeps_nothing, set_up),
         cmocka_unit_test_setup(test_processes_that_give_a_thief_little_work_are_kept_for_20_ms, set_up),

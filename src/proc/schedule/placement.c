@@ -3,7 +3,7 @@
 
 /* Two cores halve the work for a message, and add the time of its cache lines: 250 ns on a good machine, and
  * four times that on a bad one. So two cores may be slower than one below MESSAGE_NS a message. */
-enum { MESSAGE_NS = 1000, JUDGE_NS = 200000, OFFER_NS = 20000000 };
+enum { MESSAGE_NS = 1000, JUDGE_NS = 200000, OFFER_NS = 20000000, ONE_GROUP_NS = 500000000 };
 
 /* A stolen process moves some tens of cache lines. So it must give the thief work for WORTH_NS, on average of
  * at least STOLEN_LEAST. A turn of more than LONG_TURN_NS is worth moving, whatever a thief has found before. */
@@ -14,6 +14,13 @@ static void placement_set(struct esi_scheduler *s, enum esi_placement_state stat
     /* relaxed: see esi_placement_keeps(). Other cores read this line, so it is written only for a change. */
     if (atomic_load_explicit(&s->placement.state, memory_order_relaxed) != state)
         atomic_store_explicit(&s->placement.state, state, memory_order_relaxed);
+}
+
+static void placement_share(struct esi_scheduler *s)
+{
+    placement_set(s, ESI_PLACEMENT_SHARES);
+    s->placement.offer_ns = 0;
+    s->placement.giver = NULL;
 }
 
 /* Rule 3. Any thread. relaxed: as above. */
@@ -45,25 +52,32 @@ static bool placement_is_talkative(struct esi_scheduler *s, uint64_t now_ns)
             time_ns <= (uint64_t)picks * LONG_TURN_NS);
 }
 
+/* Has the offer that this scheduler took brought all the work of its giver? relaxed: a hint. */
+static bool placement_got_all(struct esi_scheduler *s)
+{
+    struct esi_scheduler *giver = s->placement.giver;
+    s->placement.giver = NULL;
+    return giver && atomic_load_explicit(&giver->is_idle, memory_order_relaxed);
+}
+
 void esi_placement_judge(struct esi_scheduler *s, uint64_t now_ns)
 {
     struct esi_placement *p = &s->placement;
     if (now_ns - p->since_ns < JUDGE_NS)
         return;
     if (esi_node.spreads || !placement_is_talkative(s, now_ns)) {
-        placement_set(s, ESI_PLACEMENT_SHARES);
-        p->offer_ns = 0;
+        placement_share(s);
     } else if (now_ns >= p->offer_ns) {
-        placement_set(s, p->offer_ns ? ESI_PLACEMENT_OFFERS : ESI_PLACEMENT_KEEPS);
-        p->offer_ns = now_ns + OFFER_NS;
+        const bool is_one_group = p->offer_ns && placement_got_all(s);
+        placement_set(s, p->offer_ns && !is_one_group ? ESI_PLACEMENT_OFFERS : ESI_PLACEMENT_KEEPS);
+        p->offer_ns = now_ns + (is_one_group ? ONE_GROUP_NS : OFFER_NS);
     }
     placement_count_anew(s, now_ns);
 }
 
 void esi_placement_rest(struct esi_scheduler *s, uint64_t now_ns)
 {
-    placement_set(s, ESI_PLACEMENT_SHARES);
-    s->placement.offer_ns = 0;
+    placement_share(s);
     placement_count_anew(s, now_ns);
 }
 
@@ -73,6 +87,8 @@ void esi_placement_stole(struct esi_scheduler *s, struct esi_scheduler *victim, 
     s->placement.stolen += (uint64_t)count;
     s->placement.steal_ns = now_ns;
     if (esi_placement_keeps(victim) && !esi_scheduler_starves(victim)) { /* the loot was an offer */
+        s->placement.giver = victim;
+        s->placement.offer_ns = 0;
         placement_presume_talkative(s);
         placement_count_anew(s, now_ns);
     }

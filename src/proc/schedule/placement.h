@@ -12,7 +12,8 @@
  *      Otherwise the process would be stolen back before its partners have followed.
  *
  * So a process that was taken goes back to its partners, or they follow it. Groups that do not talk to each
- * other end up on different cores.
+ * other end up on different cores. If all have followed, they are one group, and a move only costs them their
+ * caches: the next offer comes after ONE_GROUP_NS.
  *
  * Processes that wake one another, or end at once, send no such messages, but may be too short to be worth
  * moving. So a thief measures how much work its loot gives it. If that is little, its victim counts as

@@ -39,6 +39,7 @@ struct esi_placement {
     _Atomic(uint64_t) no_gain_ns; /* a thief has found that stealing here gains nothing; valid until then */
     /* As a thief: from whom it last stole and when, until it is out of work; else NULL. */
     struct esi_scheduler *victim;
+    struct esi_scheduler *giver; /* whose offer it has taken, until its own is due; else NULL */
     uint64_t steal_ns;
     uint64_t stolen, busy_ns; /* processes since its last verdict, and the time of the work that they gave */
 };
