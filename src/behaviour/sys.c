@@ -75,12 +75,15 @@ static void get_status(struct esi_gen *gen, es_from from)
     (void)!es_atom_make(gen->kind->name, strlen(gen->kind->name), &kind);
     (void)!es_process_info(es_self(), &info);
     es_term state = gen->kind->state(gen, es_am_normal);
-    TELL(from,
-         ES_TUPLE(es_am_status, es_self(), ES_TUPLE(es_am_module, kind),
-                  ES_LIST(es_nil(), sys_status_of(gen), info.parent, es_nil(),
-                          ES_LIST(ES_TUPLE(es_am_module, name),
-                                  ES_TUPLE(es_am_state,
-                                           es_is_none(state) ? es_from_atom(es_am_undefined) : state)))));
+    const es_literal module = ES_TUPLE(es_am_module, name),
+                     shown = ES_TUPLE(es_am_state, es_is_none(state) ? es_from_atom(es_am_undefined) : state);
+    /* As supervisor:get_callback_module/1 reads it. */
+    const es_literal callback =
+        ES_TUPLE(kind, ES_LIST(ES_TUPLE(ES_LIST('C', 'a', 'l', 'l', 'b', 'a', 'c', 'k'), name)));
+    const es_literal misc =
+        es_atom_equal(kind, es_am_supervisor) ? ES_LIST(module, shown, callback) : ES_LIST(module, shown);
+    TELL(from, ES_TUPLE(es_am_status, es_self(), ES_TUPLE(es_am_module, kind),
+                        ES_LIST(es_nil(), sys_status_of(gen), info.parent, es_nil(), misc)));
     es_drop(state);
 }
 

@@ -22,7 +22,7 @@ ES_ATOMS(registered_name, initial_call, status, message_queue_len, links, trap_e
          reductions_, memory_, nofile, total, otp_release, process_count, process_limit, atom_count,
          schedulers, version_, engset, this_, known, preloaded, not_refused, admit_node);
 ES_ATOMS(current_function, dictionary, error_handler, priority_, total_heap_size, heap_size, stack_size,
-         garbage_collection, suspending, wordsize, proc_lib, init_p);
+         garbage_collection, suspending, wordsize, atom_limit, schedulers_online, proc_lib, init_p);
 ES_ATOM(process_label, "$process_label");
 
 void esi_builtin_is_wanted(void)
@@ -155,6 +155,8 @@ static es_term info_of_process(es_term arguments)
         build_pair(b, &info, key);
         return es_builder_finish(b);
     }
+    if (!es_is_none(key) && es_list_length(key) < 0)
+        es_exit(es_am_badarg);
     es_build_list(b);
     for (size_t i = info.name.w ? 0 : 1; i < sizeof usual / sizeof *usual && es_is_none(key); i++)
         build_pair(b, &info, es_from_atom(usual[i]));
@@ -258,7 +260,9 @@ static es_term system_info(es_term arguments)
         es_build(b, node.processes);
     else if (es_is(key, process_limit))
         es_build(b, node.process_limit);
-    else if (es_is(key, schedulers))
+    else if (es_is(key, atom_limit))
+        es_build(b, esi_atom_limit());
+    else if (es_is(key, schedulers) || es_is(key, schedulers_online))
         es_build(b, node.schedulers);
     else if (es_is(key, wordsize))
         es_build(b, sizeof(es_term));

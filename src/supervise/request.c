@@ -11,7 +11,8 @@
 #include "supervise/spec.h"
 #include "term/build.h"
 
-ES_ATOMS(specs, active, supervisors, workers, get_childspec, significant, modules, notsup);
+ES_ATOMS(specs, active, supervisors, workers, get_childspec, significant, modules, notsup,
+         invalid_child_spec);
 
 /* Replies when the request is done. Without memory the reply comes a little later. */
 static void request_answer(struct esi_gen *gen, es_literal x)
@@ -314,6 +315,8 @@ void esi_sup_call(struct esi_gen *gen, es_term request, es_from from)
         start_one_more(gen, s, x);
     } else if (es_match(request, ES_TUPLE(es_am_start_child, &x)) && !es_is_none(id_in_erlang_spec(x))) {
         refuse_erlang_spec(gen, s, id_in_erlang_spec(x));
+    } else if (es_match(request, ES_TUPLE(es_am_start_child, &x))) {
+        ANSWER_ERROR(ES_TUPLE(invalid_child_spec, x));
     } else if (es_match(request, ES_TUPLE(es_am_terminate_child, &x))) {
         terminate_child(gen, s, x);
     } else if (es_match(request, ES_TUPLE(es_am_restart_child, &x))) {

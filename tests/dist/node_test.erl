@@ -230,6 +230,9 @@ gen_server_call_of_many(N) ->
 
 gen_server_call_that_is_unknown(N) ->
     {'EXIT', {{undef, what}, {gen_server, call, _}}} = (catch gen_server:call({counter, N}, what)),
+    %% In OTP 25 its tag does not name the monitor: then only a time-out ends it.
+    Timeout = case list_to_integer(erlang:system_info(otp_release)) >= 27 of true -> infinity; false -> 100 end,
+    {[], [N]} = gen_server:multi_call([N], counter, what, Timeout),
     {ok, _} = gen_server:call({counter, N}, {add, 0}).
 
 gen_server_call_of_nobody(N) ->
@@ -250,6 +253,7 @@ supervisor_count_children(N) ->
     [3, 3, 0, 3] = [proplists:get_value(K, Count) || K <- [specs, active, supervisors, workers]].
 
 supervisor_restart_child(N) ->
+    {error, {invalid_child_spec, [1]}} = supervisor:start_child({root_sup, N}, [1]),
     {error, running} = supervisor:restart_child({root_sup, N}, echo),
     ok = supervisor:terminate_child({root_sup, N}, echo),
     {ok, Pid} = supervisor:restart_child({root_sup, N}, echo),
@@ -267,7 +271,8 @@ sys_suspend(N) ->
 
 sys_get_status(N) ->
     {status, Pid, {module, _}, [_, running, _, _, _]} = sys:get_status({counter, N}),
-    Pid = pid_of(N, counter).
+    Pid = pid_of(N, counter),
+    root_sup = supervisor:get_callback_module(pid_of(N, root_sup)).
 
 %% ---- functions that the node offers ----
 
@@ -365,6 +370,9 @@ what_observer_asks(N) ->
     Found = rpc:call(N, erlang, process_info, [Pid, Items]),
     Items = [K || {K, _} <- Found],
     [{{dictionary, '$initial_call'}, undefined}] = rpc:call(N, erlang, process_info, [Pid, [{dictionary, '$initial_call'}]]),
+    {label, undefined} = rpc:pinfo(Pid, label),
+    {badrpc, {'EXIT', badarg}} = rpc:pinfo(Pid, 1),
+    [true, true] = [is_integer(rpc:call(N, erlang, system_info, [Key])) || Key <- [schedulers_online, atom_limit]],
     8 = rpc:call(N, erlang, system_info, [wordsize]),
     {engset, _, 1} = rpc:call(N, proc_lib, translate_initial_call, [Pid]),
     undefined = rpc:call(N, proc_lib, get_label, [Pid]), % since OTP 27

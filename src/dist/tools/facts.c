@@ -147,7 +147,7 @@ bool esi_build_item(es_builder *b, const es_info *info, es_atom key)
     else if (es_atom_equal(key, parent))
         es_build(b, es_pid_is_none(info->parent) ? ES_T(es_am_undefined) : ES_T(info->parent));
     else if (es_atom_equal(key, label))
-        es_build(b, info->label);
+        es_build(b, info->label[0] ? ES_T(info->label) : ES_T(es_am_undefined));
     else if (es_atom_equal(key, priority))
         es_build(b, priority_of(info));
     else if (es_atom_equal(key, current_location))

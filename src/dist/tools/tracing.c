@@ -101,6 +101,10 @@ static es_term refuse(es_term arguments)
 }
 ES_EXPORT(dbg, erlang_trace, 3, refuse);
 ES_EXPORT(dbg, erlang_trace, 4, refuse);
+/* dbg:stop() calls these, and ignores the results. */
+ES_EXPORT(dbg, deliver_and_flush, 1, refuse);
+ES_EXPORT(dbg, deliver_and_flush, 2, refuse);
+ES_EXPORT(erlang, trace_pattern, 3, refuse);
 
 /* No module has functions that could be traced. */
 static es_term no_modules(es_term arguments)

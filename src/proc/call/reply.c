@@ -16,6 +16,12 @@ static bool is_from_call(es_term from, es_pid *pid, es_ref *ref)
            es_get_ref(tail, ref);
 }
 
+/* Is `from` {Pid, [[alias | Alias] | Monitor]} of another node? Source: OTP gen_server:multi_call/4. */
+static bool is_from_multi_call(es_term from, es_ref *monitor)
+{
+    return es_match(from, ES_TUPLE(ES_ANY, ES_CONS(ES_CONS(es_am_alias, ES_ANY), monitor))) && monitor->node;
+}
+
 /* Has a proxy of this node passed the call on? The reference is then an alias of the proxy. */
 static bool is_passed_on(es_pid caller, es_ref ref)
 {
@@ -24,9 +30,9 @@ static bool is_passed_on(es_pid caller, es_ref ref)
 
 es_err esi_refuse_call(es_term from, es_term reason)
 {
-    es_pid pid;
+    es_pid pid = ES_NO_PID;
     es_ref ref;
-    if (!is_from_call(from, &pid, &ref))
+    if (!is_from_call(from, &pid, &ref) && !is_from_multi_call(from, &ref))
         return ES_OK; /* the caller is told when this process ends */
     if (ref.node) {
         if (esi_far_hooks.refuse_call)
