@@ -423,6 +423,59 @@ STORY_WITH(children_run_in_the_order_of_their_birth_and_grandchildren_before_the
 
 static es_pid answers_to;
 
+enum { RELAYS = 2 };
+static es_pid relays[RELAYS];
+static _Atomic(int) bystander_turns, turns_at_first_message[RELAYS];
+
+static void stands_by(void)
+{
+    for (;;) {
+        bystander_turns++;
+        es_yield();
+    }
+}
+
+/* Sends for more than a turn. */
+static void floods(es_pid to)
+{
+    for (int i = 0; i < 1500; i++)
+        es_send(to, i);
+}
+
+static void relays_a_flood(es_term argument)
+{
+    int place = 0;
+    es_pid starter = ES_NO_PID;
+    EXPECT(es_match(argument, ES_TUPLE(&starter, &place)));
+    es_send(starter, ready);
+    EXPECT(got(0));
+    turns_at_first_message[place] = bystander_turns;
+    if (place + 1 < RELAYS)
+        floods(relays[place + 1]);
+    else
+        es_send(starter, done);
+}
+
+/* On a busy machine the watchdog may let the bystander run at any time, so two rounds must show the rule. */
+STORY_WITH(a_flooded_receiver_runs_before_the_queue_but_the_one_that_it_floods_does_not, 1, "", play_on_one)
+{
+    int times_first = 0;
+    const es_pid bystander = es_spawn(stands_by);
+    for (int round = 0; round < 20; round++) {
+        for (int i = 0; i < RELAYS; i++) {
+            relays[i] = es_spawn(relays_a_flood, ES_TUPLE(es_self(), i));
+            EXPECT(got(ready));
+        }
+        es_yield();
+        const int before = bystander_turns;
+        floods(relays[0]);
+        EXPECT(got(done) && turns_at_first_message[1] > before);
+        times_first += turns_at_first_message[0] == before;
+    }
+    EXPECT(times_first >= 2);
+    es_send_exit(bystander, es_am_kill);
+}
+
 static void is_told_much(void)
 {
     es_receive {
@@ -526,6 +579,7 @@ int main(void)
         cmocka_unit_test(equal_processes_get_equal_shares),
         cmocka_unit_test(what_a_low_one_holds_comes_to_the_high_one_that_waits_for_it),
         cmocka_unit_test(children_run_in_the_order_of_their_birth_and_grandchildren_before_their_uncles),
+        cmocka_unit_test(a_flooded_receiver_runs_before_the_queue_but_the_one_that_it_floods_does_not),
         cmocka_unit_test(a_process_that_ends_with_many_messages_lets_others_run_meanwhile),
         cmocka_unit_test(pinned_processes_that_never_wait_keep_no_other_from_running),
         cmocka_unit_test(pinned_processes_that_never_wait_keep_no_other_from_running_on_two),

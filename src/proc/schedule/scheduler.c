@@ -199,11 +199,23 @@ static void look_around(struct esi_scheduler *s)
         esi_poll_now(s);
 }
 
+/* The turn is over, but its process has sent several messages to the one in the next slot. That one gets a turn
+ * of its own while they are in the cache. At most once between two processes of the queue. */
+static bool next_gets_a_turn(struct esi_scheduler *s)
+{
+    return !s->has_given_turn && s->next->priority != ES_PRIORITY_LOW && esi_runq_has_no_higher(&s->runq) &&
+           esi_inbox_has_any(&s->next->inbox);
+}
+
 static struct esi_process *pick_next(struct esi_scheduler *s)
 {
     struct esi_process *p = s->next;
     if (!p)
         return NULL;
+    if (s->slice_budget <= 0 && next_gets_a_turn(s)) {
+        s->has_given_turn = true;
+        s->slice_budget = ESI_BUDGET;
+    }
     bool may_run = esi_next_may_run(s);
     s->next = NULL;
     if (!may_run) {
@@ -263,6 +275,7 @@ struct esi_process *esi_scheduler_pick(struct esi_worker *w)
         p->budget = s->slice_budget - BIRTH_COST;
         return p;
     }
+    s->has_given_turn = false;
     if (!p)
         p = steal(s);
     if (!p && (p = pop_pinned(w)))

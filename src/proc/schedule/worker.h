@@ -61,6 +61,7 @@ struct esi_scheduler {
     uint64_t reference, references_end;
     struct esi_process *free_blocks; /* control blocks, through in_queue.next */
     int free_block_count;
+    bool has_given_turn;  /* to the next slot, since it last took from the queue */
     bool lives_on_others; /* it has stolen since it last slept */
     int slices, backlog;  /* slices since it read clock and poller; picks while others waited */
     uint64_t backlog_since_ns;
