@@ -1,6 +1,7 @@
 /* appmon.c - what the applications tab of Erlang's observer asks of a node: the module appmon_info.
  *
- * It shows each application as a tree of processes (tree.h). Source: lib/runtime_tools/src/appmon_info.erl. */
+ * It shows each application as a tree of processes (tree.h). Source:
+ * lib/runtime_tools/src/appmon_info.erl. */
 #include <engset/cluster.h>
 #include <engset/link.h>
 #include <engset/match.h>
@@ -134,7 +135,8 @@ static void set_task(struct task **tasks, struct task wanted, bool is_on)
         deliver_if_changed(task);
 }
 
-/* Ends with the client that has started it, or at an exit signal: observer sends one with the reason normal. */
+/* Ends with the client that has started it, or at an exit signal: observer sends one with the reason
+ * normal. */
 static void monitor_main(es_term starter)
 {
     struct task *tasks = NULL, wanted = {0};

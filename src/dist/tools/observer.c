@@ -93,8 +93,8 @@ static es_term tell_processes(es_term arguments)
 }
 ES_EXPORT(observer_backend, procs_info, 1, tell_processes);
 
-/* [{Scheduler, Active, Total}] with one element, the mean: the processor time of the OS process, divided by the
- * number of schedulers. The tools divide by the growth of Total. */
+/* [{Scheduler, Active, Total}] with one element, the mean: the processor time of the OS process, divided by
+ * the number of schedulers. The tools divide by the growth of Total. */
 static void build_scheduler_times(es_builder *b)
 {
     es_node_info node;

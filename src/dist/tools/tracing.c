@@ -1,8 +1,8 @@
 /* tracing.c - lets Erlang's dbg set up tracing on this node, which then traces nothing.
  *
- * dbg waits without a time-out for a relay process on the node. etop also connects to a TCP port that the relay
- * has opened, and ends when that connection closes; since OTP 27 it does so even with `-tracing off`. Source:
- * lib/runtime_tools/src/dbg.erl, lib/observer/src/etop_tr.erl. */
+ * dbg waits without a time-out for a relay process on the node. etop also connects to a TCP port that the
+ * relay has opened, and ends when that connection closes; since OTP 27 it does so even with `-tracing off`.
+ * Source: lib/runtime_tools/src/dbg.erl, lib/observer/src/etop_tr.erl. */
 #include <engset/cluster.h>
 #include <engset/match.h>
 #include <engset/memory.h>

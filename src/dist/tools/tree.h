@@ -12,8 +12,8 @@ struct esi_tree_node {
     struct esi_tree_node *parent, *first_child, *next_sibling; /* NULL: there is none */
 };
 
-/* The root is a process whose parent has ended or is in another application: the application's master, else the
- * first. All other such processes stand below the root. */
+/* The root is a process whose parent has ended or is in another application: the application's master, else
+ * the first. All other such processes stand below the root. */
 struct esi_tree {
     struct esi_tree_node *nodes, *root; /* root is NULL if count is 0 */
     size_t count;

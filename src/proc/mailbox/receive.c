@@ -349,8 +349,8 @@ static inline __attribute__((always_inline)) bool next(struct esi_process *self,
     return receive_show(self, rx, message);
 }
 
-/* Any round. Leaves the runtime, so that its caller can jump to it: see proc/schedule/wait.h. User code is then
- * the next frame, which a crash report knows by this function's prefix: proc/fault/error_trace.c. */
+/* Any round. Leaves the runtime, so that its caller can jump to it: see proc/schedule/wait.h. User code is
+ * then the next frame, which a crash report knows by this function's prefix: proc/fault/error_trace.c. */
 static __attribute__((noinline)) bool esi_rx_round(struct esi_process *self, struct esi_rx *rx)
 {
     bool more = next(self, rx);

@@ -199,8 +199,8 @@ static void look_around(struct esi_scheduler *s)
         esi_poll_now(s);
 }
 
-/* The turn is over, but its process has sent several messages to the one in the next slot. That one gets a turn
- * of its own while they are in the cache. At most once between two processes of the queue. */
+/* The turn is over, but its process has sent several messages to the one in the next slot. That one gets a
+ * turn of its own while they are in the cache. At most once between two processes of the queue. */
 static bool next_gets_a_turn(struct esi_scheduler *s)
 {
     return !s->has_given_turn && s->next->priority != ES_PRIORITY_LOW && esi_runq_has_no_higher(&s->runq) &&
