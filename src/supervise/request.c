@@ -315,7 +315,7 @@ void esi_sup_call(struct esi_gen *gen, es_term request, es_from from)
         start_one_more(gen, s, x);
     } else if (es_match(request, ES_TUPLE(es_am_start_child, &x)) && !es_is_none(id_in_erlang_spec(x))) {
         refuse_erlang_spec(gen, s, id_in_erlang_spec(x));
-    } else if (es_match(request, ES_TUPLE(es_am_start_child, &x))) {
+    } else if (es_match(request, ES_TUPLE(es_am_start_child, &x)) && !es_get_bin(x, &spec)) {
         ANSWER_ERROR(ES_TUPLE(invalid_child_spec, x));
     } else if (es_match(request, ES_TUPLE(es_am_terminate_child, &x))) {
         terminate_child(gen, s, x);
