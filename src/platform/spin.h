@@ -36,6 +36,14 @@ static inline void esi_spin_unlock(struct esi_spin *spin)
     pthread_spin_unlock(&spin->lock);
 }
 
+static inline bool esi_spin_is_held(struct esi_spin *spin)
+{
+    if (!esi_spin_try(spin))
+        return true;
+    esi_spin_unlock(spin);
+    return false;
+}
+
 #else
 
 struct esi_spin {
@@ -65,6 +73,12 @@ static inline void esi_spin_lock(struct esi_spin *spin)
 static inline void esi_spin_unlock(struct esi_spin *spin)
 {
     atomic_store_explicit(&spin->is_held, 0, memory_order_release);
+}
+
+/* relaxed: a hint. */
+static inline bool esi_spin_is_held(struct esi_spin *spin)
+{
+    return atomic_load_explicit(&spin->is_held, memory_order_relaxed);
 }
 
 #endif

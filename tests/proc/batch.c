@@ -115,7 +115,11 @@ static void test_a_message_limit_holds_for_each_message(void **state)
 
 static int64_t blocks_in_use(void)
 {
-    esi_enter();
+    /* A thread that was without a core for long has lost its scheduler. */
+    for (esi_enter(); !esi_worker_self()->scheduler; esi_enter()) {
+        esi_leave();
+        es_yield();
+    }
     esi_pool_cache_flush(&esi_worker_self()->scheduler->pool);
     int64_t count = (int64_t)esi_pool_stats(&esi_node.pool).used_count;
     esi_leave();

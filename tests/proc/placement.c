@@ -16,6 +16,8 @@ static int set_up(void **state)
     (void)state;
     here = (struct esi_scheduler){.runq.length = 5};
     there = (struct esi_scheduler){.runq.length = 5};
+    esi_spin_init(&here.runq.lock);
+    esi_spin_init(&there.runq.lock);
     esi_worker_become(&worker_here);
     atomic_store(&worker_there.holds, &there);
     receiver.last_worker = &worker_there;
@@ -127,6 +129,18 @@ static void test_no_process_is_kept_behind_a_holder_that_does_not_come_back(void
     here.picks++; /* it is back, before the watchdog's next tick */
     assert_false(esi_scheduler_has_backlog(&here));
     assert_int_equal(esi_placement_take_offer(&here, ALL), 0);
+}
+
+/* Another scheduler would try to steal, and never sleep, until the kernel runs that holder again. */
+static void test_a_queue_that_stays_locked_by_its_holder_is_no_backlog(void **state)
+{
+    (void)state;
+    esi_spin_lock(&here.runq.lock);
+    assert_true(esi_scheduler_has_backlog(&here));
+    atomic_store(&here.is_starving, 1);
+    assert_false(esi_scheduler_has_backlog(&here));
+    esi_spin_unlock(&here.runq.lock);
+    assert_true(esi_scheduler_has_backlog(&here));
 }
 
 static void test_a_scheduler_that_has_slept_keeps_nothing(void **state)
@@ -244,6 +258,7 @@ int main(void)
         cmocka_unit_test_setup(test_one_process_is_offered_every_20_ms, set_up),
         cmocka_unit_test_setup(test_a_group_that_has_moved_as_a_whole_stays_for_half_a_second, set_up),
         cmocka_unit_test_setup(test_no_process_is_kept_behind_a_holder_that_does_not_come_back, set_up),
+        cmocka_unit_test_setup(test_a_queue_that_stays_locked_by_its_holder_is_no_backlog, set_up),
         cmocka_unit_test_setup(test_a_scheduler_that_has_slept_keeps_nothing, set_up),
         cmocka_unit_test_setup(test_processes_that_give_a_thief_little_work_are_kept_for_20_ms, set_up),
         cmocka_unit_test_setup(test_processes_that_begin_to_compute_are_shared_whatever_a_thief_has_found,

@@ -332,27 +332,28 @@ CASE(without_any_thread_a_node_does_not_start, 1, "RES-05")
 static _Atomic int apart_since_100, place[2];
 static _Atomic(bool) have_met;
 
-/* Waits until each of the two processes runs on a scheduler of its own. */
-static void part(int number)
-{
-    do {
-        atomic_store(&place[number], esi_worker_self()->scheduler->index);
-        if (place[1 - number] >= 0 && place[0] != place[1])
-            have_met = true;
-        else
-            es_yield();
-    } while (!have_met);
-}
-
-enum { TO_COME_TOGETHER = 100, AFTER_THAT = 10000 };
+/* STALL_NS is the shortest time between two checks of the watchdog. */
+enum { TO_COME_TOGETHER = 100, AFTER_THAT = 10000, STALL_NS = 200000 };
 
 static void note_place(int number, int round)
 {
     struct esi_scheduler *s = esi_worker_self()->scheduler;
-    if (s)
+    if (s) /* a thread that was without a core for long has lost its scheduler */
         atomic_store(&place[number], s->index);
     if (round > TO_COME_TOGETHER && place[0] != place[1])
         apart_since_100++;
+}
+
+/* Waits until each of the two processes runs on a scheduler of its own. */
+static void part(int number)
+{
+    do {
+        note_place(number, 0);
+        if (place[0] >= 0 && place[1] >= 0 && place[0] != place[1])
+            have_met = true;
+        else
+            es_yield();
+    } while (!have_met);
 }
 
 static void pongs(void)
@@ -384,23 +385,29 @@ REAL_STORY(a_pair_that_talks_comes_to_one_scheduler_and_stays_there, 1, "RES-14"
     es_ref ref;
     es_pid other = es_spawn_monitor(&ref, pongs);
     part(0);
-    uint32_t picks = 0;
-    int elsewhere = 0;
+    uint32_t picks_elsewhere = 0;
+    bool has_moved = false, has_stalled = false;
     for (int i = 0; i < TO_COME_TOGETHER + AFTER_THAT; i++) {
-        if (i == TO_COME_TOGETHER) {
-            elsewhere = 1 - place[0];
-            picks = picks_of(elsewhere);
-        }
+        const int elsewhere = 1 - place[0];
+        const uint32_t picks = picks_of(elsewhere);
+        const int64_t start_ns = es_now_ns();
         es_send(other, ES_TUPLE(ping, es_self()));
         es_receive {
             es_case(pong) {
             }
         }
         note_place(0, i);
+        has_stalled |= es_now_ns() - start_ns >= STALL_NS;
+        if (i >= TO_COME_TOGETHER && place[0] == elsewhere)
+            has_moved = true;
+        else if (i >= TO_COME_TOGETHER)
+            picks_elsewhere += picks_of(elsewhere) - picks;
     }
-    /* If the kernel takes one thread from its core for long, the other scheduler is right to steal. */
+    /* If the kernel takes one thread from its core for long, the other scheduler is right to steal. The pair
+     * then comes together again, on either scheduler. */
+    EXPECT(!has_moved || has_stalled);
     EXPECT(apart_since_100 <= AFTER_THAT / 100);
-    EXPECT(picks_of(elsewhere) - picks <= AFTER_THAT / 100);
+    EXPECT(picks_elsewhere <= AFTER_THAT / 100);
     EXPECT(got_down(ref, other, es_am_normal));
 }
 

@@ -81,7 +81,11 @@ void esi_runq_push_all(struct esi_scheduler *s, struct esi_list *list)
 bool esi_scheduler_has_backlog(struct esi_scheduler *s)
 {
     int32_t length = atomic_load_explicit(&s->runq.length, memory_order_seq_cst);
-    return (length > 1 && !esi_placement_keeps(s)) || (length > 0 && esi_scheduler_starves(s));
+    /* A holder may lose its core while it has the lock. No steal succeeds until it is back, so the others
+     * sleep. The watchdog asks again at its next tick. */
+    if (length > 0 && esi_scheduler_starves(s))
+        return !esi_spin_is_held(&s->runq.lock);
+    return length > 1 && !esi_placement_keeps(s);
 }
 
 /* ---- pinned processes ---- */
