@@ -60,11 +60,11 @@ static unsigned class_for(size_t size_bytes)
 /* ---- warm and cold ---- */
 
 /* Takes a stack from a slab and writes its descriptor, which touches its uppermost page. */
-static es_err warm(unsigned size_class, struct esi_stack **out)
+static es_err warm(const struct esi_stack_cache *cache, unsigned size_class, struct esi_stack **out)
 {
     struct esi_stack_slab *slab;
     unsigned slot;
-    es_err err = esi_slab_take(size_class, &slab, &slot);
+    es_err err = esi_slab_take(size_class, cache, &slab, &slot);
     if (err != ES_OK)
         return err;
     char *guard = esi_slab_slot(slab, slot);
@@ -252,7 +252,7 @@ es_err esi_stack_open(struct esi_stack_cache *cache, size_t size_bytes, struct e
     uint32_t got;
     struct esi_stack *stack = cache ? cache_take(cache, size_class) : pool_take(size_class, 1, &got);
     if (!stack) {
-        es_err err = warm(size_class, &stack);
+        es_err err = warm(cache, size_class, &stack);
         if (err != ES_OK)
             return err;
     }

@@ -13,7 +13,7 @@
 #define SLAB_BYTES_MAX ((size_t)64 << 20) /* a slab has fewer slots than SLOTS_MAX if it would exceed this */
 #define SPARE_SLABS    2                  /* slabs without taken slots that each class keeps */
 
-/* The lock guards all data of a class and its slabs. No other lock is taken under it. */
+/* The lock guards a class, and its slabs except for their atomic fields. No other lock is taken under it. */
 struct class
 {
     pthread_mutex_t lock;
@@ -91,18 +91,31 @@ char *esi_slab_slot(const struct esi_stack_slab *slab, unsigned slot)
     return slab->memory + slot * slot_bytes(slab->size_class);
 }
 
-/* Finds a slab with a free slot, or maps a new one. Under the lock. */
-static es_err find_partial(struct class *class, unsigned size_class, struct esi_stack_slab **out)
+/* Returns the first slab with a free slot that is not another taker's, or NULL. Under the lock. */
+static struct esi_stack_slab *partial_for(struct class *class, const void *taker)
 {
-    struct esi_list *first = esi_list_first(&class->partial);
-    if (first) {
-        *out = ESI_CONTAINER_OF(first, struct esi_stack_slab, in_partial);
-        return ES_OK;
+    ESI_LIST_EACH(it, &class->partial)
+    {
+        struct esi_stack_slab *slab = ESI_CONTAINER_OF(it, struct esi_stack_slab, in_partial);
+        if (!taker || !slab->taker || slab->taker == taker)
+            return slab;
     }
+    return NULL;
+}
+
+/* Finds a slab with a free slot, or maps a new one. Under the lock. */
+static es_err find_partial(struct class *class, unsigned size_class, const void *taker,
+                           struct esi_stack_slab **out)
+{
+    *out = partial_for(class, taker);
+    if (*out)
+        return ES_OK;
     struct esi_stack_slab *slab;
     es_err err = map_slab(size_class, &slab);
-    if (err != ES_OK)
-        return err;
+    if (err != ES_OK) {
+        *out = partial_for(class, NULL);
+        return *out ? ES_OK : err;
+    }
     esi_list_push_back(&class->partial, &slab->in_partial);
     class->spare_count++;
     class->mapped_bytes += slab_bytes(slab);
@@ -110,50 +123,60 @@ static es_err find_partial(struct class *class, unsigned size_class, struct esi_
     return ES_OK;
 }
 
-/* Under the lock. */
+/* The caller has taken the slot, and does not hold the lock: other threads would sleep on it during the system
+ * call. relaxed: only the slot's taker uses its bits, and the lock orders one taker after the other. */
 static es_err guard_slot(struct esi_stack_slab *slab, unsigned slot)
 {
     uint64_t bit = UINT64_C(1) << slot;
-    if (slab->guarded_slots & bit)
+    if (atomic_load_explicit(&slab->guarded_slots, memory_order_relaxed) & bit)
         return ES_OK;
     bool costs_mapping;
     es_err err = esi_guard_install(esi_slab_slot(slab, slot), ESI_STACK_GUARD, &costs_mapping);
     if (err != ES_OK)
         return err;
-    slab->guarded_slots |= bit;
+    atomic_fetch_or_explicit(&slab->guarded_slots, bit, memory_order_relaxed);
     if (costs_mapping)
-        slab->mprotect_slots |= bit;
+        atomic_fetch_or_explicit(&slab->mprotect_slots, bit, memory_order_relaxed);
     return ES_OK;
 }
 
 /* Under the lock. */
-static void stack_slab_take_slot(struct class *class, struct esi_stack_slab *slab, unsigned slot)
+static void stack_slab_take_slot(struct class *class, struct esi_stack_slab *slab, unsigned slot,
+                                 const void *taker)
 {
-    if (slab->free_slots == all_slots(slab))
+    if (slab->free_slots == all_slots(slab)) {
         class->spare_count--;
+        slab->taker = taker;
+    }
     slab->free_slots &= ~(UINT64_C(1) << slot);
     if (!slab->free_slots)
         esi_list_remove(&slab->in_partial);
     class->taken_count++;
 }
 
-es_err esi_slab_take(unsigned size_class, struct esi_stack_slab **out, unsigned *slot)
+es_err esi_slab_take(unsigned size_class, const void *taker, struct esi_stack_slab **out, unsigned *slot)
 {
     struct class *class = &classes[size_class];
     struct esi_stack_slab *slab;
     lock_class(class);
-    es_err err = find_partial(class, size_class, &slab);
-    if (err == ES_OK) {
-        unsigned found = (unsigned)__builtin_ctzll(slab->free_slots);
-        err = guard_slot(slab, found);
-        if (err == ES_OK) {
-            stack_slab_take_slot(class, slab, found);
-            *out = slab;
-            *slot = found;
-        }
+    if (class->taken_count < ESI_SLAB_MANY_SLOTS)
+        taker = NULL;
+    es_err err = find_partial(class, size_class, taker, &slab);
+    if (err != ES_OK) {
+        pthread_mutex_unlock(&class->lock);
+        return err;
     }
+    const unsigned found = (unsigned)__builtin_ctzll(slab->free_slots);
+    stack_slab_take_slot(class, slab, found, taker);
     pthread_mutex_unlock(&class->lock);
-    return err;
+    err = guard_slot(slab, found);
+    if (err != ES_OK) {
+        esi_slab_give(slab, found);
+        return err;
+    }
+    *out = slab;
+    *slot = found;
+    return ES_OK;
 }
 
 /* Must `slab`, which has just lost a taken slot, be unmapped? It is then off the list. Under the lock. */
@@ -180,6 +203,7 @@ void esi_slab_give(struct esi_stack_slab *slab, unsigned slot)
     if (!slab->free_slots)
         esi_list_push_front(&class->partial, &slab->in_partial);
     slab->free_slots |= bit;
+    slab->taker = NULL;
     class->taken_count--;
     bool is_over = stack_slab_settle(class, slab);
     pthread_mutex_unlock(&class->lock);

@@ -5,17 +5,19 @@
 #ifndef PLATFORM_STACK_SLAB_H
 #define PLATFORM_STACK_SLAB_H
 
+#include <stdatomic.h>
 #include <stdint.h>
 #include <engset/base.h>
 #include "base/list.h"
 
 struct esi_stack_slab {
-    /* while it has free slots; its class's lock guards this and all fields below */
+    /* while it has free slots; its class's lock guards this, `taker` and `free_slots` */
     struct esi_list in_partial;
     char *memory;
-    uint64_t free_slots;     /* one bit for each slot that is not taken */
-    uint64_t guarded_slots;  /* the guard is installed */
-    uint64_t mprotect_slots; /* it counts against the limit of mappings */
+    const void *taker;                /* which takes the slots in a row; NULL: any */
+    uint64_t free_slots;              /* one bit for each slot that is not taken */
+    _Atomic(uint64_t) guarded_slots;  /* the guard is installed */
+    _Atomic(uint64_t) mprotect_slots; /* it counts against the limit of mappings */
     uint8_t size_class;
     uint8_t slot_count;
 };
@@ -26,9 +28,15 @@ static inline size_t esi_slab_stack_bytes(unsigned size_class)
     return (size_t)(16u << 10) << size_class;
 }
 
-/* Takes a slot; its guard is installed, its memory may never have been touched. ES_ENOMEM, ES_ELIMIT (no
- * mappings for the guard). Any thread. */
-ES_CHECKED es_err esi_slab_take(unsigned size_class, struct esi_stack_slab **slab, unsigned *slot);
+/* From so many taken slots of a class on, each taker gets a slab of its own. The stacks of processes that
+ * start one after the other are then neighbours, also in the page tables. With fewer stacks that gains
+ * nothing, and 64 schedulers would map 64 slabs. */
+enum { ESI_SLAB_MANY_SLOTS = 8192 };
+
+/* Takes a slot; its guard is installed, its memory may never have been touched. `taker` stands for the
+ * caller and is only compared; it may be NULL. ES_ENOMEM, ES_ELIMIT (no mappings for the guard). Any thread. */
+ES_CHECKED es_err esi_slab_take(unsigned size_class, const void *taker, struct esi_stack_slab **slab,
+                                unsigned *slot);
 
 /* Gives back a slot whose pages the kernel already has. May unmap the slab. Any thread. */
 void esi_slab_give(struct esi_stack_slab *slab, unsigned slot);

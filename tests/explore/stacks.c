@@ -79,7 +79,7 @@ static void set_up_slabs(void)
     struct esi_stack_slab *slab[2];
     unsigned slot;
     for (int i = 0; i < 2; i++)
-        explore_expect(esi_slab_take(LARGEST, &slab[i], &slot) == ES_OK);
+        explore_expect(esi_slab_take(LARGEST, NULL, &slab[i], &slot) == ES_OK);
     for (int i = 0; i < 2; i++)
         esi_slab_give(slab[i], 0);
 }
@@ -89,7 +89,7 @@ static void take_and_give_two(void)
     struct esi_stack_slab *slab[2];
     unsigned slot[2];
     for (int i = 0; i < 2; i++) {
-        explore_expect(esi_slab_take(LARGEST, &slab[i], &slot[i]) == ES_OK);
+        explore_expect(esi_slab_take(LARGEST, NULL, &slab[i], &slot[i]) == ES_OK);
         *esi_slab_slot(slab[i], slot[i]) = 1; /* plain */
     }
     explore_expect(slab[0] != slab[1]);
@@ -101,7 +101,7 @@ static void take_and_give_one(void)
 {
     struct esi_stack_slab *slab;
     unsigned slot;
-    explore_expect(esi_slab_take(LARGEST, &slab, &slot) == ES_OK);
+    explore_expect(esi_slab_take(LARGEST, NULL, &slab, &slot) == ES_OK);
     *esi_slab_slot(slab, slot) = 1;
     esi_slab_give(slab, slot);
 }

@@ -15,6 +15,7 @@
 #include "base/fail.h"
 #include "platform/stack.h"
 #include "platform/stack_announce.h"
+#include "platform/stack_slab.h"
 #include "case.h"
 #include "needs.h"
 
@@ -221,6 +222,32 @@ static void test_a_hundred_thousand_stacks_are_open_at_once_and_memory_falls_whe
     free(stacks);
 }
 
+/* Opens `count` stacks from two caches in turn. Returns how many are no neighbour of their cache's last one. */
+static size_t open_in_turn(struct esi_stack_cache *other, struct esi_stack **stacks, size_t count)
+{
+    size_t jumps = 0;
+    for (size_t i = 0; i < count; i++) {
+        assert_int_equal(esi_stack_open(i % 2 ? other : &cache, ESI_STACK_DEFAULT, &stacks[i]), ES_OK);
+        jumps += i >= 2 && stacks[i]->guard_low != stacks[i - 2]->low + ESI_STACK_DEFAULT;
+    }
+    return jumps;
+}
+
+static void test_two_caches_share_a_slab_only_while_there_are_few_stacks(void **state)
+{
+    (void)state;
+    need_address_space();
+    enum { FEW = ESI_SLAB_MANY_SLOTS, MORE = 1000 };
+    static struct esi_stack *stacks[FEW + MORE];
+    struct esi_stack_cache other;
+    esi_stack_cache_init(&other);
+    assert_in_range(open_in_turn(&other, stacks, FEW), FEW - FEW / 20, FEW);
+    assert_in_range(open_in_turn(&other, stacks + FEW, MORE), 0, MORE / 20);
+    for (size_t i = 0; i < FEW + MORE; i++)
+        esi_stack_close(&cache, &stacks[i]);
+    esi_stack_cache_fini(&other);
+}
+
 static void test_guards_that_cost_mappings_end_with_a_limit_and_not_with_a_crash(void **state)
 {
     (void)state;
@@ -385,6 +412,7 @@ int main(void)
         WITH_CACHE(test_the_figures_add_up),
         WITH_CACHE(test_pages_below_the_used_part_are_given_back),
         WITH_CACHE(test_a_hundred_thousand_stacks_are_open_at_once_and_memory_falls_when_they_close),
+        WITH_CACHE(test_two_caches_share_a_slab_only_while_there_are_few_stacks),
         WITH_CACHE(test_guards_that_cost_mappings_end_with_a_limit_and_not_with_a_crash),
         WITH_CACHE(test_stacks_close_where_no_mapping_is_left_to_cut_one_in_two),
         WITH_CACHE(test_threads_open_and_close_at_the_same_time),
