@@ -23,6 +23,7 @@ module_tests = [
   'mutex',
   'own',
   'placement',
+  'poll_credit',
   'quiet',
   'runq',
   'suspend',

@@ -17,6 +17,7 @@
 #include "proc/node/hooks.h"
 #include "proc/node/node.h"
 #include "proc/schedule/placement.h"
+#include "proc/schedule/poll_credit.h"
 #include "proc/schedule/rules.h"
 #include "proc/schedule/quiet.h"
 #include "proc/schedule/schedule.h"
@@ -366,6 +367,20 @@ static bool spins_in_vain(struct esi_worker *w)
     return in_vain;
 }
 
+/* Returns the number of events. seq_cst: a thread that wakes the scheduler clears is_idle before it interrupts
+ * the poller. A read that does not wait may use up the interrupt, so the flag is read before each one. */
+static int scheduler_wait_in_poller(struct esi_scheduler *s, uint64_t since_ns, uint64_t deadline_ns)
+{
+    bool spins = esi_node.may_spin && esi_poll_credit_allows_spin(s->poll_credit);
+    while (atomic_load_explicit(&s->is_idle, memory_order_seq_cst)) {
+        const int count = poll_until(s, spins ? 0 : deadline_ns);
+        if (count || !spins)
+            return count;
+        spins = esi_clock_now_ns() < sooner(since_ns + ESI_POLL_PROMPT_NS, deadline_ns);
+    }
+    return 0;
+}
+
 void esi_scheduler_sleep(struct esi_worker *w)
 {
     struct esi_scheduler *s = w->scheduler;
@@ -378,6 +393,7 @@ void esi_scheduler_sleep(struct esi_worker *w)
         return;
     esi_placement_rest(s, 0);
     esi_pool_cache_shed(&s->pool);
+    int event_count = 0;
     uint64_t quiet_ns = esi_quiet_work(w, now_ns);
     announce_idle(s);
     if (!something_came(w)) {
@@ -386,15 +402,16 @@ void esi_scheduler_sleep(struct esi_worker *w)
         /* One sleeping worker waits in the poller, the others in their own parks. */
         if (atomic_compare_exchange_strong_explicit(&esi_node.polling, &nobody, (uint32_t)s->index + 1,
                                                     memory_order_seq_cst, memory_order_relaxed)) {
-            if (atomic_load_explicit(&s->is_idle, memory_order_seq_cst))
-                poll_until(s, deadline);
+            event_count = scheduler_wait_in_poller(s, now_ns, deadline);
             atomic_store_explicit(&esi_node.polling, 0, memory_order_seq_cst);
         } else {
             esi_park_wait(&w->park, deadline);
         }
     }
     esi_scheduler_end_idle(s);
-    esi_placement_rest(s, fire_timers_now(s));
+    const uint64_t awake_ns = fire_timers_now(s);
+    s->poll_credit = esi_poll_credit_after(s->poll_credit, event_count, awake_ns - now_ns);
+    esi_placement_rest(s, awake_ns);
 }
 
 /* To all other threads the driver sleeps in the poller, whether it polls its descriptor yet or not: an

@@ -65,6 +65,7 @@ struct esi_scheduler {
     bool lives_on_others; /* it has stolen since it last slept */
     int slices, backlog;  /* slices since it read clock and poller; picks while others waited */
     uint64_t backlog_since_ns;
+    int poll_credit;      /* see poll_credit.h */
     int yields;           /* simulated: calls of es_yield() since all processes last waited */
     int32_t slice_budget; /* what the process in the next slot inherits */
     struct esi_random random;
