@@ -79,7 +79,7 @@ build_release() {
     meson configure $release -Dbuildtype=release -Db_ndebug=false -Dexamples=auto # make install leaves them out
     ninja -C $release build.ninja # an older folder may not know the targets of today
     # Only what is measured: the rest of the project has its own builds.
-    targets='bench/floor bench/echo-load'
+    targets='bench/floor bench/echo-load bench/steady'
     if ninja -C $release -t targets all | grep -q '^bench/engset-bench:'; then
         targets="$targets bench/engset-bench"
     fi
@@ -99,6 +99,7 @@ step() {
 }
 
 floor=$release/bench/floor
+steady=$release/bench/steady
 engset=$release/bench/engset-bench
 erlang=bench/peers/erlang/run.sh
 go=$peers/go-peers
@@ -211,12 +212,27 @@ run_failed() {
     failures=$((failures + 1))
 }
 
+# Waits until the cores of this run have their full speed (bench/steady.c). Where they seldom have it, the
+# waiting ends after unsteady_most runs.
+probe_ns=
+unsteady=0
+unsteady_most=150
+[ -n "$quick" ] || probe_ns=$(taskset -c "$cores" $steady measure) || die "$steady failed"
+wait_for_full_speed() {
+    case $bench in *memory* | idle) return 0 ;; esac
+    [ -n "$probe_ns" ] || return 0
+    if [ $unsteady -ge $unsteady_most ] || ! taskset -c "$pin" $steady wait "$probe_ns"; then
+        unsteady=$((unsteady + 1))
+    fi
+}
+
 run_one() {
     IFS=: read -r impl n style <<END
 $1
 END
     pin=$first_core
     [ "$n" = 1 ] || pin=$cores
+    wait_for_full_speed
     # shellcheck disable=SC2046 # the style is two words or none
     set -- "$(program_of "$impl")" --json --only "$2" --cores "$n" $quick \
         $([ "$style" = - ] || echo "--style $style")
@@ -270,7 +286,7 @@ awk -v benches="$(echo "$all" | tr '\n' ' ')" -v repeat="$repeat" -v quick="${qu
     -v memory="$memory" -v system_name="${system:-unknown}" -v kernel="$(uname -sr)" -v arch="$(uname -m)" \
     -v compiler="$(${CC:-cc} --version 2>/dev/null | head -n 1)" -v commit="$commit" \
     -v load="$load_before" -v load_after="$(load_of)" -v json=build/bench.json -v markdown=build/bench.md \
-    -v goal_file=bench/goals.tsv '
+    -v unsteady=$unsteady -v goal_file=bench/goals.tsv '
 BEGIN {
     CONVFMT = "%.10g"
     unit_count = split("ns_per_op bytes cores_used per_second", units, " ")
@@ -510,6 +526,8 @@ END {
         verdicts["met"], verdicts["short"], verdicts["not measured"]))
     if (quick)
         put("QUICK: a twentieth of the operations. These figures show that everything runs, not how fast.")
+    if (unsteady)
+        put("NOISY: " unsteady " runs began on a core that was not seen at its full speed.")
     if (failed_count + bad)
         put("INCOMPLETE: " (failed_count + bad) " runs failed; see build/bench.log.")
 
