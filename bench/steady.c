@@ -1,7 +1,7 @@
 /* steady.c - waits until cores run at their full speed.
  *
  *     steady measure    prints the time of a probe at full speed, in nanoseconds; takes five seconds
- *     steady wait NS    ends when no core takes much more than NS for a probe; with status 1 after five seconds
+ *     steady wait NS    ends when each core needs about NS for a probe; with status 1 after five seconds
  *
  * The cores are those that this OS process may use. A core of a virtual machine shares its execution units
  * with another hardware thread, which other guests use for seconds at a time. Most programs then take 1.4 to
@@ -65,8 +65,10 @@ static void *core_probe(void *argument)
     cpu_set_t one;
     CPU_ZERO(&one);
     CPU_SET(core->number, &one);
-    if (sched_setaffinity(0, sizeof one, &one) != 0)
-        return NULL;
+    if (sched_setaffinity(0, sizeof one, &one) != 0) {
+        perror("steady: sched_setaffinity");
+        _Exit(2);
+    }
     while (!is_steady && now_ns() < end_ns) {
         const int64_t time_ns = probe_ns();
         if (!core->fastest_ns || time_ns < core->fastest_ns)

@@ -221,7 +221,9 @@ unsteady_most=150
 wait_for_full_speed() {
     case $bench in *memory* | idle) return 0 ;; esac
     [ -n "$probe_ns" ] || return 0
-    if [ $unsteady -ge $unsteady_most ] || ! taskset -c "$pin" $steady wait "$probe_ns"; then
+    used=$pin
+    [ "$bench" != echo ] || used=$cores # its clients have the other core
+    if [ $unsteady -ge $unsteady_most ] || ! taskset -c "$used" $steady wait "$probe_ns"; then
         unsteady=$((unsteady + 1))
     fi
 }

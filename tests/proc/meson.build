@@ -23,7 +23,6 @@ module_tests = [
   'mutex',
   'own',
   'placement',
-  'poll_credit',
   'quiet',
   'runq',
   'suspend',

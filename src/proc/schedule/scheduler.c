@@ -17,7 +17,6 @@
 #include "proc/node/hooks.h"
 #include "proc/node/node.h"
 #include "proc/schedule/placement.h"
-#include "proc/schedule/poll_credit.h"
 #include "proc/schedule/rules.h"
 #include "proc/schedule/quiet.h"
 #include "proc/schedule/schedule.h"
@@ -367,16 +366,16 @@ static bool spins_in_vain(struct esi_worker *w)
     return in_vain;
 }
 
-/* Returns the number of events. seq_cst: a thread that wakes the scheduler clears is_idle before it interrupts
- * the poller. A read that does not wait may use up the interrupt, so the flag is read before each one. */
+/* Returns the number of events. seq_cst: a thread that wakes the scheduler clears is_idle, and then
+ * interrupts the poller. A read that does not wait may use up the interrupt, so each one checks is_idle. */
 static int scheduler_wait_in_poller(struct esi_scheduler *s, uint64_t since_ns, uint64_t deadline_ns)
 {
-    bool spins = esi_node.may_spin && esi_poll_credit_allows_spin(s->poll_credit);
+    bool spins = s->poll_spin.is_on;
     while (atomic_load_explicit(&s->is_idle, memory_order_seq_cst)) {
         const int count = poll_until(s, spins ? 0 : deadline_ns);
         if (count || !spins)
             return count;
-        spins = esi_clock_now_ns() < sooner(since_ns + ESI_POLL_PROMPT_NS, deadline_ns);
+        spins = esi_clock_now_ns() < sooner(since_ns + ESI_POLL_SPIN_NS, deadline_ns);
     }
     return 0;
 }
@@ -410,7 +409,8 @@ void esi_scheduler_sleep(struct esi_worker *w)
     }
     esi_scheduler_end_idle(s);
     const uint64_t awake_ns = fire_timers_now(s);
-    s->poll_credit = esi_poll_credit_after(s->poll_credit, event_count, awake_ns - now_ns);
+    if (esi_node.may_spin)
+        esi_poll_spin_note(&s->poll_spin, event_count, now_ns, awake_ns);
     esi_placement_rest(s, awake_ns);
 }
 

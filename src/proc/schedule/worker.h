@@ -19,6 +19,7 @@
 #include "platform/priority.h"
 #include "platform/thread.h"
 #include "proc/process/process.h"
+#include "proc/schedule/poll_spin.h"
 #include "proc/schedule/runq.h"
 
 enum { ESI_WORKERS_MAX = 320, ESI_SPARES_MAX = 256, ESI_SCHEDULERS_MAX = 64, ESI_BUDGET = 4000 };
@@ -65,11 +66,11 @@ struct esi_scheduler {
     bool lives_on_others; /* it has stolen since it last slept */
     int slices, backlog;  /* slices since it read clock and poller; picks while others waited */
     uint64_t backlog_since_ns;
-    int poll_credit;      /* see poll_credit.h */
     int yields;           /* simulated: calls of es_yield() since all processes last waited */
     int32_t slice_budget; /* what the process in the next slot inherits */
     struct esi_random random;
     struct esi_placement placement;
+    struct esi_poll_spin poll_spin;
     pthread_spinlock_t wheel_lock; /* guards the wheel and the tables of its timers: proc/schedule/timer.h */
     struct esi_wheel wheel;
     _Atomic(uint64_t) wheel_next_ns;     /* a lower bound, for sleeping; written under the lock */
