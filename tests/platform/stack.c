@@ -222,7 +222,7 @@ static void test_a_hundred_thousand_stacks_are_open_at_once_and_memory_falls_whe
     free(stacks);
 }
 
-/* Opens `count` stacks from two caches in turn. Returns how many are no neighbour of their cache's last one. */
+/* Opens `count` stacks from two caches in turn. Returns how many do not follow their cache's last one. */
 static size_t open_in_turn(struct esi_stack_cache *other, struct esi_stack **stacks, size_t count)
 {
     size_t jumps = 0;

@@ -149,6 +149,7 @@ static es_chan(int) last_words;
 static void says_a_last_word(void *unused)
 {
     (void)unused;
+    es_send(boss, go);
     EXPECT(es_chan_send(last_words, 3) == ES_OK);
 }
 
@@ -170,6 +171,7 @@ REAL_STORY(a_destructor_uses_channels_though_its_process_was_killed_at_one, 1, "
     EXPECT(got(go));
     es_sleep(1);
     es_send_exit(pid, es_am_kill);
+    EXPECT(got(go));
     es_sleep(1); /* the destructor waits first */
     EXPECT(es_chan_send_wait(c, 1, 0) == ES_ETIMEOUT);
     EXPECT(es_chan_recv(last_words, &value) == ES_OK && value == 3);

@@ -387,24 +387,28 @@ REAL_STORY(a_pair_that_talks_comes_to_one_scheduler_and_stays_there, 1, "RES-14"
     part(0);
     uint32_t picks_elsewhere = 0;
     bool has_moved = false, has_stalled = false;
+    int64_t end_ns = es_now_ns();
     for (int i = 0; i < TO_COME_TOGETHER + AFTER_THAT; i++) {
         const int elsewhere = 1 - place[0];
         const uint32_t picks = picks_of(elsewhere);
-        const int64_t start_ns = es_now_ns();
         es_send(other, ES_TUPLE(ping, es_self()));
         es_receive {
             es_case(pong) {
             }
         }
         note_place(0, i);
-        has_stalled |= es_now_ns() - start_ns >= STALL_NS;
+        const uint32_t new_picks = picks_of(elsewhere) - picks;
+        const int64_t start_ns = end_ns;
+        end_ns = es_now_ns();
+        const bool is_stalled = end_ns - start_ns >= STALL_NS;
+        has_stalled |= is_stalled;
         if (i >= TO_COME_TOGETHER && place[0] == elsewhere)
             has_moved = true;
-        else if (i >= TO_COME_TOGETHER)
-            picks_elsewhere += picks_of(elsewhere) - picks;
+        else if (i >= TO_COME_TOGETHER && !is_stalled)
+            picks_elsewhere += new_picks;
     }
-    /* If the kernel takes one thread from its core for long, the other scheduler is right to steal. The pair
-     * then comes together again, on either scheduler. */
+    /* If the kernel takes one thread from its core for long, the other scheduler is right to look for work,
+     * and to steal. The pair then comes together again, on either scheduler. */
     EXPECT(!has_moved || has_stalled);
     EXPECT(apart_since_100 <= AFTER_THAT / 100);
     EXPECT(picks_elsewhere <= AFTER_THAT / 100);

@@ -72,14 +72,27 @@ static void until_it_has_no_turn(int64_t number)
         es_sleep(1);
 }
 
+/* False also if the thread of the normal process is without a core for long: a spare thread then runs the
+ * low one alone. */
+static bool normal_has_more_turns_than_low(void)
+{
+    for (const int64_t before = turns[8]; turns[8] == before;)
+        es_sleep(1);
+    const int64_t normal = turns[8], low = turns[9];
+    while (turns[9] < low + 20)
+        es_sleep(1);
+    return turns[8] - normal > 2 * (turns[9] - low);
+}
+
 STORY_WITH(normal_waits_for_high_but_low_gets_its_share_beside_normal, 1, "PRC-09", play_on_one)
 {
     es_set_priority(ES_PRIORITY_MAX);
     spawn_busy(8, 9, ES_PRIORITY_NORMAL);
     spawn_busy(9, 10, ES_PRIORITY_LOW);
-    while (atomic_load(&turns[9]) < 20)
-        es_sleep(1);
-    EXPECT(atomic_load(&turns[8]) > atomic_load(&turns[9]));
+    bool has_more = false;
+    for (int i = 0; i < 3 && !has_more; i++)
+        has_more = normal_has_more_turns_than_low();
+    EXPECT(has_more);
     spawn_busy(0, 8, ES_PRIORITY_HIGH);
     while (atomic_load(&turns[7]) < 1)
         es_sleep(1);
@@ -249,10 +262,14 @@ static void reads_a_pipe(void)
     atomic_fetch_sub(&blocked, 1);
 }
 
+static _Atomic(bool) is_sleeper_seen;
+
 static void sleeps_in_libc(void)
 {
     atomic_fetch_add(&blocked, 1);
-    usleep((useconds_t)(rounds(5000) > 100 ? rounds(5000) : 100) * 1000);
+    do
+        usleep((useconds_t)(rounds(5000) > 100 ? rounds(5000) : 100) * 1000);
+    while (!is_sleeper_seen);
     atomic_fetch_sub(&blocked, 1);
 }
 
@@ -285,6 +302,7 @@ STORY_WITH(a_process_that_blocks_in_the_c_library_keeps_no_other_from_running, 1
     es_pid r = es_spawn_monitor(&looker, looks_up_a_name);
     while (atomic_load(&blocked) < 2)
         es_sleep(1);
+    is_sleeper_seen = true;
     EXPECT(got_down(sleeper, q, es_am_normal));
     EXPECT(got_down(looker, r, es_am_normal));
     int64_t before = atomic_load(&ticks);
@@ -382,6 +400,8 @@ CASE(a_halt_ends_the_os_process_with_exactly_that_status, 3, "PRC-24")
 
 /* ---- new processes ---- */
 
+enum { FAMILY = 12 };
+static es_pid ancestor;
 static int64_t order[16];
 static _Atomic(int64_t) started;
 
@@ -389,7 +409,10 @@ static void notes_itself_and_spawns_three(es_term argument)
 {
     int64_t number;
     EXPECT(es_match(argument, &number));
-    order[started++] = number;
+    const int64_t place = started++;
+    order[place] = number;
+    if (place == FAMILY - 1)
+        es_send(ancestor, go);
     for (int64_t i = 1; i <= 3 && number < 10; i++)
         es_spawn(notes_itself_and_spawns_three, number * 10 + i);
 }
@@ -400,9 +423,11 @@ static bool family_runs_in_one_thread(void)
 {
     es_node_info before, after;
     started = 0;
+    ancestor = es_self();
     es_node_info_get(&before);
     for (int64_t i = 1; i <= 3; i++)
         es_spawn(notes_itself_and_spawns_three, i);
+    EXPECT(got(go)); /* a timer that wakes this process earlier would take the next slot from a child */
     while (es_processes(NULL, 0) > before.processes)
         es_sleep(1);
     es_node_info_get(&after);
@@ -414,8 +439,8 @@ STORY_WITH(children_run_in_the_order_of_their_birth_and_grandchildren_before_the
     static const int64_t expected[] = {1, 11, 12, 13, 2, 21, 22, 23, 3, 31, 32, 33};
     while (!family_runs_in_one_thread()) {
     }
-    EXPECT(started == 12);
-    for (int i = 0; i < 12; i++)
+    EXPECT(started == FAMILY);
+    for (int i = 0; i < FAMILY; i++)
         EXPECT(order[i] == expected[i]);
 }
 
