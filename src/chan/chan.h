@@ -19,7 +19,7 @@
 struct esi_process;
 
 /* The low bits of an address are free for the handle. */
-enum { ESI_CHAN_ALIGNMENT = 32, ESI_CHAN_GENERATION_AT = 48 };
+enum { ESI_CHAN_ALIGNMENT = 64, ESI_CHAN_GENERATION_AT = 48 };
 
 struct esi_chan {
     _Alignas(ESI_CHAN_ALIGNMENT) struct esi_spin lock;
@@ -43,6 +43,7 @@ struct esi_chan {
 };
 
 _Static_assert(sizeof(struct esi_chan) <= 128, "an idle end takes 64 bytes");
+_Static_assert(_Alignof(struct esi_chan) % 64 == 0, "two channels share no cache line");
 
 /* ---- handles: what the program has instead of a pointer ---- */
 
