@@ -75,7 +75,7 @@ static inline void esi_spin_unlock(struct esi_spin *spin)
     atomic_store_explicit(&spin->is_held, 0, memory_order_release);
 }
 
-/* relaxed: a hint. */
+/* Does a thread hold the lock now? relaxed: a hint. The variant above takes the lock to find out. */
 static inline bool esi_spin_is_held(struct esi_spin *spin)
 {
     return atomic_load_explicit(&spin->is_held, memory_order_relaxed);

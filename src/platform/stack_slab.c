@@ -123,8 +123,8 @@ static es_err find_partial(struct class *class, unsigned size_class, const void 
     return ES_OK;
 }
 
-/* The caller has taken the slot, and does not hold the lock: other threads would sleep on it during the system
- * call. relaxed: only the slot's taker uses its bits, and the lock orders one taker after the other. */
+/* The caller has taken the slot, and does not hold the lock: other threads would sleep on it during the
+ * system call. relaxed: the lock orders all later uses of the slot's bits, through esi_slab_give(). */
 static es_err guard_slot(struct esi_stack_slab *slab, unsigned slot)
 {
     uint64_t bit = UINT64_C(1) << slot;

@@ -14,7 +14,7 @@ struct esi_stack_slab {
     /* while it has free slots; its class's lock guards this, `taker` and `free_slots` */
     struct esi_list in_partial;
     char *memory;
-    const void *taker;                /* which takes the slots in a row; NULL: any */
+    const void *taker;                /* only this taker gets its slots; NULL: any does */
     uint64_t free_slots;              /* one bit for each slot that is not taken */
     _Atomic(uint64_t) guarded_slots;  /* the guard is installed */
     _Atomic(uint64_t) mprotect_slots; /* it counts against the limit of mappings */
@@ -28,13 +28,14 @@ static inline size_t esi_slab_stack_bytes(unsigned size_class)
     return (size_t)(16u << 10) << size_class;
 }
 
-/* From so many taken slots of a class on, each taker gets a slab of its own. The stacks of processes that
- * start one after the other are then neighbours, also in the page tables. With fewer stacks that gains
- * nothing, and 64 schedulers would map 64 slabs. */
+/* While a class has at least this many taken slots, each taker gets a slab of its own. The stacks of
+ * processes that start one after the other are then neighbours, also in the page tables. With fewer stacks
+ * that gains nothing, and 64 schedulers would map 64 slabs. */
 enum { ESI_SLAB_MANY_SLOTS = 8192 };
 
 /* Takes a slot; its guard is installed, its memory may never have been touched. `taker` stands for the
- * caller and is only compared; it may be NULL. ES_ENOMEM, ES_ELIMIT (no mappings for the guard). Any thread. */
+ * caller and is only compared; it may be NULL. ES_ENOMEM, ES_ELIMIT (no mappings for the guard). Any
+ * thread. */
 ES_CHECKED es_err esi_slab_take(unsigned size_class, const void *taker, struct esi_stack_slab **slab,
                                 unsigned *slot);
 

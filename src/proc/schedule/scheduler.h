@@ -49,7 +49,8 @@ static inline struct esi_process *esi_scheduler_take_next(struct esi_worker *w)
 
 /* Does the queue hold more than its holder is about to run? A single process is left to the holder, unless
  * the holder does not come back. Otherwise two processes that work closely together would be separated each
- * time that one of them is seen waiting. So is the queue of a talkative scheduler (placement.h). A hint. */
+ * time that one of them is seen waiting. So is the queue of a talkative scheduler (placement.h), and a queue
+ * that is locked while its holder does not come back. A hint. */
 bool esi_scheduler_has_backlog(struct esi_scheduler *scheduler);
 
 /* Fires the timers that are due. The holder. */
