@@ -264,6 +264,7 @@ static void reads_a_pipe(void)
 
 static _Atomic(bool) is_sleeper_seen;
 
+/* The sleep is what the test is about: it blocks the thread in the C library. */
 static void sleeps_in_libc(void)
 {
     atomic_fetch_add(&blocked, 1);

@@ -22,10 +22,11 @@ struct esi_poll_spin {
     int rounds;             /* since is_on has changed */
     int pause_rounds;       /* rounds with sleep before the one that the next try is compared with */
     uint64_t round_since_ns;
-    uint64_t round_with_sleep_ns; /* the time of the last one */
+    uint64_t round_with_sleep_ns; /* how long the last round before a try took */
 };
 
-/* Notes a wait from `since_ns` to `now_ns` that has brought `event_count` events, and updates is_on. */
+/* Notes a wait from `since_ns` to `now_ns` that has brought `event_count` events, and updates is_on. Call
+ * from: the holder of the scheduler. */
 void esi_poll_spin_note(struct esi_poll_spin *spin, int event_count, uint64_t since_ns, uint64_t now_ns);
 
 #endif

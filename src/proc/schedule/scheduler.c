@@ -367,7 +367,8 @@ static bool spins_in_vain(struct esi_worker *w)
 }
 
 /* Returns the number of events. seq_cst: a thread that wakes the scheduler clears is_idle, and then
- * interrupts the poller. A read that does not wait may use up the interrupt, so each one checks is_idle. */
+ * interrupts the poller. A read that does not wait may use up the interrupt, so the loop checks is_idle
+ * before each read. */
 static int scheduler_wait_in_poller(struct esi_scheduler *s, uint64_t since_ns, uint64_t deadline_ns)
 {
     bool spins = s->poll_spin.is_on;
