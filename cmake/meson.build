@@ -1,15 +1,21 @@
-# What find_package(engset) reads. Meson writes the version file and the part that finds the prefix.
-cmake = import('cmake')
-cmake.write_basic_package_version_file(
-  name: 'engset',
-  version: meson.project_version(),
-  compatibility: 'SameMinorVersion')
-cmake.configure_package_config_file(
-  name: 'engset',
-  input: 'engsetConfig.cmake.in',
-  configuration: {
+# What find_package(engset) reads. Meson's module for these files would need the program cmake.
+cmake_dir = get_option('libdir') / 'cmake' / 'engset'
+cmake_dir_to_prefix = []
+foreach folder : cmake_dir.split('/')
+  cmake_dir_to_prefix += '..'
+endforeach
+
+foreach name : ['engsetConfig.cmake', 'engsetConfigVersion.cmake']
+  configure_file(input: name + '.in', output: name, install_dir: cmake_dir, format: 'cmake@', configuration: {
+    'VERSION': meson.project_version(),
+    'POINTER_BYTES': cc.sizeof('void *'),
+    'PREFIX': get_option('prefix'),
+    'CMAKEDIR': get_option('prefix') / cmake_dir,
+    'TO_PREFIX': '/'.join(cmake_dir_to_prefix),
     'LIBDIR': get_option('libdir'),
     'BINDIR': get_option('bindir'),
     'INCLUDEDIR': get_option('includedir'),
     'CFLAGS': ';'.join(consumer_cflags),
+    'HAS_TLS': openssl.found() ? 'TRUE' : 'FALSE',
   })
+endforeach

@@ -28,6 +28,10 @@ foreach module : module_names
     dependencies: threads)}
 endforeach
 
+# The end of the names of the shared libraries. Its first number is the soversion, which goes up when programs must be
+# compiled again. So a library never replaces the file of one that older programs still need.
+library_version = '2.0.0'
+
 version_script = meson.current_source_dir() / 'engset.map'
 libengset = both_libraries('engset',
   include_directories: public_include, # compiles nothing here: it is for who uses the build uninstalled (pkg-config)
@@ -35,8 +39,7 @@ libengset = both_libraries('engset',
   dependencies: threads,
   link_args: ['-Wl,--version-script=' + version_script, '-Wl,-Bsymbolic-functions', '-Wl,-z,relro', '-Wl,-z,now'],
   link_depends: version_script,
-  soversion: '1',
-  version: meson.project_version(),
+  version: library_version,
   install: true)
 
 engset_dep = declare_dependency(

@@ -10,7 +10,7 @@ RUN apt-get update && apt-get install -y --no-install-recommends \
     gcc libc6-dev libssl-dev meson ninja-build pkg-config python3
 COPY . /engset
 RUN PREFIX=/usr /engset/scripts/install.sh
-RUN mkdir -p /image/usr/bin /image/usr/lib && cp -L /usr/lib/*/libengset.so.1 /image/usr/lib/ && \
+RUN mkdir -p /image/usr/bin /image/usr/lib && cp -L /usr/lib/*/libengset.so.2 /image/usr/lib/ && \
     cc -O2 -g /engset/examples/deploy/greeter.c $(pkg-config --cflags --libs engset) -o /image/usr/bin/greeter
 
 FROM debian:12-slim

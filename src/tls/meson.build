@@ -9,8 +9,7 @@ if openssl.found()
     link_with: libengset.get_shared_lib(),
     link_args: ['-Wl,--version-script=' + version_script, '-Wl,-z,relro', '-Wl,-z,now'],
     link_depends: version_script,
-    soversion: '1',
-    version: meson.project_version(),
+    version: library_version,
     install: true)
   engset_tls_dep = declare_dependency(
     link_with: libengset_tls.get_shared_lib(),
