@@ -654,7 +654,7 @@ static es_answer controller_info(controller *c, es_term message)
         one_ended(c, app, reason);
     return es_noreply();
 }
-ES_SERVER(controller_server, controller, .init = controller_init, .call = controller_call,
+ES_SERVER(esi_controller_server, controller, .init = controller_init, .call = controller_call,
           .cast = controller_cast, .info = controller_info, .terminate = controller_terminate);
 
 es_pid esi_application_controller(void)
@@ -663,7 +663,7 @@ es_pid esi_application_controller(void)
     while (es_pid_is_none(pid)) {
         bool before = esi_reserve_use(true);
         es_err error =
-            es_try_start(ES_WITH(.name = "application_controller"), &controller_server, 0, &pid, NULL);
+            es_try_start(ES_WITH(.name = "application_controller"), &esi_controller_server, 0, &pid, NULL);
         esi_reserve_use(before);
         if (error == ES_ETAKEN)
             pid = es_whereis(application_controller);

@@ -1,5 +1,6 @@
 # libengset-tls: a separate library on top of the public interface, so that only its users link OpenSSL.
 tls_libs = []
+tls_version_script = meson.current_source_dir() / 'engset-tls.map'
 if openssl.found()
   libengset_tls = both_libraries('engset-tls',
     files('buffer.c', 'cluster.c', 'connection.c', 'context.c', 'info.c', 'pem.c', 'reach.c', 'transfer.c', 'why.c'),
@@ -7,8 +8,8 @@ if openssl.found()
     c_args: consumer_cflags,
     dependencies: [openssl, threads],
     link_with: libengset.get_shared_lib(),
-    link_args: ['-Wl,--version-script=' + version_script, '-Wl,-z,relro', '-Wl,-z,now'],
-    link_depends: version_script,
+    link_args: ['-Wl,--version-script=' + tls_version_script, '-Wl,-z,relro', '-Wl,-z,now'],
+    link_depends: tls_version_script,
     version: library_version,
     install: true)
   engset_tls_dep = declare_dependency(

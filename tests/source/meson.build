@@ -19,6 +19,7 @@ source_tests = {
   'links': [],                # no page points to a file that is not there
   'tables': [],               # each report code and environment variable has a row in its page
   'exports': [libengset.get_shared_lib(), tls_both],
+  'symbols': [libengset.get_shared_lib(), libengset.get_static_lib(), libengset_preempt, tls_both],  # their versions and prefixes
   'sweeps': [libengset.get_shared_lib(), tls_both],  # each exported function is swept
   'aarch64': [libengset.get_static_lib()],  # the runtime for that machine: its machine code, its context switch in an emulator
   # nothing is half done where a fault or a kill may end a process alone

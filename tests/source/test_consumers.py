@@ -184,6 +184,22 @@ def check_modules(root: pathlib.Path, temp: pathlib.Path, env: dict[str, str], l
             node.kill()
 
 
+def check_versions(root: pathlib.Path, temp: pathlib.Path, env: dict[str, str], libraries: str) -> None:
+    """find_package() accepts this version and each earlier one, unless a range or EXACT excludes it."""
+    version = must('pkg-config', 'pkg-config', '--modversion', 'engset', env=env).strip()
+    requests = {'': 1, '0.1': 1, '0.1.0': 1, version: 1, f'{version} EXACT': 1, f'0.1...{version}': 1, '0.1...<99': 1,
+                '99': 0, f'{version}.1': 0, '0.1.0 EXACT': 0, '0.1...0.1.9': 0, f'0.1...<{version}': 0}
+    folder = temp / 'versions'
+    folder.mkdir()
+    (folder / 'CMakeLists.txt').write_text('cmake_minimum_required(VERSION 3.19)\nproject(consumer C)\n' + ''.join(
+        f'find_package(engset {request} QUIET NO_DEFAULT_PATH PATHS {libraries}/cmake/engset)\n'
+        f'message("[{request}] ${{engset_FOUND}}")\n' for request in requests))
+    said = must('CMake', 'cmake', '-G', 'Ninja', '-S', folder, '-B', folder / 'b', env=env)
+    wrong = [request for request, is_found in requests.items() if f'[{request}] {is_found}' not in said]
+    if wrong:
+        raise Failed(f'find_package(engset) gives the wrong answer for {wrong}\n{said}')
+
+
 def check_uninstalled(root, build, temp, env):
     """From the build, without installing: pkg-config takes NAME-uninstalled.pc by itself."""
     env = {k: v for k, v in env.items() if k != 'PKG_CONFIG_SYSROOT_DIR'}
@@ -234,7 +250,7 @@ def main():
                 check_tls(root / 'tests' / 'source' / 'consumer_tls.c', temp, env, libraries)
             except Failed as fault:
                 faults.append(str(fault))
-        for check in (check_contracts, check_modules):
+        for check in (check_contracts, check_modules, check_versions):
             looked_at += 1
             try:
                 check(root, temp, env, libraries)

@@ -1,0 +1,66 @@
+"""test_symbols.py - the libraries keep to their names: those of files, of symbol versions and of global symbols.
+
+The file of a shared library begins with its soname. A released symbol has the version that tests/released/*/symbols.txt
+gives it, and each other one the version of the coming release. An archive hides nothing from the linker, so each of its
+global names has our prefix.
+"""
+import json
+import pathlib
+import re
+import sys
+
+import source_tree
+
+# Ours, or made by the compiler: a name with a dot is none of C, and names with two underscores are reserved for it.
+# libengset-preempt.a defines one of those, which the compiler calls.
+ALLOWED = re.compile(r'esi?_|__|.*\.')
+
+
+def output(*command: object) -> str:
+    status, said = source_tree.run(*command)
+    if status:
+        sys.exit(said)
+    return str(said)
+
+
+def defined(library: pathlib.Path, *options: str) -> list[str]:
+    text = output('nm', '--defined-only', '--extern-only', *options, library)
+    return re.findall(r'^[0-9a-f]+ [^A] (\S+)$', text, re.M)
+
+
+def file_faults(library: pathlib.Path) -> list[str]:
+    soname = re.findall(r'SONAME +(\S+)', output('objdump', '-p', library))[0]
+    file = library.resolve().name
+    return [] if f'{file}.'.startswith(f'{soname}.') else [f'{soname} is the file {file}: it may replace that of another soname']
+
+
+def version_faults(root: pathlib.Path, libraries: list[pathlib.Path], coming: str) -> list[str]:
+    released = dict(line.split('@@') for file in root.glob('tests/released/*/symbols.txt') for line in file.read_text().split())
+    assert released
+    if len(libraries) == 1:
+        released = {name: version for name, version in released.items() if not name.startswith('es_tls_')}
+    today = dict(symbol.partition('@@')[::2] for library in libraries for symbol in defined(library, '--dynamic'))
+    faults = [f'{name} was released, and is not exported any more' for name in released if name not in today]
+    return faults + [f'{name} has the version "{version}", and should have {released.get(name, coming)}'
+                     for name, version in today.items() if version != released.get(name, coming)]
+
+
+def main() -> None:
+    root, build = source_tree.arguments()
+    source_tree.have('nm', 'objdump')
+    version = json.loads((build / 'meson-info/intro-projectinfo.json').read_text())['version']
+    installed = [pathlib.Path(file) for file in json.loads((build / 'meson-info/intro-installed.json').read_text())]
+    shared = sorted({file.with_name(file.name.split('.')[0] + '.so') for file in installed if re.search(r'\.so\.\d+\.\d', file.name)})
+    archives = [file for file in installed if file.suffix == '.a']
+    assert shared and archives
+    faults = version_faults(root, shared, 'ENGSET_' + version.rpartition('.')[0])
+    for library in shared:
+        faults += file_faults(library)
+    for archive in archives:
+        faults += [f'{archive.name} defines {name}, which a program may define too: make it static, or begin it with esi_'
+                   for name in defined(archive) if not ALLOWED.match(name)]
+    source_tree.verdict(faults, len(shared) + len(archives))
+
+
+if __name__ == '__main__':
+    main()
