@@ -5,10 +5,12 @@
  * until the deadline.
  *
  *   attempt                                     caller
- *   {Race, Index, ES_OK, 0, ""}            -->
+ *   {Race, Index, Descriptor, 0, ""}       -->
  *                                          <--  take, to the first one; the others are killed, and their
  *                                               sockets close with them
- *   the descriptor, {Race, Descriptor}     --> */
+ *   the descriptor, and the exit `normal`  -->
+ *
+ * A message can fail for lack of memory. Its sender then ends or gives up, so that no side waits for ever. */
 #include "tls/reach.h"
 
 #include <string.h>
@@ -27,6 +29,7 @@ struct race {
     struct attempt attempts[ESI_TLS_ADDRESSES];
     int64_t started, running;
     int64_t first; /* the index of the attempt that is connected, or -1 */
+    int fd;        /* its descriptor */
     es_err error;  /* of the last one that failed, ... */
     int code;      /* ... with errno ... */
     char why[256]; /* ... and in words */
@@ -44,14 +47,13 @@ static void attempt_main(es_term argument)
     memcpy(&address, bytes.data, sizeof address);
     int64_t fd = es_connect(&address, deadline_ns);
     int code = fd < 0 ? *es_errno() : 0;
-    es_send(caller, ES_TUPLE(race, index, fd < 0 ? fd : ES_OK, code, fd < 0 ? es_last_detail() : ""));
-    if (fd < 0)
+    if (es_send(caller, ES_TUPLE(race, index, fd, code, fd < 0 ? es_last_detail() : "")) != ES_OK || fd < 0)
         return;
     es_receive
         es_case(take) {
         }
-    es_err error = es_fd_give((int)fd, caller);
-    es_send(caller, ES_TUPLE(race, error == ES_OK ? fd : error));
+    if (es_fd_give((int)fd, caller) != ES_OK)
+        es_exit(es_am_shutdown);
 }
 
 static void note_failure(struct race *race, es_err error, int code, const char *why, size_t length)
@@ -94,15 +96,16 @@ static int64_t reach_find_monitor(const struct race *race, es_ref monitor)
 static void reach_hear(struct race *race, int64_t timeout_ms)
 {
     int64_t index = -1;
-    int error = ES_OK, code = 0;
+    int result = -1, code = 0;
     es_bin why;
     es_ref monitor;
     es_receive {
-        es_case(ES_TUPLE(race->id, &index, &error, &code, &why)) {
-            if (error == ES_OK) {
+        es_case(ES_TUPLE(race->id, &index, &result, &code, &why)) {
+            if (result >= 0) {
                 race->first = index;
+                race->fd = result;
             } else {
-                note_failure(race, (es_err)error, code, (const char *)why.data, why.size);
+                note_failure(race, (es_err)result, code, (const char *)why.data, why.size);
                 reach_forget(race, index);
             }
         }
@@ -128,17 +131,17 @@ static void kill_all(void *resource)
 /* The descriptor of the attempt that is connected, or an error. */
 static int64_t take_descriptor(struct race *race)
 {
-    int64_t fd = ES_ENOMEM;
     struct attempt *first = &race->attempts[race->first];
-    es_send(first->pid, take);
-    es_receive {
-        es_case(ES_TUPLE(race->id, &fd)) {
-        }
-        es_case(ES_TUPLE(es_am_DOWN, first->monitor, ES_ANY, ES_ANY, ES_ANY)) {
-            first->pid = ES_NO_PID;
-        }
+    es_term reason;
+    bool is_given = false;
+    if (es_send(first->pid, take) == ES_OK) {
+        es_receive
+            es_case(ES_TUPLE(es_am_DOWN, first->monitor, ES_ANY, ES_ANY, &reason)) {
+                first->pid = ES_NO_PID;
+                is_given = es_is(reason, es_am_normal);
+            }
     }
-    return fd;
+    return is_given ? race->fd : es_fail(ES_ENOMEM, "connect: %s", es_strerror(ES_ENOMEM));
 }
 
 /* Ends the remaining attempts and drops the messages that they have sent. */

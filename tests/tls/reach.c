@@ -1,5 +1,6 @@
 /* tests/tls/reach.c - proves src/tls/reach.c: of several addresses, the first one that answers is used. */
 #include "../port/streams.h"
+#include "base/fail.h"
 #include "tls/reach.h"
 
 #include <arpa/inet.h>
@@ -130,6 +131,28 @@ REAL_STORY(a_process_that_is_killed_while_it_connects_takes_its_attempts_along, 
     close_silent(open);
 }
 
+static void connects_with_failing_allocation(es_term number)
+{
+    es_address addresses[2] = {make_refusing()};
+    int64_t fails_at = 0;
+    listen_any(&addresses[1]);
+    EXPECT(es_get_int64(number, &fails_at));
+    esi_fail_after((uint64_t)fails_at);
+    const int64_t fd = esi_tls_reach(addresses, 2, ES_INFINITY);
+    EXPECT(fd >= 0 || fd == ES_ENOMEM);
+}
+
+/* The sweep of es_tls_connect_to() takes this path only if the hosts file gives localhost several addresses.
+ * The time limit of the test ends a caller that waits for ever. */
+REAL_STORY(the_caller_goes_on_whichever_allocation_fails, 1, "")
+{
+    int fails_at = 0;
+    do
+        wait_for_end(es_spawn(connects_with_failing_allocation, ++fails_at));
+    while (esi_fail_stop());
+    EXPECT(fails_at > 4); /* at least the messages of the attempts */
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -137,6 +160,7 @@ int main(void)
         cmocka_unit_test(when_no_address_answers_the_last_error_comes_back),
         cmocka_unit_test(the_deadline_ends_all_attempts),
         cmocka_unit_test(a_process_that_is_killed_while_it_connects_takes_its_attempts_along),
+        cmocka_unit_test(the_caller_goes_on_whichever_allocation_fails),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
