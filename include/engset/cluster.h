@@ -45,10 +45,16 @@ typedef struct es_join_options {
      * .port to the same number, or others cannot call this node. 0: port mappers tell the ports. Source:
      * erl -start_epmd false -erl_epmd_port N. */
     int peer_port;
+    /* Where this node listens, if not at the addresses of the host in its name: behind NAT, or in a container
+     * with published ports. An address in digits or a host name; "0.0.0.0": each address of IPv4; "::": each
+     * address. Other nodes still call the host in the name. Source: the kernel parameter
+     * inet_dist_use_interface. */
+    const char *listen_address;
 } es_join_options;
 
 /* Makes this node a member of a cluster, under the name "name@host", and waits until it can be reached.
- * `options` may be NULL. The node listens at the address of `host`. If no port mapper (epmd) runs on this
+ * `options` may be NULL. The node listens at each address of `host` that this machine has, at most 16; without
+ * TLS and .insecure_cleartext only at the loopback addresses among them. If no port mapper (epmd) runs on this
  * machine, the node is one itself, unless .peer_port is set.
  *
  * If ENGSET_NODE is set in the environment, the program joins by itself when the node starts, and this call
@@ -56,7 +62,9 @@ typedef struct es_join_options {
  * "name@host cookie", and the program gets SIGTERM when its standard input closes.
  *
  *   ES_EINVAL   the name has another form; `host` can be reached from other machines: see
- *               .insecure_cleartext; or .port, .peer_port or ERL_EPMD_PORT in the environment is not a port
+ *               .insecure_cleartext; .port, .peer_port or ERL_EPMD_PORT in the environment is not a port; or
+ *               .listen_address is empty
+ *   ES_ENOTFOUND  `host` or .listen_address has no address
  *   ES_EEXIST   the node has joined already
  *   ES_ETAKEN   another node has the name
  *   ES_EAUTH    the cookie file is not safe

@@ -32,19 +32,42 @@ void esi_address_set_port(es_address *address, uint16_t port)
         ((struct sockaddr_in *)&address->storage)->sin_port = htons(port);
 }
 
-es_err esi_address_of_host(const char *host, es_address *out, int64_t deadline_ns)
+bool esi_addresses_have(const struct esi_addresses *list, const es_address *address)
 {
-    static const char *const forms[] = {"%s:0", "[%s]:0"};
+    for (int i = 0; i < list->count; i++)
+        if (esi_address_is_same_host(&list->all[i], address))
+            return true;
+    return false;
+}
+
+void esi_addresses_add(struct esi_addresses *list, const es_address *address)
+{
+    if (list->count < ESI_ADDRESSES_MAX && !esi_addresses_have(list, address))
+        list->all[list->count++] = *address;
+}
+
+bool esi_address_from_digits(const char *host, es_address *out)
+{
     char text[300];
-    for (int i = 0; i < 2; i++) {
-        snprintf(text, sizeof text, forms[i], host);
-        if (es_address_parse(text, out) == ES_OK)
-            return ES_OK;
-    }
-    int64_t found = es_resolve(host, NULL, out, 1, deadline_ns);
-    if (found == 0)
-        return es_fail(ES_ENOTFOUND, "%s has no address", host);
-    return found < 0 ? (es_err)found : ES_OK;
+    (void)snprintf(text, sizeof text, strchr(host, ':') && *host != '[' ? "[%s]:0" : "%s:0", host);
+    return es_address_parse(text, out) == ES_OK && out->storage.ss_family != AF_UNIX;
+}
+
+es_err esi_addresses_of_host(const char *host, struct esi_addresses *out, int64_t deadline_ns)
+{
+    es_address found[ESI_ADDRESSES_MAX];
+    const int64_t count = esi_address_from_digits(host, found)
+                              ? 1
+                              : es_resolve(host, NULL, found, ESI_ADDRESSES_MAX, deadline_ns);
+    out->count = 0;
+    if (count <= 0)
+        return count < 0 ? (es_err)count : es_fail(ES_ENOTFOUND, "%s has no address", host);
+    for (int i = 0; i < count && i < ESI_ADDRESSES_MAX; i++)
+        if (found[i].storage.ss_family == AF_INET)
+            esi_addresses_add(out, &found[i]);
+    for (int i = 0; i < count && i < ESI_ADDRESSES_MAX; i++)
+        esi_addresses_add(out, &found[i]);
+    return ES_OK;
 }
 
 int64_t esi_accept(int listener, es_address *peer)
@@ -76,5 +99,7 @@ bool esi_address_is_same_host(const es_address *a, const es_address *b)
 {
     if (v4_of(a) || v4_of(b))
         return v4_of(a) == v4_of(b);
+    if (a->storage.ss_family != AF_INET6 || b->storage.ss_family != AF_INET6)
+        return a->storage.ss_family == b->storage.ss_family;
     return memcmp(&v6(a)->sin6_addr, &v6(b)->sin6_addr, sizeof v6(a)->sin6_addr) == 0;
 }

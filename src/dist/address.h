@@ -7,9 +7,26 @@
 uint16_t esi_address_port(const es_address *address);
 void esi_address_set_port(es_address *address, uint16_t port);
 
-/* Finds the address of a host, which may be written as one. ES_ENOTFOUND, and the errors of es_resolve().
- * Process only. */
-es_err esi_address_of_host(const char *host, es_address *out, int64_t deadline_ns);
+enum { ESI_ADDRESSES_MAX = 16 };
+
+/* Addresses of one host. No two are the same. */
+struct esi_addresses {
+    int count;
+    es_address all[ESI_ADDRESSES_MAX];
+};
+
+/* Has the list this address, whatever the ports? */
+bool esi_addresses_have(const struct esi_addresses *list, const es_address *address);
+
+/* Appends the address, unless the list has it or is full. */
+void esi_addresses_add(struct esi_addresses *list, const es_address *address);
+
+/* Finds the addresses of a host, which may be written as one. Those of IPv4 come first, since Erlang nodes
+ * listen only there by default. ES_ENOTFOUND, and the errors of es_resolve(). Process only. */
+es_err esi_addresses_of_host(const char *host, struct esi_addresses *out, int64_t deadline_ns);
+
+/* Reads an address in digits, without a port. False: `host` is none. */
+bool esi_address_from_digits(const char *host, es_address *out);
 
 /* As es_accept(), but waits until there is memory and a descriptor. ES_ECLOSED: the listener is closed. */
 int64_t esi_accept(int listener, es_address *peer);

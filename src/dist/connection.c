@@ -28,7 +28,7 @@ static const char too_many_atoms[] =
     "it has made too many atoms; engset admit, or es_admit_node(), admits it again";
 static const char gone[] = "the other node does not answer, or has another cookie";
 
-enum { SETUP_MS = 7000, /* as in OTP: for each step */ NS_PER_MS = 1000000 };
+enum { SETUP_MS = 7000, /* as in OTP: for each step */ ADDRESS_MIN_MS = 2000, NS_PER_MS = 1000000 };
 
 struct connection {
     int fd;
@@ -157,23 +157,48 @@ static void carry(struct connection *c)
 
 /* ---- calling another node ---- */
 
+/* Returns a connection to the node `name` at one address of its host; < 0: an es_err. */
+static int64_t reach_at(es_address address, const char *name, int64_t deadline_ns)
+{
+    int64_t port = esi_self()->peer_port ? esi_self()->peer_port : esi_epmd_find(address, name, deadline_ns);
+    if (port < 0)
+        return port;
+    esi_address_set_port(&address, (uint16_t)port);
+    return es_connect(&address, deadline_ns);
+}
+
+/* Tries each address in turn. They share the time of a step, so a silent one does not use all of it. The
+ * error is that of the first address, unless a port mapper has said that it does not know the node. */
+static int64_t reach_any(const struct esi_addresses *addresses, const char *name)
+{
+    const int64_t share_ms = SETUP_MS / addresses->count;
+    const int64_t each_ns = (share_ms > ADDRESS_MIN_MS ? share_ms : ADDRESS_MIN_MS) * NS_PER_MS;
+    es_err error = ES_OK;
+    char detail[256] = "";
+    for (int i = 0; i < addresses->count; i++) {
+        const int64_t fd = reach_at(addresses->all[i], name, es_now_ns() + each_ns);
+        if (fd >= 0)
+            return fd;
+        if (i == 0 || fd == ES_ENOTFOUND) {
+            error = (es_err)fd;
+            (void)snprintf(detail, sizeof detail, "%s", es_last_detail());
+        }
+    }
+    return es_fail(error, "%s", detail);
+}
+
 /* Returns a connection to the node; < 0: an es_err. */
 static int64_t reach(const char *node)
 {
     char name[ESI_NODE_NAME_MOST + 1];
     const char *host = strchr(node, '@') + 1;
-    es_address address;
-    int64_t deadline_ns = step_deadline();
-    es_err error = esi_address_of_host(host, &address, deadline_ns);
+    struct esi_addresses addresses;
+    es_err error = esi_addresses_of_host(host, &addresses, step_deadline());
     snprintf(name, sizeof name, "%.*s", (int)(host - 1 - node), node);
     if (error != ES_OK)
         return error;
-    int64_t port = esi_self()->peer_port ? esi_self()->peer_port : esi_epmd_find(address, name, deadline_ns);
-    if (port < 0)
-        return port;
-    esi_address_set_port(&address, (uint16_t)port);
-    int64_t fd = es_connect(&address, deadline_ns);
-    return fd >= 0 && esi_self()->encrypt ? esi_self()->encrypt((int)fd, host, deadline_ns) : fd;
+    int64_t fd = reach_any(&addresses, name);
+    return fd >= 0 && esi_self()->encrypt ? esi_self()->encrypt((int)fd, host, step_deadline()) : fd;
 }
 
 /* Has the other node called meanwhile? Then its connection is used, and what waits in this process's mailbox

@@ -35,6 +35,7 @@ module_sources = files(
   'isolated/link.c',
   'isolated/outside.c',
   'join.c',
+  'listeners.c',
   'mapper.c',
   'md5.c',
   'node.c',

@@ -17,6 +17,7 @@
 #include "dist/epmd.h"
 #include "dist/global/server.h"
 #include "dist/io/user.h"
+#include "dist/listeners.h"
 #include "dist/node_watch.h"
 #include "dist/registrar.h"
 #include "dist/rex.h"
@@ -59,41 +60,16 @@ static es_err judge_cookie(void)
     return ES_OK;
 }
 
-/* Returns a listener at the address of this node's host, and its port; < 0: an es_err. */
-static int64_t listen_at(const char *name, uint16_t *port)
-{
-    es_address address, local;
-    const char *host = strchr(name, '@') + 1;
-    es_err error = esi_address_of_host(host, &address, es_now_ns() + JOIN_MS * (int64_t)NS_PER_MS);
-    if (error != ES_OK)
-        return error;
-    esi_self()->is_wide = !esi_address_is_loopback(&address);
-    if (esi_self()->is_wide && !esi_self()->allows_cleartext && !esi_self()->encrypt)
-        return es_fail(ES_EINVAL,
-                       "%s is reachable from other hosts, and the connections are not encrypted: "
-                       "use es_tls_node_join(), a loopback address, or set .insecure_cleartext",
-                       host);
-    if (esi_self()->is_wide && (error = judge_cookie()) != ES_OK)
-        return error;
-    esi_address_set_port(&address, *port);
-    int64_t fd = es_listen(&address, NULL);
-    error = fd < 0 ? (es_err)fd : es_local_address((int)fd, &local);
-    if (error != ES_OK)
-        return error;
-    *port = esi_address_port(&local);
-    return fd;
-}
-
 /* The processes of the membership, which are linked to net_kernel. That starts one again that has ended. */
-static es_pid registrar, rex, acceptor, names, user;
-static uint16_t own_port;
-static int listener;
+static es_pid registrar, rex, names, user;
+static es_pid acceptors[ESI_ADDRESSES_MAX]; /* one for each listener */
+static struct esi_listeners listeners;
 
 static void start_registrar(const char *name)
 {
     char alive[ESI_NODE_NAME_MOST + 1];
     snprintf(alive, sizeof alive, "%.*s", (int)(strchr(name, '@') - name), name);
-    registrar = es_spawn_link(esi_registrar_main, ES_TUPLE(alive, own_port, es_self()));
+    registrar = es_spawn_link(esi_registrar_main, ES_TUPLE(alive, listeners.port, es_self()));
 }
 
 static void start_names(void)
@@ -127,19 +103,28 @@ static bool start_missing(void)
         start_names();
     if (es_pid_is_none(user))
         user = es_spawn_opt(ES_WITH(.name = "user", .link = true), esi_user_main, es_am_ok);
-    if (es_pid_is_none(acceptor))
-        acceptor = es_spawn_link(accepts, listener);
+    bool accepts_all = true;
+    for (int i = 0; i < listeners.count; i++) {
+        if (es_pid_is_none(acceptors[i]))
+            acceptors[i] = es_spawn_link(accepts, listeners.fds[i]);
+        accepts_all &= !es_pid_is_none(acceptors[i]);
+    }
     return !(has_mapper && es_pid_is_none(registrar)) && !es_pid_is_none(rex) && !es_pid_is_none(names) &&
-           !es_pid_is_none(user) && !es_pid_is_none(acceptor);
+           !es_pid_is_none(user) && accepts_all;
 }
 
 /* A process that is linked to net_kernel has ended. False: it is none of them. */
 static bool note_missing(es_pid ended)
 {
-    es_pid *const all[] = {&registrar, &rex, &acceptor, &names, &user};
+    es_pid *const all[] = {&registrar, &rex, &names, &user};
     for (size_t i = 0; i < sizeof all / sizeof *all; i++)
         if (es_pid_equal(*all[i], ended)) {
             *all[i] = ES_NO_PID;
+            return true;
+        }
+    for (int i = 0; i < listeners.count; i++)
+        if (es_pid_equal(acceptors[i], ended)) {
+            acceptors[i] = ES_NO_PID;
             return true;
         }
     return false;
@@ -184,14 +169,16 @@ static void wait_for_the_last_membership(void)
     }
 }
 
-static es_err become_member(const char *name, uint16_t port)
+static es_err become_member(const char *name, const char *listen_address, uint16_t port)
 {
     es_atom node;
     registrar = ES_NO_PID;
-    int64_t fd = listen_at(name, &port);
-    listener = (int)fd;
-    own_port = port;
-    es_err error = fd < 0 ? (es_err)fd : register_at(name);
+    es_err error = esi_listeners_open(strchr(name, '@') + 1, listen_address, port,
+                                      es_now_ns() + JOIN_MS * (int64_t)NS_PER_MS, &listeners);
+    if (error == ES_OK && esi_self()->is_wide)
+        error = judge_cookie();
+    if (error == ES_OK)
+        error = register_at(name);
     if (error == ES_OK)
         error = es_atom_make(name, strlen(name), &node);
     if (error != ES_OK)
@@ -199,7 +186,9 @@ static es_err become_member(const char *name, uint16_t port)
     snprintf(esi_self()->name, sizeof esi_self()->name, "%s", name);
     esi_node_set(node, esi_self()->creation);
     es_trap_exit(true);
-    rex = acceptor = user = ES_NO_PID;
+    rex = user = ES_NO_PID;
+    for (int i = 0; i < listeners.count; i++)
+        acceptors[i] = ES_NO_PID;
     wait_for_the_last_membership();
     start_names();
     error = wait_for_names();
@@ -295,20 +284,21 @@ __attribute__((constructor(150))) static void node_register(void)
 /* Writes what es_node_join() has sent to esi_self, and joins. */
 static es_err join_as(es_term wish)
 {
-    char name[ESI_NODE_NAME_MOST + 1] = "";
-    es_bin text;
+    char name[ESI_NODE_NAME_MOST + 1] = "", listen_address[ESI_NODE_NAME_MOST + 1] = "";
+    es_bin text, address;
     int port = 0;
     uint64_t encrypt = 0;
     esi_self_renew();
     if (!es_match(wish, ES_TUPLE(&text, &port, &esi_self()->tick_ms, &esi_self()->allows_cleartext,
                                  &esi_self()->is_hidden, &esi_self()->busy_bytes, &esi_self()->only_messages,
-                                 &encrypt, &esi_self()->peer_port)))
+                                 &encrypt, &esi_self()->peer_port, &address)))
         return ES_EINVAL;
     memcpy(name, text.data, text.size);
+    memcpy(listen_address, address.data, address.size);
     esi_self()->encrypt =
         (esi_encrypt)(uintptr_t)encrypt; /* from this program: no other node could send it */
     esi_far_only_messages = esi_self()->only_messages;
-    return become_member(name, (uint16_t)port);
+    return become_member(name, listen_address, (uint16_t)port);
 }
 
 static bool is_here(es_term from)
@@ -391,6 +381,9 @@ es_err esi_join_encrypted(const char *name, const es_join_options *options, esi_
             name);
     if (o->port < 0 || o->port > UINT16_MAX || o->peer_port < 0 || o->peer_port > UINT16_MAX)
         return es_fail(ES_EINVAL, "join: .port and .peer_port must be from 0 to 65535");
+    if (o->listen_address && (!*o->listen_address || strlen(o->listen_address) > ESI_NODE_NAME_MOST))
+        return es_fail(ES_EINVAL,
+                       "join: .listen_address is empty or too long: give an address or a host name");
     if (!o->peer_port && esi_epmd_port() == 0)
         return es_fail(ES_EINVAL, "join: ERL_EPMD_PORT=%s is not a port", getenv("ERL_EPMD_PORT"));
     if (o->cookie)
@@ -407,9 +400,10 @@ es_err esi_join_encrypted(const char *name, const es_join_options *options, esi_
         return es_last_error() == ES_ETAKEN ? es_fail(ES_EEXIST, "join: this node has joined already")
                                             : es_last_error();
     int64_t ticktime_ms = o->ticktime_ms ? o->ticktime_ms : ESI_TICK_MS;
-    es_literal wish = ES_TUPLE(name, o->port, ticktime_ms, o->insecure_cleartext, o->hidden,
-                               o->busy_bytes ? o->busy_bytes : ESI_BUSY_BYTES, o->messages_only,
-                               (uint64_t)(uintptr_t)encrypt, o->peer_port);
+    es_literal wish =
+        ES_TUPLE(name, o->port, ticktime_ms, o->insecure_cleartext, o->hidden,
+                 o->busy_bytes ? o->busy_bytes : ESI_BUSY_BYTES, o->messages_only,
+                 (uint64_t)(uintptr_t)encrypt, o->peer_port, o->listen_address ? o->listen_address : "");
     error = es_try_call(kernel, ES_TUPLE(join, wish), ES_INFINITY, &answer);
     if (error == ES_ECLOSED && es_match(answer, ES_TUPLE(es_am_shutdown, &error, &why)))
         es_fail((es_err)error, "join: %s: %.*s", name, (int)why.size, (const char *)why.data);

@@ -4,6 +4,7 @@
 
 #include <engset/term.h>
 #include <engset/cluster.h>
+#include "dist/address.h"
 #include "dist/cookie.h"
 #include "dist/handshake.h"
 
@@ -26,6 +27,8 @@ struct esi_self {
     int peer_port;      /* where all other nodes listen; 0: the port mapper tells it */
     int64_t busy_bytes; /* if more waits for a connection, senders wait, too */
     int64_t tick_ms;    /* a peer that is silent for this time is down */
+
+    struct esi_addresses addresses; /* where it listens */
 };
 
 /* Returns that of the current or the latest membership. Any thread. */

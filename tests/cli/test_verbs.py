@@ -78,7 +78,7 @@ class Node(InFolder):
                           ('upgrade', change + ' again restart proxy steps step-seconds step-calls key random idle-seconds'),
                           ('run', ' version operator trial-seconds trial-reductions insecure-files set config')):
             listed = re.findall(r'^  --(\S+)', self.engset(0, verb, '--help')[0], re.M)
-            self.assertEqual(listed, ('name cookie-file certs insecure-cleartext' + ('' if verb == 'run' else ' port') + own).split())
+            self.assertEqual(listed, ('name cookie-file certs insecure-cleartext listen' + ('' if verb == 'run' else ' port') + own).split())
         self.refuses('rollback --again', 'rollback has no option --again')
         self.refuses('status --name', '--name needs a value: NAME')
 

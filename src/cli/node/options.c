@@ -58,6 +58,7 @@ enum option {
     COOKIE_FILE,
     CERTS,
     CLEARTEXT,
+    LISTEN,
     PORT,
     VERSION,
     OPERATOR,
@@ -91,6 +92,7 @@ static const struct {
     [COOKIE_FILE] = {"--cookie-file", "FILE", ALL, "the cluster's cookie (~/.erlang.cookie)"},
     [CERTS] = {"--certs", "FOLDER", ALL, "encrypts, with the files that engset certs has made for NAME"},
     [CLEARTEXT] = {"--insecure-cleartext", NULL, ALL, "lets other hosts connect without encryption"},
+    [LISTEN] = {"--listen", "ADDRESS", ALL, "where this node listens (at the addresses of its host's name)"},
     [PORT] = {"--port", "N", ALL & ~OF(RUN), "where NODE listens, if it has no port mapper"},
     [VERSION] = {"--version", "VERSION", OF(RUN),
                  "the version for the very first start, if there are several"},
@@ -200,6 +202,7 @@ static void take_option(enum option option, const char *value, struct esi_wish *
     case COOKIE_FILE:      w->join.cookie_file = value; break;
     case CERTS:            w->certs = value; break;
     case CLEARTEXT:        w->join.insecure_cleartext = true; break;
+    case LISTEN:           w->join.listen_address = value; break;
     case PORT:             w->join.peer_port = scaled(option, value, 1) < INT_MAX ? (int)scaled(option, value, 1) : INT_MAX; break;
     case VERSION:          w->release.version = value; break;
     case OPERATOR:         add_operator(value, w); break;

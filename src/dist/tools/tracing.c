@@ -55,11 +55,12 @@ static uint16_t port_of_etop(es_term tracer)
     return port > 0 && port <= UINT16_MAX ? (uint16_t)port : 0;
 }
 
-/* Returns a listener at the node's own address; < 0: there is none, and etop says so. */
-static int64_t listen_for_etop(uint16_t port, int64_t deadline_ns)
+/* Returns a listener at the node's first address, since etop calls by IPv4; < 0: there is none, and etop
+ * says so. */
+static int64_t listen_for_etop(uint16_t port)
 {
-    es_address address;
-    if (!port || esi_address_of_host(own_host(), &address, deadline_ns) != ES_OK)
+    es_address address = esi_self()->addresses.all[0];
+    if (!port || esi_self()->addresses.count == 0)
         return -1;
     esi_address_set_port(&address, port);
     return es_listen(&address, NULL);
@@ -75,7 +76,7 @@ static es_term relay(es_term arguments)
         es_exit(es_am_badarg);
     es_trap_exit(true);
     const int64_t deadline_ns = es_now_ns() + CONNECT_MS * (int64_t)ESI_NS_PER_MS;
-    const int64_t listener = listen_for_etop(port_of_etop(tracer), deadline_ns);
+    const int64_t listener = listen_for_etop(port_of_etop(tracer));
     es_send(parent, has_session ? ES_TUPLE(es_am_started, es_self(), es_am_none)
                                 : ES_TUPLE(es_am_started, es_self()));
     if (listener >= 0) {

@@ -1,0 +1,96 @@
+/* addresses.c - proves at which addresses a node listens, and which it calls. In a simulated world localhost
+ * is 127.0.0.1 and ::1. surroundings.py has the cases that need a hosts file or a network. */
+#include "conversation.h"
+
+enum { PORT = 4370, PEER_PORT = 4371 };
+
+static es_address address_of(const char *host, uint16_t port)
+{
+    es_address address;
+    char text[64];
+    (void)snprintf(text, sizeof text, "%s:%d", host, port);
+    EXPECT(es_address_parse(text, &address) == ES_OK);
+    return address;
+}
+
+/* Does a process of the node take a connection there? It closes one that does not speak the protocol. */
+static bool node_answers_at(const char *host)
+{
+    const es_address address = address_of(host, PORT);
+    const int64_t fd = es_connect(&address, in_ms(1000));
+    char byte = 0;
+    if (fd < 0)
+        return false;
+    EXPECT(es_write((int)fd, "\xff\xff", 2, in_ms(1000)) == 2);
+    return es_read((int)fd, &byte, 1, in_ms(1000)) == 0;
+}
+
+static es_err join_as(const char *name, es_join_options options)
+{
+    keep_log();
+    options.cookie = "0f1e2d3c4b5a69788796a5b4c3d2e1f0";
+    options.port = PORT;
+    return es_node_join(name, &options);
+}
+
+SHORT_STORY(a_node_listens_at_each_address_of_its_name_and_at_no_other)
+{
+    EXPECT(join_as("node@localhost", (es_join_options){.insecure_cleartext = true}) == ES_OK);
+    EXPECT(times_logged("join:") == 0);
+    EXPECT(node_answers_at("127.0.0.1") && node_answers_at("[::1]") && !node_answers_at("127.0.0.2"));
+}
+
+SHORT_STORY(a_node_does_not_join_if_its_port_is_in_use_at_one_of_its_addresses)
+{
+    const es_address taken = address_of("[::1]", PORT);
+    EXPECT(es_listen(&taken, NULL) >= 0);
+    EXPECT(join_as("node@localhost", (es_join_options){0}) == ES_EOS);
+    EXPECT(strstr(es_last_detail(), "[::1]:4370") != NULL && !node_answers_at("127.0.0.1"));
+}
+
+SHORT_STORY(a_node_calls_each_address_of_a_name)
+{
+    static const char *const hosts[] = {"127.0.0.1", "[::1]"};
+    static const char *const names[] = {"four@localhost", "six@localhost"};
+    join_with((es_join_options){.peer_port = PEER_PORT});
+    for (int i = 0; i < 2; i++) {
+        const es_address address = address_of(hosts[i], PEER_PORT);
+        const int listener = (int)es_listen(&address, NULL);
+        es_send(ES_AT(echo, atom_of(names[i])), hello);
+        EXPECT(es_accept(listener, NULL, in_ms(1000)) >= 0);
+        es_close(listener);
+    }
+}
+
+SHORT_STORY(listen_address_takes_the_place_of_the_name)
+{
+    EXPECT(join_as("node@192.0.2.1", (es_join_options){.insecure_cleartext = true}) == ES_EOS);
+    EXPECT(strstr(es_last_detail(), "set .listen_address") != NULL);
+    EXPECT(join_as("node@192.0.2.1", (es_join_options){.listen_address = "127.0.0.2"}) == ES_OK);
+    EXPECT(node_answers_at("127.0.0.2") && !node_answers_at("127.0.0.1"));
+}
+
+SHORT_STORY(listen_address_does_not_open_a_node_to_the_network_in_cleartext)
+{
+    EXPECT(join_as("node@127.0.0.1", (es_join_options){.listen_address = ""}) == ES_EINVAL);
+    EXPECT(join_as("node@127.0.0.1", (es_join_options){.listen_address = "nowhere"}) == ES_ENOTFOUND);
+    EXPECT(join_as("node@127.0.0.1", (es_join_options){.listen_address = "::"}) == ES_EINVAL);
+    EXPECT(strstr(es_last_detail(), ".insecure_cleartext") != NULL);
+    EXPECT(join_as("node@127.0.0.1", (es_join_options){.listen_address = "::", .insecure_cleartext = true}) ==
+           ES_OK);
+    EXPECT(node_answers_at("127.0.0.2") && node_answers_at("[::1]"));
+}
+
+int main(void)
+{
+    be_quiet();
+    choose_mapper_port();
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_node_listens_at_each_address_of_its_name_and_at_no_other),
+        cmocka_unit_test(a_node_does_not_join_if_its_port_is_in_use_at_one_of_its_addresses),
+        cmocka_unit_test(a_node_calls_each_address_of_a_name),
+        cmocka_unit_test(listen_address_takes_the_place_of_the_name),
+        cmocka_unit_test(listen_address_does_not_open_a_node_to_the_network_in_cleartext),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
