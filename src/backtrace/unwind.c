@@ -11,6 +11,7 @@
 #include <ucontext.h>
 #include "backtrace/dwarf.h"
 #include "backtrace/module.h"
+#include "platform/valgrind.h"
 
 #ifdef DLFO_STRUCT_HAS_EH_DBASE
 #pragma weak _dl_find_object /* the program may run with an older libc */
@@ -47,6 +48,13 @@ struct esi_frame esi_frame_of_context(const void *context)
 #endif
 }
 
+static bool is_memory_checked; /* by valgrind; a request for each word would double the time of a search */
+
+__attribute__((constructor(101))) static void unwind_ask_valgrind(void)
+{
+    is_memory_checked = esi_valgrind_make_defined(&is_memory_checked, sizeof is_memory_checked);
+}
+
 __attribute__((no_sanitize("address", "thread"))) bool esi_stack_read(struct esi_stack_span stack,
                                                                       uintptr_t address, uintptr_t *out)
 {
@@ -55,6 +63,8 @@ __attribute__((no_sanitize("address", "thread"))) bool esi_stack_read(struct esi
         return false;
     /* volatile and not instrumented: the word may lie in a sanitizer's red zone. */
     *out = *(const volatile uintptr_t *)address;
+    if (__builtin_expect(is_memory_checked, false))
+        esi_valgrind_make_defined(out, sizeof *out); /* a search also reads words that were never written */
     return true;
 }
 

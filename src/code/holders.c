@@ -9,6 +9,7 @@
 #include "chan/chan.h"
 #include "log/handler.h"
 #include "platform/clock.h"
+#include "platform/valgrind.h"
 #include "port/blocking.h"
 #include "proc/fault/error_trace.h"
 #include "proc/node/hooks.h"
@@ -24,9 +25,12 @@ __attribute__((no_sanitize("address", "thread"))) static bool words_point(const 
                                                                           struct esi_span span)
 {
     const uintptr_t *words = start;
-    for (size_t i = 0; i < bytes / sizeof *words; i++)
-        if (esi_span_has(span, words[i]))
+    for (size_t i = 0; i < bytes / sizeof *words; i++) {
+        uintptr_t word = words[i];
+        esi_valgrind_make_defined(&word, sizeof word);
+        if (esi_span_has(span, word))
             return true;
+    }
     return false;
 }
 

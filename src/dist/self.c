@@ -8,14 +8,15 @@
 #include "proc/schedule/schedule.h"
 
 enum { PAGE = 65536 }; /* the largest of the kernels that Engset runs on */
-static _Alignas(PAGE) union {
-    struct {
-        struct esi_self all[ESI_LIVES];
-        char next_cookie[ESI_COOKIE_MOST + 1];
-    };
-    char pages[PAGE];
+
+/* madvise() takes whole pages, so a page of padding stands at each end. An alignment of 64 KiB would give the
+ * library a segment more, and valgrind would then read none of its symbols. */
+static struct {
+    char before[PAGE];
+    struct esi_self all[ESI_LIVES];
+    char next_cookie[ESI_COOKIE_MOST + 1];
+    char behind[PAGE];
 } lives;
-_Static_assert(sizeof lives == PAGE, "madvise() takes whole pages");
 static _Atomic(unsigned) life;
 _Atomic(bool) esi_is_member;
 
@@ -38,7 +39,9 @@ int64_t esi_busy_bytes(void)
 
 void esi_self_wish_cookie(const char *cookie)
 {
-    (void)madvise(&lives, sizeof lives, MADV_DONTDUMP); /* without it a core file has the cookie */
+    char *start = lives.before + (PAGE - (uintptr_t)lives.before % PAGE);
+    char *end = lives.behind + (PAGE - (uintptr_t)lives.behind % PAGE);
+    (void)madvise(start, (size_t)(end - start), MADV_DONTDUMP); /* without it a core file has the cookie */
     snprintf(lives.next_cookie, sizeof lives.next_cookie, "%s", cookie);
 }
 

@@ -28,6 +28,7 @@
 #include "platform/clock.h"
 #include "platform/platform.h"
 #include "platform/sim.h"
+#include "platform/valgrind.h"
 
 #define EVENTS_AT_ONCE 128
 
@@ -86,7 +87,7 @@ es_err esi_poller_open(struct esi_poller **out)
     struct esi_poller *poller = esi_alloc_zeroed(1, sizeof *poller);
     if (!poller)
         return ES_ENOMEM;
-    poller->has_pwait2 = true;
+    poller->has_pwait2 = !esi_valgrind_is_running(); /* valgrind 3.19 warns of that call */
     poller->alarm_fd = -1;
     atomic_init(&poller->interrupted, false);
     poller->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
@@ -214,7 +215,8 @@ static int wait_ns(struct esi_poller *poller, uint64_t left_ns, struct epoll_eve
 {
     struct timespec left = {.tv_sec = (time_t)(left_ns / ESI_NS_PER_S),
                             .tv_nsec = (long)(left_ns % ESI_NS_PER_S)};
-    return epoll_pwait2(poller->epoll_fd, events, max, &left, NULL);
+    /* glibc has a function for it from version 2.35 on. */
+    return (int)syscall(SYS_epoll_pwait2, poller->epoll_fd, events, max, &left, NULL, (size_t)0);
 }
 
 /* Rounds up: after a wait that ends early the caller would wait again and again. */

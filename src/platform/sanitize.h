@@ -1,7 +1,6 @@
 /* platform/sanitize.h - which sanitizers this build uses.
  *
- * Sets ESI_ASAN and ESI_TSAN to 1 or 0 for both compilers, and ESI_VALGRIND to 1 if valgrind's header is
- * available. RUNNING_ON_VALGRIND tells whether valgrind runs this program; it is 0 without that header.
+ * Sets ESI_ASAN and ESI_TSAN to 1 or 0 for both compilers.
  * fiber.h and stack.c tell the sanitizers what they must know. A build that compiles for ThreadSanitizer's
  * calls but links a library of its own (tests/explore) sets ESI_TSAN to 0. */
 #ifndef PLATFORM_SANITIZE_H
@@ -29,17 +28,6 @@
 #endif
 #ifndef ESI_TSAN
 #define ESI_TSAN 0
-#endif
-
-#if defined(__has_include)
-#if __has_include(<valgrind/memcheck.h>)
-#include <valgrind/memcheck.h>
-#define ESI_VALGRIND 1
-#endif
-#endif
-#ifndef ESI_VALGRIND
-#define ESI_VALGRIND        0
-#define RUNNING_ON_VALGRIND 0
 #endif
 
 #endif

@@ -9,6 +9,7 @@
 #define PLATFORM_STACK_ANNOUNCE_H
 
 #include "platform/stack.h"
+#include "platform/valgrind.h"
 
 #if ESI_ASAN
 #include <sanitizer/asan_interface.h>
@@ -47,10 +48,8 @@ static inline size_t esi_stack_usable_bytes(const struct esi_stack *stack)
 /* Discards what was on the stack; its memory may be written again. */
 static inline void esi_stack_announce_fresh(struct esi_stack *stack)
 {
-    (void)stack;
-#if ESI_VALGRIND
-    (void)VALGRIND_MAKE_MEM_UNDEFINED(stack->low, esi_stack_usable_bytes(stack));
-#endif
+    (void)esi_valgrind_request(ESI_VALGRIND_MAKE_UNDEFINED, (uintptr_t)stack->low,
+                               esi_stack_usable_bytes(stack));
 #if ESI_ASAN
     esi_stack_unpoison(stack);
 #endif
@@ -59,10 +58,8 @@ static inline void esi_stack_announce_fresh(struct esi_stack *stack)
 /* The descriptor has just been written. */
 static inline void esi_stack_announce_cut(struct esi_stack *stack)
 {
-    (void)stack;
-#if ESI_VALGRIND
-    stack->valgrind_id = VALGRIND_STACK_REGISTER(stack->low, stack->high);
-#endif
+    stack->valgrind_id = (unsigned)esi_valgrind_request(ESI_VALGRIND_STACK_REGISTER, (uintptr_t)stack->low,
+                                                        (uintptr_t)stack->high);
 }
 
 static inline void esi_stack_announce_opened(struct esi_stack *stack)
@@ -91,9 +88,7 @@ static inline void esi_stack_announce_cooled(struct esi_stack *stack)
     if (stack->tsan_fiber)
         __tsan_destroy_fiber(stack->tsan_fiber);
 #endif
-#if ESI_VALGRIND
-    VALGRIND_STACK_DEREGISTER(stack->valgrind_id);
-#endif
+    (void)esi_valgrind_request(ESI_VALGRIND_STACK_DEREGISTER, stack->valgrind_id, 0);
 }
 
 #endif

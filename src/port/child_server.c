@@ -23,6 +23,7 @@
 #include <time.h>
 #include <unistd.h>
 #include "platform/sanitize.h"
+#include "platform/valgrind.h"
 
 #undef errno /* this code never moves to another thread */
 #define errno (*__errno_location())
@@ -614,7 +615,7 @@ static BARE void drop_memory(void)
 {
     char text[8192]; /* more than the longest path */
     long length = 0, count;
-    if (ESI_ASAN || ESI_TSAN || RUNNING_ON_VALGRIND)
+    if (ESI_ASAN || ESI_TSAN || esi_valgrind_is_running())
         return; /* these tools need memory that this code does not know of */
     int maps = (int)SYS(openat, AT_FDCWD, "/proc/self/maps", O_RDONLY, 0);
     while ((count = SYS(read, maps, text + length, sizeof text - (size_t)length)) > 0) {

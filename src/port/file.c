@@ -18,6 +18,7 @@
 #include "base/alloc.h"
 #include "platform/os.h"
 #include "platform/poller.h"
+#include "platform/valgrind.h"
 #include "port/blocking.h"
 #include "port/fd.h"
 #include "port/file_replace.h"
@@ -171,11 +172,11 @@ static int64_t act_open(struct work *w)
 }
 
 /* Opens a file if the kernel can do so without reading from a disk. -1 and EAGAIN: it cannot. In a simulated
- * world that is always so. */
+ * world that is always so, and under valgrind, which does not know the call. */
 static int open_cached(const char *path, int flags)
 {
 #ifdef RESOLVE_CACHED
-    if (esi_node.is_sim) {
+    if (esi_node.is_sim || esi_valgrind_is_running()) {
         *es_errno() = EAGAIN;
         return -1;
     }

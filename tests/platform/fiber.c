@@ -12,10 +12,7 @@
 #include "platform/fiber.h"
 #include "platform/stack_announce.h"
 #include "platform/thread.h"
-
-#if !ESI_VALGRIND
-#define RUNNING_ON_VALGRIND 0
-#endif
+#include "platform/valgrind.h"
 
 static struct esi_fiber self, other;
 static struct esi_stack *stack;
@@ -168,7 +165,7 @@ static void **round_upward(void *argument)
 static void test_the_rounding_mode_travels_with_its_fiber(void **state)
 {
     (void)state;
-    if (RUNNING_ON_VALGRIND)
+    if (esi_valgrind_is_running())
         skip_since("Valgrind's processor divides to nearest only");
     double third_there = 0;
     fesetround(FE_DOWNWARD);
@@ -395,7 +392,7 @@ static void fault_and_close(void)
 static void test_another_fault_is_not_in_the_guard(void **state)
 {
     (void)state;
-    if (RUNNING_ON_VALGRIND)
+    if (esi_valgrind_is_running())
         skip_since("Valgrind would report the fault");
     with_fault_handler(fault_and_close);
 }

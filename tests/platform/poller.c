@@ -11,11 +11,15 @@
 #include <unistd.h>
 #include <errno.h>
 #include <signal.h>
+#include <linux/filter.h>
+#include <linux/seccomp.h>
 #include <sys/epoll.h>
+#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
 
 #include "base/fail.h"
+#include "case.h"
 #include "platform/clock.h"
 #include "platform/platform.h"
 #include "platform/poller.h"
@@ -252,30 +256,45 @@ static void test_a_closed_poller_leaves_no_descriptor(void **state)
     assert_int_equal(open_among_the_first_hundred(), before);
 }
 
-/* Stands in for the C library's, so that a test can play a kernel or a sandbox that refuses the call. */
-static int refusal;
+struct refused_wait {
+    int refusal; /* the errno with which the kernel, or a sandbox, answers epoll_pwait2 */
+    bool has_filter, is_in_time;
+};
 
-int epoll_pwait2(int fd, struct epoll_event *found, int max, const struct timespec *left,
-                 const sigset_t *mask)
+/* A thread of its own, because it keeps the filter. */
+static void *wait_without_epoll_pwait2(void *argument)
 {
-    if (!refusal)
-        return (int)syscall(SYS_epoll_pwait2, fd, found, max, left, mask, (size_t)_NSIG / 8);
-    errno = refusal;
-    return -1;
+    struct refused_wait *wait = argument;
+    struct sock_filter rules[] = {
+        BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr)),
+        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_epoll_pwait2, 0, 1),
+        BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | (unsigned)wait->refusal),
+        BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW),
+    };
+    struct sock_fprog filter = {sizeof rules / sizeof *rules, rules};
+    struct esi_poller *other;
+    wait->has_filter = prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0 &&
+                       prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &filter) == 0;
+    if (!wait->has_filter || esi_poller_open(&other) != ES_OK)
+        return NULL;
+    uint64_t deadline_ns = esi_clock_now_ns() + 1900000;
+    wait->is_in_time =
+        esi_poller_wait(other, deadline_ns, events, 8) == 0 && esi_clock_now_ns() >= deadline_ns;
+    esi_poller_close(&other);
+    return NULL;
 }
 
 static void test_without_epoll_pwait2_a_wait_does_not_end_early_either(void **state)
 {
     (void)state;
     for (int i = 0; i < 2; i++) {
-        struct esi_poller *other;
-        assert_int_equal(esi_poller_open(&other), ES_OK);
-        uint64_t deadline_ns = esi_clock_now_ns() + 1900000;
-        refusal = i ? EPERM : ENOSYS;
-        int count = esi_poller_wait(other, deadline_ns, events, 8);
-        refusal = 0;
-        assert_true(count == 0 && esi_clock_now_ns() >= deadline_ns);
-        esi_poller_close(&other);
+        struct refused_wait wait = {.refusal = i ? EPERM : ENOSYS};
+        pthread_t thread;
+        assert_int_equal(pthread_create(&thread, NULL, wait_without_epoll_pwait2, &wait), 0);
+        assert_int_equal(pthread_join(thread, NULL), 0);
+        if (!wait.has_filter)
+            skip_since("no seccomp filter can be installed here");
+        assert_true(wait.is_in_time);
     }
 }
 

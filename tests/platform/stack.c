@@ -16,12 +16,9 @@
 #include "platform/stack.h"
 #include "platform/stack_announce.h"
 #include "platform/stack_slab.h"
+#include "platform/valgrind.h"
 #include "case.h"
 #include "needs.h"
-
-#if !ESI_VALGRIND
-#define RUNNING_ON_VALGRIND 0
-#endif
 
 #define CHECKED (ESI_ASAN || ESI_TSAN)
 
@@ -181,7 +178,7 @@ static void test_pages_below_the_used_part_are_given_back(void **state)
 /* The hundred thousand stacks of the test's name; fewer where a checker's own memory sets a limit. */
 static size_t many(void)
 {
-    if (CHECKED || RUNNING_ON_VALGRIND)
+    if (CHECKED || esi_valgrind_is_running())
         return 3000;
     return esi_stack_guard_kind() == ESI_GUARD_MADVISE ? 100000 : 20000;
 }
@@ -201,7 +198,7 @@ static void test_a_hundred_thousand_stacks_are_open_at_once_and_memory_falls_whe
     }
     size_t at_most = memory_used();
     assert_true(at_most - before >= count * 4096);
-    if (!CHECKED && !RUNNING_ON_VALGRIND) {
+    if (!CHECKED && !esi_valgrind_is_running()) {
         assert_true(at_most - before <= count * 6000); /* one page each, and its share of page tables */
         if (esi_stack_guard_kind() == ESI_GUARD_MADVISE)
             assert_true(mappings_count() - maps_before < count / 100);
@@ -210,11 +207,11 @@ static void test_a_hundred_thousand_stacks_are_open_at_once_and_memory_falls_whe
     for (size_t i = 0; i < count; i++)
         if (i % 32)
             esi_stack_close(&cache, &stacks[i]);
-    if (!CHECKED && !RUNNING_ON_VALGRIND)
+    if (!CHECKED && !esi_valgrind_is_running())
         assert_true(memory_used() - before < (at_most - before) / 4);
     for (size_t i = 0; i < count; i += 32)
         esi_stack_close(&cache, &stacks[i]);
-    if (!CHECKED && !RUNNING_ON_VALGRIND)
+    if (!CHECKED && !esi_valgrind_is_running())
         assert_true(memory_used() - before < (at_most - before) / 10);
     struct esi_stack_stats stats;
     esi_stack_stats(&stats);
@@ -304,7 +301,7 @@ static void test_stacks_close_where_no_mapping_is_left_to_cut_one_in_two(void **
     enum { COUNT = 64 * 8 }; /* eight slabs */
     struct esi_stack *stacks[COUNT];
     size_t page = (size_t)sysconf(_SC_PAGESIZE), mappings = mappings_allowed();
-    if (CHECKED || RUNNING_ON_VALGRIND || mappings > MAPPINGS_MOST)
+    if (CHECKED || esi_valgrind_is_running() || mappings > MAPPINGS_MOST)
         skip_since("too many mappings are needed for a checker, or allowed here");
     esi_stack_pool_trim();
     for (int i = 0; i < COUNT; i++) {
@@ -328,7 +325,7 @@ static void *open_and_close(void *argument)
     struct esi_stack_cache own;
     struct esi_stack *stacks[200] = {0};
     esi_stack_cache_init(&own);
-    for (int i = 0; i < (CHECKED || RUNNING_ON_VALGRIND ? 3000 : 100000); i++) {
+    for (int i = 0; i < (CHECKED || esi_valgrind_is_running() ? 3000 : 100000); i++) {
         seed = seed * 1103515245u + 12345u;
         unsigned at = (seed >> 8) % 200;
         if (stacks[at]) {

@@ -20,6 +20,7 @@
 #include <unistd.h>
 #include "apart.h"
 #include "platform/sanitize.h"
+#include "platform/valgrind.h"
 #include "port/child_server.h"
 #include "port/child_text.h"
 
@@ -393,7 +394,7 @@ static void has_small_servers(void *unused)
 static void test_the_server_that_starts_children_does_not_keep_the_nodes_memory(void **state)
 {
     (void)state;
-    if (ESI_ASAN || ESI_TSAN || RUNNING_ON_VALGRIND)
+    if (ESI_ASAN || ESI_TSAN || esi_valgrind_is_running())
         skip_since("a checker's memory stays mapped");
     play_apart(use_memory, has_small_servers);
 }

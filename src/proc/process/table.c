@@ -15,6 +15,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/unmap.h"
+#include "platform/valgrind.h"
 #include "proc/schedule/worker.h"
 #include "proc/process/table.h"
 
@@ -28,6 +29,8 @@ enum {
 /* The address space is for the first node's limit, but at least for ROOM_LEAST processes. ROOM_SPARE is
  * for the free blocks in the schedulers' caches, which must not take the place of processes. */
 enum { ROOM_LEAST = 1 << 24, ROOM_SPARE = ESI_SCHEDULERS_MAX * CACHE_MAX + CHUNK_BLOCKS };
+/* valgrind warns of each mapping of more than 256 MiB. There the default limit is one that needs less. */
+enum { VALGRIND_LIMIT = 1 << 19 };
 #define INDEX_MASK ((UINT64_C(1) << INDEX_BITS) - 1)
 
 /* The reserve: one place for each RESERVE_PART of the limit, and RESERVE_LEAST more for small limits. */
@@ -211,8 +214,9 @@ static char *reserve_less(int64_t limit, bool may_be_less)
 static es_err open_table(int64_t limit, bool may_be_less)
 {
     table.is_short = false;
-    table.limit_most = limit < ROOM_LEAST ? ROOM_LEAST : limit;
-    char *memory = reserve(table.limit_most, SPACE_FOR_OTHERS);
+    bool is_small = esi_valgrind_is_running() && (may_be_less || limit <= VALGRIND_LIMIT);
+    table.limit_most = is_small ? VALGRIND_LIMIT : limit < ROOM_LEAST ? ROOM_LEAST : limit;
+    char *memory = reserve(table.limit_most, is_small ? PAGE_MOST : SPACE_FOR_OTHERS);
     if (!memory)
         memory = reserve_less(limit, may_be_less);
     if (!memory)

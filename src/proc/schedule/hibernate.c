@@ -3,6 +3,7 @@
 
 #include <sys/mman.h>
 #include <unistd.h>
+#include "platform/valgrind.h"
 #include "proc/schedule/worker.h"
 
 /* If more than this is in use, the copy would take as much memory as the pages give. Then only the unused
@@ -84,6 +85,7 @@ static uint8_t how(const struct esi_process *p)
 static struct frozen *freeze(struct esi_process *p, size_t word_count)
 {
     const uint64_t *words = (const uint64_t *)(void *)p->fiber.sp;
+    esi_valgrind_make_defined(words, word_count * sizeof *words);
     size_t bytes =
         sizeof(struct frozen) + (bitmap_words(word_count) + count_kept(words, word_count)) * sizeof(uint64_t);
     struct frozen *frozen = esi_block_alloc(bytes);
