@@ -5,6 +5,9 @@ project('engset', 'c',
   default_options: ['c_std=gnu17', 'warning_level=2', 'buildtype=debugoptimized', 'b_ndebug=false'])
 
 cc = meson.get_compiler('c')
+if not cc.compiles('#include <features.h>\nint has[__GLIBC__ > 2 || __GLIBC_MINOR__ >= 34 ? 1 : -1];', name: 'glibc 2.34 or later')
+  error('Engset needs Linux with glibc 2.34 or later, and this compiler has another C library, such as musl, or an older glibc.')
+endif
 fs = import('fs')
 pkg = import('pkgconfig')
 threads = dependency('threads')

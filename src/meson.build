@@ -5,6 +5,21 @@ module_names = ['base', 'platform', 'term', 'backtrace', 'proc', 'link', 'log', 
 # A debug build poisons what was freed or given away: proc/mailbox/quarantine.h.
 debug_args = get_option('buildtype') == 'debug' ? ['-DESI_DEBUG_BUILD'] : []
 
+# These flags stand behind those of CFLAGS, so that they hold for a packager too.
+#   -fno-lto                 A function that may wait must not have the address of a thread-local variable in a register.
+#                            The borders between our files ensure that (proc/schedule/worker.h). LTO would gain 1 to 3 %.
+#   -fcf-protection=branch   A process has no shadow stack, so the library must not be marked for them. gcc 14 adds each
+#                            value of this flag to the ones before, unless it is `none`.
+#   -fno-sanitize=function   es_spawn() and the behaviours take functions with any pointer as parameter, and call them
+#                            through one type.
+fixed_args = cc.get_supported_arguments('-fno-lto', '-fno-sanitize=function')
+if host_machine.cpu_family() == 'x86_64'
+  fixed_args += ['-fcf-protection=none', '-fcf-protection=branch']
+endif
+if get_option('b_lto') or ' '.join(get_option('c_args')).contains('-flto')
+  message('libengset itself is compiled without link-time optimisation; programs that use it may have it')
+endif
+
 # The tests of ThreadSanitizer seldom run these. Those of AddressSanitizer would lose more time than the compiler saves.
 cold_modules = get_option('b_sanitize') == 'thread' ? ['behaviour', 'supervise', 'dist', 'simulate', 'code'] : []
 
@@ -16,7 +31,7 @@ foreach module : module_names
   subdir(module)
   module_files += {module: module_sources}
   library = static_library('engset_' + module, module_sources,
-    c_args: ['-DESI_RUNTIME'] + debug_args, # engset/match.h: terms are not checked again
+    c_args: ['-DESI_RUNTIME'] + debug_args + fixed_args, # engset/match.h: terms are not checked again
     include_directories: [public_include, source_include],
     dependencies: threads,
     override_options: module in cold_modules ? cold_options : [],

@@ -36,16 +36,18 @@ ES_API void esi_closes(const void *place);
 ES_API void esi_begins(void (*place)(int, char **, char **), int count, char **arguments, char **environment);
 
 /* Defines that constructor, and the destructor that calls esi_closes(). Each passes its own address, because
- * a name that is not static may refer to a symbol of another module. */
-#define ESI_CLOSES(name)                                                                    \
-    __attribute__((constructor)) static void esi_begins_##name(int count, char **arguments, \
-                                                               char **environment)          \
-    {                                                                                       \
-        esi_begins(esi_begins_##name, count, arguments, environment);                       \
-    }                                                                                       \
-    __attribute__((destructor(200))) static void esi_closes_##name(void)                    \
-    {                                                                                       \
-        esi_closes((const void *)(uintptr_t)&esi_closes_##name);                            \
+ * a name that is not static may refer to a symbol of another module. The constructor is put into .init_array
+ * by hand: gcc -flto merges functions with the attribute `constructor` into one that has no parameters. */
+#define ESI_CLOSES(name)                                                                                  \
+    static void esi_begins_##name(int count, char **arguments, char **environment)                        \
+    {                                                                                                     \
+        esi_begins(esi_begins_##name, count, arguments, environment);                                     \
+    }                                                                                                     \
+    __attribute__((section(".init_array"), used)) static void (*esi_init_##name)(int, char **, char **) = \
+        esi_begins_##name;                                                                                \
+    __attribute__((destructor(200))) static void esi_closes_##name(void)                                  \
+    {                                                                                                     \
+        esi_closes((const void *)(uintptr_t)&esi_closes_##name);                                          \
     }
 
 /* What a module declares under a name, so that an upgrade finds the same in another version (engset/code.h).

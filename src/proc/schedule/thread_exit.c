@@ -8,6 +8,8 @@
 
 /* A fortified longjmp() checks the stack, which it does not know here. */
 #undef _FORTIFY_SOURCE
+/* With -fexceptions <pthread.h> does not declare the functions that a program without that flag calls. */
+#undef __EXCEPTIONS
 
 #include <pthread.h>
 #include <setjmp.h>
@@ -30,8 +32,6 @@ static void leaves_handler_alone(void *buffer)
 {
     (void)buffer;
 }
-
-#ifdef __GLIBC__
 
 static struct esi_defer *record_of(__pthread_unwind_buf_t *buffer)
 {
@@ -77,32 +77,6 @@ static void go_to_handler(struct esi_process *self, void *given)
     esi_leave();
     longjmp(place, 1);
 }
-
-#else
-
-/* This libc keeps its handlers in a list that this file does not know. */
-void esi_cleanup_push(void *buffer)
-{
-    (void)buffer;
-}
-
-void esi_cleanup_pop(void *buffer)
-{
-    (void)buffer;
-}
-
-void esi_cleanup_next(void *buffer)
-{
-    (void)buffer;
-    es_pthread_exit(NULL);
-}
-
-static void go_to_handler(struct esi_process *self, void *given)
-{
-    (void)self, (void)given;
-}
-
-#endif
 
 /* Leaves all blocks. Returns when no record is left. After a handler, which does not return here, this is
  * called again. */
