@@ -5,13 +5,15 @@ DESTDIR ?=
 export DESTDIR
 
 .DEFAULT_GOAL := help
-.PHONY: help demo test test-long check bench soak install docs clean
+.PHONY: help demo test test-all test-long test-bare check bench soak install docs clean
 
 help:
 	@echo 'make demo        see a telephone exchange survive its own crashes'
-	@echo 'make check       the tests of the modules with gcc alone, after a change of a line'
-	@echo 'make test        every build, every test; the last line counts them'
-	@echo 'make test-long   the same with every repetition in full'
+	@echo 'make check       the tests of the modules, after a change of a line'
+	@echo 'make test        the same, the examples, real Erlang nodes and telephones; the last line counts them'
+	@echo 'make test-all    also clang, the sanitizers, aarch64, the models and the checks of the source'
+	@echo 'make test-long   all with every repetition in full, and with the newest compilers'
+	@echo 'make test-bare   the commands of the README on a bare Debian 12 and 13, as an ordinary user'
 	@echo 'make bench       measure, and compare with Erlang and Go'
 	@echo 'make soak        50,000 calls and twenty minutes of faults; writes build/soak.md'
 	@echo 'make install     build for release and install (PREFIX=$(PREFIX), DESTDIR=$(DESTDIR))'
@@ -24,13 +26,19 @@ demo:
 	@scripts/demo.sh
 
 test:
+	@scripts/test.sh gcc
+
+test-all:
 	@scripts/test.sh
 
 check:
 	@scripts/test.sh check
 
 test-long:
-	@ES_TEST_ROUNDS=1 scripts/test.sh
+	@ES_TEST_ROUNDS=1 ES_TEST_COMPILERS="found $$(tests/toolchain/new-compilers build/compilers)" scripts/test.sh
+
+test-bare:
+	@scripts/test-bare
 
 bench:
 	@scripts/setup.sh bench

@@ -1,7 +1,7 @@
 #!/bin/sh
 # scripts/setup.sh [--list] GROUP... - makes sure that what a task needs is on this machine.
 #
-# Groups: build test demo soak bench tools docs ci. What is there already is not touched, and then nothing is printed. What is
+# Groups: build test test-all bare demo soak bench tools docs ci. What is there already is not touched, and then nothing is printed. What is
 # missing is installed with apt-get, by root or through sudo. On another system the list of what is needed is
 # printed instead. A missing optional package is named with what is lost; only a missing required one stops.
 set -u
@@ -18,32 +18,33 @@ build|pkg-config|cmd pkg-config|required|finds libraries
 build|python3|cmd python3|required|Meson runs on it
 build|libssl-dev|file /usr/include/openssl/ssl.h|optional|encrypted streams: libengset-tls
 test|openssl|cmd openssl|optional|the other side in the tests of encrypted streams
-test|g++|cmd g++|required|compiles the public headers as C++
-test|clang|cmd clang|required|the second compiler, and ThreadSanitizer
-test|lld|cmd ld.lld|optional|links the builds with sanitizers in half the time
-test|libclang-rt|tsan|required|the run-time library of ThreadSanitizer
 test|libcmocka-dev|file /usr/include/cmocka.h|required|the test framework
-test|cmake|cmd cmake|required|a consumer of the installed library is built with it
-test|clang-format|cmd clang-format|optional|checks the form of the code
-test|git|cmd git|optional|tells which lines are new, for the checks of new code
-test|clang-tidy|cmd clang-tidy|optional|finds mistakes in new code
-test|mypy|cmd mypy|optional|checks the types in new scripts
-test|patch|cmd patch|required|puts in the bugs that the tests must find
-test|gcc-aarch64-linux-gnu|cmd aarch64-linux-gnu-gcc|optional|compiles the library for aarch64
-test|libc6-dev-arm64-cross|file /usr/aarch64-linux-gnu/include/stdio.h|optional|the headers of the C library for aarch64
-test|qemu-user|cmd qemu-aarch64|optional|runs what was compiled for aarch64
-test|shellcheck|cmd shellcheck|optional|checks the scripts
-test|spin|cmd spin|optional|checks the models of the lock-free parts
-test|tcc|cmd tcc|optional|compiles the search for a bug in a model, in a twentieth of the time
-test|valgrind|cmd valgrind|optional|counts the instructions of the paths that must stay short, and checks the memory of simulated worlds
+test|netbase|file /etc/services|required|the names of services, which a test looks up
 test|libosip2-dev|file /usr/include/osip2/osip.h|optional|parses SIP in the telephone exchange example
 test|libuv1-dev|file /usr/include/uv.h|optional|an event loop that drives a node in an example
 test|sip-tester|cmd sipp|optional|plays the telephones of the exchange example
 test|baresip-core|cmd baresip|optional|plays the telephones of an office in the tests of the exchange example
-test|wrk|cmd wrk|optional|asks the HTTP example in scripts/http-soak
 test|erlang-base|cmd erl|optional|the real Erlang that the semantic cases are compared with
 test|erlang-ssl|file /var/lib/dpkg/info/erlang-ssl.list|optional|Erlang's side of encrypted connections between nodes
-test|mmdebstrap|cmd mmdebstrap|optional|installs another release of Erlang beside it, for the tests of clusters
+test-all|g++|cmd g++|required|compiles the public headers as C++
+test-all|clang|cmd clang|required|the second compiler, and ThreadSanitizer
+test-all|lld|cmd ld.lld|optional|links the builds with sanitizers in half the time
+test-all|libclang-rt|tsan|required|the run-time library of ThreadSanitizer
+test-all|cmake|cmd cmake|required|a consumer of the installed library is built with it
+test-all|clang-format|cmd clang-format|optional|checks the form of the code
+test-all|git|cmd git|optional|tells which lines are new, for the checks of new code
+test-all|clang-tidy|cmd clang-tidy|optional|finds mistakes in new code
+test-all|mypy|cmd mypy|optional|checks the types in new scripts
+test-all|patch|cmd patch|required|puts in the bugs that the tests must find
+test-all|gcc-aarch64-linux-gnu|cmd aarch64-linux-gnu-gcc|optional|compiles the library for aarch64
+test-all|libc6-dev-arm64-cross|file /usr/aarch64-linux-gnu/include/stdio.h|optional|the headers of the C library for aarch64
+test-all|qemu-user|cmd qemu-aarch64|optional|runs what was compiled for aarch64
+test-all|shellcheck|cmd shellcheck|optional|checks the scripts
+test-all|spin|cmd spin|optional|checks the models of the lock-free parts
+test-all|tcc|cmd tcc|optional|compiles the search for a bug in a model, in a twentieth of the time
+test-all|valgrind|cmd valgrind|optional|counts the instructions of the paths that must stay short, and checks the memory of simulated worlds
+test-all|wrk|cmd wrk|optional|asks the HTTP example in scripts/http-soak
+test-all|mmdebstrap|cmd mmdebstrap|optional|installs another release of Erlang beside it, for the tests of clusters
 demo|libssl-dev|file /usr/include/openssl/ssl.h|required|digests of the telephone exchange's passwords
 demo|libosip2-dev|file /usr/include/osip2/osip.h|required|parses SIP in the telephone exchange example
 demo|sip-tester|cmd sipp|required|plays the telephones of the exchange example
@@ -56,6 +57,8 @@ tools|tshark|cmd tshark|required|decodes the handshake between nodes
 tools|xvfb|cmd Xvfb|required|a display for Erlang's observer
 tools|erlang-observer|file /var/lib/dpkg/info/erlang-observer.list|required|observer and etop
 tools|erlang-wx|file /var/lib/dpkg/info/erlang-wx.list|required|the windows of observer
+bare|mmdebstrap|cmd mmdebstrap|required|makes a bare Debian in a folder
+bare|git|cmd git|required|puts the sources there
 docs|python3|cmd python3|required|writes the reference from the headers
 END
 }
@@ -124,9 +127,10 @@ for word in "$@"; do
         --list) list=yes ;;
         build) groups="$groups build" ;;
         test | demo | bench | tools) groups="$groups build $word" ;;
+        test-all) groups="$groups build test test-all" ;;
         soak) groups="$groups build demo soak" ;;
-        docs | ci) groups="$groups $word" ;;
-        *) say "no such group: $word (build test demo soak bench tools docs ci)" >&2; exit 2 ;;
+        docs | ci | bare) groups="$groups $word" ;;
+        *) say "no such group: $word (build test test-all bare demo soak bench tools docs ci)" >&2; exit 2 ;;
     esac
 done
 [ -n "$groups" ] || groups=' build'
@@ -173,12 +177,14 @@ if [ $can_install = yes ]; then
     fi
 fi
 
+if [ $can_install = yes ] && [ -n "$(missing)" ]; then
+    tail -n 15 "$log" >&2
+fi
 missing optional | while IFS='|' read -r _ package _ _ why; do
     say "without $(package_name "$package"): $why"
 done
 required=$(missing required)
 if [ -n "$required" ]; then
-    [ $can_install = no ] || tail -n 15 "$log" >&2
     {
         if [ $can_install = yes ]; then
             say 'these could not be installed:'

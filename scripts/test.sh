@@ -1,30 +1,46 @@
 #!/bin/bash
-# scripts/test.sh [BUILD...] - every build there is, all tests in each, one line at the end.
+# scripts/test.sh [--rest | PART...] - builds, runs the tests of each PART, and counts them in one line at the end.
 #
-#   gcc      what most people get; every test           build/gcc
+#   gcc      `make test`: every module, the examples, real
+#            Erlang nodes and telephones                       build/gcc
+#   tree     the other tests of that build: the source tree,
+#            models, other releases of OTP, valgrind,
+#            scripts/surroundings                              build/gcc
 #   clang    the other compiler; tests of what it makes
 #            of the library and of its macros; in the
-#            long run the modules and stories, too      build/clang
-#   asan     clang, AddressSanitizer and UBSan          build/asan
-#   tsan     clang, ThreadSanitizer; tests that race    build/tsan
+#            long run the modules and stories, too             build/clang
+#   asan     clang, AddressSanitizer and UBSan                 build/asan
+#   tsan     clang, ThreadSanitizer; tests that race           build/tsan
 #   minimal  gcc without optimisation, as a subproject
-#            with every optional feature off; the smoke build/minimal
-#   check    gcc; the tests of what processes and       build/check
-#            modules do, after a change of a line
+#            with every optional feature off; the smoke        build/minimal
+#   check    gcc; the tests of the modules, after a change
+#            of a line                                         build/check
 #
-# Without a BUILD: all but `check`, whose tests the others run too. The later builds are compiled with what the first
-# build and the tests leave of the processor.
-# ES_TEST_ROUNDS=N  runs 1/N of the repetitions that the cases name (100; 1 is the long run).
+# Without a PART: all but `check`, whose tests the others run too. --rest follows `make test`: it runs the other parts,
+# and counts the tests of both. The later builds are compiled with what the first one and the tests leave of the processor.
+# ES_TEST_ROUNDS=N  runs 1/N of the repetitions that the cases name (100). 1 is the long run, which has the suite `long`.
 # build/cases.tsv   tells afterwards which semantic case was proved by which test in which build; a case that no
 #                   test proved counts as a failure (scripts/cases-missing).
 # Ends with the line `N passed, N failed` (and `, N skipped`). Not 0 when something failed or nothing ran.
 set -u
 cd "$(dirname "$0")/.." || exit 1
 rounds=${ES_TEST_ROUNDS:-100}
-builds=("$@")
-[ $# -gt 0 ] || builds=(gcc clang asan tsan minimal)
+all=(gcc tree clang asan tsan minimal)
+builds=("$@") counted=("$@")
+case $* in
+    '') builds=("${all[@]}") counted=("${all[@]}") ;;
+    --rest) builds=("${all[@]:1}") counted=("${all[@]}") ;;
+esac
+packages='test'
+for name in "${builds[@]}"; do
+    case $name in
+        gcc | check | minimal) ;;
+        tree | clang | asan | tsan) packages=test-all ;;
+        *) echo "test: no such part: $name (${all[*]} check)" >&2; exit 2 ;;
+    esac
+done
 
-scripts/setup.sh test || { echo '0 passed, 1 failed'; exit 1; }
+scripts/setup.sh $packages || { echo '0 passed, 1 failed'; exit 1; }
 mkdir -p build
 exec 9>build/.lock
 if command -v flock >/dev/null && ! flock -n 9; then
@@ -37,7 +53,9 @@ mkdir -p build/bin
 ln -sfn "$(python3 -c 'import os, sys; print(os.path.realpath(sys.executable))')" build/bin/python3
 PATH=$PWD/build/bin:$PATH
 
-quick_suites=(base platform term backtrace proc link log port behaviour supervise story)
+# The part `tree` runs the tests of these suites, and the part `gcc` all others.
+tree_suites=(all long source models explore seeded released bench fuzz)
+read -ra module_suites <<<"$(sed -n "/^module_names *=/{s/.*\[//; s/[]',]//g; p}" src/meson.build) tls contract cli story"
 
 # Some tests mostly wait: for time, an Erlang node, telephones.
 cores=$(nproc)
@@ -65,7 +83,7 @@ if command -v ld.lld >/dev/null; then
     lld_args='-fuse-ld=lld -Wl,--threads=1,-O0,--build-id=none' # Meson's checks link without CC_LD
 fi
 
-configure() { # BUILD OPTION...
+configure() { # FOLDER OPTION...
     local build=$1
     shift
     if [ -f "build/$build/build.ninja" ]; then
@@ -84,14 +102,23 @@ write_program() {
     ln -sf ../../tests/{subproject/meson.build,smoke/smoke.c,source/consumer.c} build/program/
 }
 
+# Its name and folder depend on clang's version. `clang -print-runtime-dir` of Debian 13 names a folder that is not there.
+asan_library() {
+    clang -### -fsanitize=address -shared-libasan -xc /dev/null 2>&1 | grep -o '/[^"]*/libclang_rt\.asan[^"/]*\.so'
+}
+
 # How a BUILD is made and tested: sets the variables below.
 describe() { # BUILD
     build=$1 compiler=gcc source_folder=() options=(-Drounds="$rounds" -Dhouse=disabled) select=() targets=() wrap=()
-    build_rest=(--no-rebuild)
+    folder=$1 log=testlog build_rest=(--no-rebuild)
     case $build in
-        gcc)
-            options=("${library_folder[@]}" -Drounds="$rounds" -Dtests=enabled -Dhouse=enabled
-                "-Dc_args=$lines -fno-var-tracking") ;;
+        gcc | tree)
+            folder=gcc
+            options+=("${library_folder[@]}" -Dtests=enabled "-Dc_args=$lines -fno-var-tracking")
+            for suite in "${tree_suites[@]}"; do select+=(--no-suite "$suite"); done
+            if [ "$build" = tree ]; then
+                log=tree select=("${select[@]/--no-suite/--suite}") options=("${options[@]/-Dhouse=disabled/-Dhouse=enabled}")
+            fi ;;
         clang)
             compiler=clang
             options+=(-Dtests=enabled -Dexamples=disabled "-Dc_args=$lines")
@@ -107,7 +134,7 @@ describe() { # BUILD
                 # NULL + 0 is left to pass.
                 "-Dc_args=$lines -fno-sanitize-recover=undefined -fsanitize-recover=pointer-overflow"
                 # Hundreds of programs link faster without a copy of the sanitizer in each.
-                "-Dc_link_args=-shared-libasan -Wl,-rpath,$(clang -print-runtime-dir) $lld_args") ;;
+                "-Dc_link_args=-shared-libasan -Wl,-rpath,$(dirname "$(asan_library)") $lld_args") ;;
         tsan)
             compiler=clang
             options+=(-Dtests=enabled -Dexamples=disabled -Db_sanitize=thread -Db_lundef=false -Doptimization=1 "-Dc_args=$lines"
@@ -120,9 +147,10 @@ describe() { # BUILD
             # Compiling takes most of the time: what these tests need, by `meson test` itself.
             options+=(-Dtests=enabled -Dexamples=disabled -Doptimization=1 -Dc_args=-fno-var-tracking)
             targets=(src/libengset.a) build_rest=()
-            for suite in "${quick_suites[@]}"; do select+=(--suite "$suite"); done ;;
-        *) echo "test: no such build: $build (gcc clang asan tsan minimal check)" >&2; exit 2 ;;
+            select=(--no-suite all --no-suite seeds --no-suite erlang)
+            for suite in "${module_suites[@]}"; do select+=(--suite "$suite"); done ;;
     esac
+    [ "$build" = tree ] && [ "$rounds" = 1 ] || select+=(--no-suite long)
     label=$compiler-$($compiler -dumpversion | cut -d. -f1)
     case $build in
         asan) label+=' asan+ubsan' ;;
@@ -136,8 +164,8 @@ describe() { # BUILD
 make_build() { # BUILD
     describe "$1"
     mkdir -p build/log
-    rm -rf "build/log/$build.broken" "build/log/$build.cases" "build/$build/meson-logs/testlog.json" \
-        "build/$build/meson-logs/"*-surroundings.json
+    rm -rf "build/log/$build.broken" "build/log/$build.cases" "build/$folder/meson-logs/$log.json"
+    [ "$build" != tree ] || rm -f "build/$folder/meson-logs/"*-surroundings.json
     printf '%s\n' "$label" >"build/log/$build.label"
     if [ $compiler = clang ] && [ -n "$lld_args" ]; then
         export CC_LD=lld
@@ -146,12 +174,12 @@ make_build() { # BUILD
     fi
     # Large pages for malloc(): clang takes a seventh less time, a linker an eighth. gcc has most of its memory from elsewhere.
     export GLIBC_TUNABLES=glibc.malloc.hugetlb=1
-    if ! CC=$compiler configure "$build" "${options[@]}" >"build/log/$build.txt" 2>&1; then
+    if ! CC=$compiler configure "$folder" "${options[@]}" >"build/log/$build.txt" 2>&1; then
         echo 'meson setup' >"build/log/$build.broken"
         return
     fi
-    if ! ninja -C "build/$build" "${targets[@]}" >>"build/log/$build.txt" 2>&1; then
-        echo "ninja -C build/$build ${targets[*]}" >"build/log/$build.broken"
+    if ! ninja -C "build/$folder" "${targets[@]}" >>"build/log/$build.txt" 2>&1; then
+        echo "ninja -C build/$folder ${targets[*]}" >"build/log/$build.broken"
     fi
 }
 
@@ -161,24 +189,27 @@ test_build() { # BUILD
     printf '== %s: test\n' "$build"
     mkdir -p "build/log/$build.cases"
     PYTHONUNBUFFERED=1 ES_CASES_DIR="$PWD/build/log/$build.cases" MESON_TESTTHREADS=$at_once "${wrap[@]}" \
-        meson test -C "build/$build" "${build_rest[@]}" "${select[@]}" 2>&1 </dev/null |
+        meson test -C "build/$folder" --logbase "$log" "${build_rest[@]}" "${select[@]}" 2>&1 </dev/null |
         tee -a "build/log/$build.txt" | sed -un "s|^ *\([0-9]*/[0-9]* .*\)|$build \1|p"
-    [ "$build" = gcc ] || return
+    [ "$build" = tree ] || return
     printf '== %s: the tests of processes, files and sockets again, as users run programs\n' "$build"
-    MESON_TESTTHREADS=$at_once scripts/surroundings --few "build/$build" >>"build/log/$build.txt" 2>&1
-    [ $? -le 1 ] || echo "scripts/surroundings --few build/$build" >"build/log/$build.broken"
+    MESON_TESTTHREADS=$at_once scripts/surroundings --few "build/$folder" >>"build/log/$build.txt" 2>&1
+    [ $? -le 1 ] || echo "scripts/surroundings --few build/$folder" >"build/log/$build.broken"
 }
 
-for name in "${builds[@]}"; do
-    describe "$name" # an unknown name ends the run here
-done
-# All builds but the first are compiled in the background, one after the other. Each writes a line to the pipe when it is made.
+# `gcc` and `tree` share a folder, so each is compiled when its turn has come.
+is_compiled_ahead() { # BUILD
+    [ "$1" != "${builds[0]}" ] && [ "$1" != gcc ] && [ "$1" != tree ]
+}
+
+# The other builds are compiled in the background, one after the other. Each writes a line to the pipe when it is made.
 rm -f build/.made
 mkfifo build/.made
 set -m # a process group of its own, so that it can be ended as a whole
 (
     renice -n 19 "$BASHPID" >/dev/null
-    for name in "${builds[@]:1}"; do
+    for name in "${builds[@]}"; do
+        is_compiled_ahead "$name" || continue
         (make_build "$name")
         echo "$name"
     done
@@ -190,8 +221,8 @@ trap 'exit 130' INT TERM
 exec 8<build/.made
 for ((i = 0; i < ${#builds[@]}; i++)); do
     printf '== %s: build\n' "${builds[i]}"
-    if [ "$i" = 0 ]; then
-        (make_build "${builds[0]}") # its environment is not that of the tests
+    if ! is_compiled_ahead "${builds[i]}"; then
+        (make_build "${builds[i]}") # its environment is not that of the tests
     elif ! read -r -u 8; then
         echo "scripts/test.sh ${builds[i]}" >"build/log/${builds[i]}.broken"
     fi
@@ -199,4 +230,4 @@ for ((i = 0; i < ${#builds[@]}; i++)); do
 done
 wait "$compiling"
 compiling=
-scripts/test-results "${builds[@]}"
+scripts/test-results "${counted[@]}"

@@ -25,7 +25,8 @@ smoke = executable('smoke', 'smoke/smoke.c', dependencies: engset_dep)
 test('smoke', smoke, suite: ['smoke', 'compiler'], env: test_env)
 
 # Suites: the module or folder a test stands in; `threads` marks what also runs under ThreadSanitizer, and `compiler` what
-# depends on the code that a compiler makes: stacks that are switched, and the macros for terms.
+# depends on the code that a compiler makes: stacks that are switched, and the macros for terms. `all` marks what `make test`
+# leaves to `make test-all`, and `long` what only `make test-long` runs. `make check` also leaves out `erlang` and `seeds`.
 #
 # tests/<module>/meson.build sets
 #   module_tests         = ['name', ...]     name.c beside it, one cmocka executable each
@@ -123,6 +124,10 @@ endif
 alias_target('compiler_tests', compiler_test_programs, libengset.get_shared_lib(), libengset.get_static_lib())
 
 subdir('explore')
+
+if not get_option('tests').disabled() and cc.get_id() == 'gcc' and get_option('b_sanitize') == 'none'
+  subdir('toolchain')
+endif
 
 # Nothing of a thread's own is kept over a wait, in what this build's compiler made of the runtime.
 if not get_option('tests').disabled() and get_option('b_sanitize') == 'none'

@@ -48,7 +48,7 @@ foreach release, erlang : erlang_releases
   test('code/proxy_test/' + release, import('python').find_installation(),
     args: [files('../dist/against_erlang.py'), 'node', 'proxy_test', meson.current_source_dir() + ':' + meson.current_build_dir(),
       erlang, code_programs['trial'], '--node'],
-    depends: code_modules, suite: 'code', env: test_env, timeout: 900)
+    depends: code_modules, suite: release == 'installed' ? ['code', 'erlang'] : ['code', 'erlang', 'all'], env: test_env, timeout: 900)
 endforeach
 
 # The command, with the versions of the tutorial. With a sanitizer each start takes longer than the test's work.

@@ -47,20 +47,21 @@ if get_option('b_sanitize') == 'none' or get_option('rounds') == 1
   erlang_releases += {'otp27': 'trixie:' + meson.project_source_root() / 'build/trixie'}
 endif
 foreach release, erlang : erlang_releases
+  erlang_suites = release == 'installed' ? ['erlang'] : ['erlang', 'all']
   foreach what, program : erlang_programs
     test('dist/' + what.split()[1] + '/' + release, import('python').find_installation(),
       args: [files('against_erlang.py'), what.split()[0] == 'tls' ? 'tls:' + engset_command.full_path() : what.split()[0], what.split()[1],
         meson.current_source_dir() + ':' + meson.current_build_dir(), erlang, program],
       depends: contract_modules,
-      suite: 'dist', env: test_env, timeout: 900)
+      suite: ['dist'] + erlang_suites, env: test_env, timeout: 900)
   endforeach
   test('dist/fixed_port/' + release, import('python').find_installation(),
     args: [files('fixed_port.py'), fixed_node, engset_command, erlang],
-    depends: engset_node, suite: 'dist', env: test_env, timeout: 900)
+    depends: engset_node, suite: ['dist'] + erlang_suites, env: test_env, timeout: 900)
   test('dist/beam_client/' + release, import('python').find_installation(),
     args: [files('beam_client.py'), meson.project_source_root(), erlang_node_static, erlang],
-    suite: 'dist', env: test_env, timeout: 900)
+    suite: ['dist'] + erlang_suites, env: test_env, timeout: 900)
   test('dist/chat/' + release, import('python').find_installation(),
-    args: [files('chat.py'), cluster_chat, erlang], suite: 'dist', env: test_env, timeout: 900)
+    args: [files('chat.py'), cluster_chat, erlang], suite: ['dist'] + erlang_suites, env: test_env, timeout: 900)
 endforeach
 test('dist/options', import('python').find_installation(), args: [files('options.py'), erlang_node], suite: 'dist', env: test_env, timeout: 120)

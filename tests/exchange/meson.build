@@ -80,7 +80,7 @@ foreach name, seeds : {'calm': 50, 'faults': 500}
   count = seeds * (get_option('rounds') == 1 ? 40 : 1) / (get_option('b_sanitize') == 'none' ? 1 : 10)
   test('exchange/seeds/' + name, engset_command,
     args: ['test', '--seeds', count.to_string(), '--timeout', '60000', exchange_telephones, name],
-    suite: ['exchange', 'simulate'], env: test_env, timeout: 1200)
+    suite: ['exchange', 'simulate', 'seeds'], env: test_env, timeout: 1200)
 endforeach
 
 # The exchange as its user has it: asked by requests that are unusual, and by the telephones of a small office.

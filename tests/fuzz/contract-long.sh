@@ -1,7 +1,7 @@
 #!/bin/sh
 # tests/fuzz/contract-long.sh FOLDER [EXECUTIONS] - fuzzes the contract compiler 10^8 times, in about an hour.
 #
-# The fuzzer of `make test` would need a day. This one counts only edges, and its inputs are short. Nine of ten
+# The fuzzer of `make test-all` would need a day. This one counts only edges, and its inputs are short. Nine of ten
 # executions run with UBSan alone, which is three times as fast. AddressSanitizer runs the tenth, and in each of the
 # ten rounds also every input that has reached something new. Findings and the corpus stay in FOLDER.
 set -eu

@@ -11,12 +11,12 @@ foreach name : ['links', 'monitors', 'calls', 'names', 'timers', 'receive', 'lim
   scenario_programs += scenario
   test('simulate/' + name, scenario_run,
     args: [engset_command, scenario] + (get_option('b_sanitize') == 'none' ? [] : ['--sanitized']),
-    suite: 'simulate', env: test_env, timeout: test_timeout * 2)
+    suite: ['simulate', 'seeds'], env: test_env, timeout: test_timeout * 2)
   # A checker of its own and valgrind do not go together; and valgrind 3.19 gives up over the debug information of clang 14 (DWARF 5).
   if name in ['links', 'typed', 'timers'] and get_option('b_sanitize') == 'none' and cc.get_id() == 'gcc'
     test('simulate/' + name + '/valgrind', scenario_run,
       args: [engset_command, scenario, '--valgrind'],
-      suite: 'simulate', env: test_env, timeout: test_timeout * 2)
+      suite: ['simulate', 'all'], env: test_env, timeout: test_timeout * 2)
   endif
 endforeach
 alias_target('scenarios', scenario_programs)

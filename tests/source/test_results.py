@@ -33,6 +33,8 @@ if __name__ == '__main__':
         faults.append('the seeds are not counted: ' + said)
     if '  again:  scripts/surroundings --in nohup build/minimal port/file' not in said.splitlines():
         faults.append('nothing says how to repeat a test in its surroundings: ' + said)
+    if 'skipped  simulate/run  in minimal: no word of seeds' not in said.splitlines():
+        faults.append('a test that was skipped is not named: ' + said)
     if 'FAILED  the build check: no test ran' not in said.splitlines():
         faults.append('nothing says that a build has no results: ' + said)
     if said.splitlines()[-1] != '5 passed, 3 failed, 1 skipped' or status != 1:

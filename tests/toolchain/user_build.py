@@ -1,0 +1,55 @@
+"""user_build.py - compiles and runs programs against a build folder, as a user does: by pkg-config."""
+import os
+import pathlib
+import re
+import shutil
+import tempfile
+
+import source_tree
+
+
+def environment(**more: str) -> dict[str, str]:
+    """That of the test, without what chooses a compiler, its flags or a place to install."""
+    left_out = ('CC', 'CC_LD', 'CFLAGS', 'CPPFLAGS', 'LDFLAGS', 'DESTDIR', 'PREFIX', 'MAKEFLAGS')
+    return {k: v for k, v in os.environ.items() if k not in left_out} | more
+
+
+def environment_for(build: pathlib.Path, **more: str) -> dict[str, str]:
+    """One in which pkg-config and the loader find the libraries of `build`."""
+    return environment(PKG_CONFIG_PATH=str(build / 'meson-uninstalled'),
+                       LD_LIBRARY_PATH=f'{build}/src:{build}/src/tls', **more)
+
+
+def flags_of(build: pathlib.Path, *packages: str) -> list[str] | None:
+    """What pkg-config gives to compile and link with them. None: one is missing."""
+    status, said = source_tree.run('pkg-config', '--cflags', '--libs', *packages, env=environment_for(build))
+    return None if status else said.split()
+
+
+def readme_program(root: pathlib.Path, folder: pathlib.Path) -> pathlib.Path:
+    """Writes the first program of the README into `folder`."""
+    source = folder / 'readme.c'
+    source.write_text(re.findall(r'^```c\n(.*?)^```', (root / 'README.md').read_text(), re.S | re.M)[0])
+    return source
+
+
+def path_with(folder: pathlib.Path, programs: list[str]) -> str:
+    """A PATH that has only these programs."""
+    folder.mkdir()
+    for name in programs:
+        found = shutil.which(name, path=os.defpath) or shutil.which(name)
+        if found:
+            (folder / name).symlink_to(found)
+    return str(folder)
+
+
+def main(names: dict[str, object]) -> None:
+    """Calls each function test_*(root, temporary folder). It returns what is wrong, or ''."""
+    root, _ = source_tree.arguments()
+    tests = {name: test for name, test in names.items() if name.startswith('test_') and callable(test)}
+    faults = []
+    for name, test in tests.items():
+        with tempfile.TemporaryDirectory() as temp:
+            fault = test(root, pathlib.Path(temp))
+        faults += [f'{name}:\n{fault}'] if fault else []
+    source_tree.verdict(faults, len(tests))
