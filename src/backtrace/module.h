@@ -41,8 +41,8 @@ void esi_modules_free(void);
 /* Returns the module whose code contains `address`; NULL: none. Async-signal-safe. */
 const struct esi_module *esi_module_of(uintptr_t address);
 
-/* Does `address` lie in the module's code or data? Only for an esi_module_describe, since the module may be
- * unloaded later. */
+/* Does `address` lie in the module's code or data? Only in an esi_module_describe, or for a module that is
+ * never unloaded. Async-signal-safe. */
 bool esi_module_holds(const struct esi_module *module, uintptr_t address);
 
 /* Returns a hash of program headers, by which a file is recognised after its module was unloaded. Any

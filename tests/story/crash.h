@@ -10,7 +10,7 @@
 #include "platform/sanitize.h"
 #include "proc/fault/report.h"
 
-static UNCHECKED void read_null(void)
+static UNCHECKED __attribute__((unused)) void read_null(void)
 {
     volatile int *volatile nothing = NULL;
     (void)*nothing;

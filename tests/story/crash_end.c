@@ -29,7 +29,7 @@ static UNCHECKED void damage_a_size_beside_owned_memory(void)
 {
     void *owned = es_alloc(100);
     char *volatile block = malloc(100);
-    *(volatile size_t *)(uintptr_t)(block - sizeof(size_t)) = 0x0e49;
+    *(volatile size_t *)(uintptr_t)(block - sizeof(size_t)) = ESI_BLOCK_OWNED;
     free(block);
     es_free(owned);
 }

@@ -73,3 +73,29 @@ module_thread_tests += ['trim', 'channel', 'alt', 'par', 'give', 'contract', 'wa
 
 module_tests += 'thread_exit'
 module_tests += 'fork'
+
+# Compiled as distributions do it.
+foreach level : ['2', '3']
+  crash_libc_program = executable('test_story_crash_libc_' + level, 'crash_libc.c',
+    include_directories: [source_include, test_support_include],
+    dependencies: [module_dependencies[module_names[-1]], cmocka],
+    c_args: consumer_cflags + (is_optimized ? ['-U_FORTIFY_SOURCE', '-D_FORTIFY_SOURCE=' + level] : []),
+    link_args: test_link_args,
+    override_options: is_optimized ? ['optimization=2'] : unoptimized)
+  test('story/crash_libc_' + level, crash_libc_program, suite: ['story', 'compiler'], env: test_env, timeout: test_timeout)
+  compiler_test_programs += crash_libc_program
+endforeach
+
+# The sanitizers need the dynamic loader.
+foreach kind : get_option('b_sanitize') == 'none' ? ['static', 'static-pie'] : []
+  name = 'crash_' + kind.underscorify()
+  if cc.links('int main(void) { return 0; }', args: ['-fPIE', '-' + kind], name: '-' + kind)
+    test('story/' + name, executable('test_story_' + name, 'crash_static.c',
+      dependencies: module_dependencies['link'],
+      c_args: consumer_cflags,
+      link_args: '-' + kind, pie: kind == 'static-pie', override_options: unoptimized),
+      suite: 'story', env: test_env, timeout: test_timeout)
+  else
+    test('story/' + name, find_program('sh'), args: ['-c', 'echo "the compiler cannot link with -@0@"; exit 77'.format(kind)], suite: 'story')
+  endif
+endforeach

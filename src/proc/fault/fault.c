@@ -27,6 +27,7 @@
 #include "proc/node/hooks.h"
 #include "proc/fault/dump.h"
 #include "proc/fault/fault.h"
+#include "proc/fault/fortify.h"
 #include "proc/fault/leaf.h"
 #include "proc/fault/panic.h"
 #include "proc/fault/loader.h"
@@ -126,15 +127,22 @@ static void fault_find_place(struct found *found, struct esi_process *p, const s
     f->caller = found->caller.pc ? esi_module_kind_of(found->caller.pc) : ESI_MODULE_NONE;
 }
 
-static void fault_find_wrong_free(struct found *found, struct esi_process *p)
+/* Has libc aborted because it refuses the arguments of a call, with no lock held and nothing damaged? */
+static void fault_find_refusal(struct found *found, struct esi_process *p)
 {
     struct esi_fault_facts *f = &found->facts;
+    struct esi_libc_call call;
     found->span = esi_span_of(p);
-    if (!esi_wrong_free_find(p, found->at, found->span, &found->caller))
+    if (!esi_libc_call_find(found->at, found->span, &call))
         return;
-    f->is_wrong_free = f->at_leaf = true;
+    f->is_fortify = esi_fortify_has_refused(&call);
+    f->is_wrong_free = !f->is_fortify && esi_wrong_free_find(p, &call);
+    if (!f->is_fortify && !f->is_wrong_free)
+        return;
+    found->caller = call.caller;
+    f->at_leaf = true;
     f->at = ESI_MODULE_LIBC;
-    f->caller = esi_module_kind_of(found->caller.pc);
+    f->caller = esi_module_kind_of(found->caller.pc - 1);
 }
 
 static struct found fault_gather(const siginfo_t *info, const void *context, struct esi_worker *w,
@@ -148,6 +156,7 @@ static struct found fault_gather(const siginfo_t *info, const void *context, str
     f->has_process = p != NULL;
     f->in_runtime = !w || atomic_load_explicit(&w->in_runtime, memory_order_relaxed) != 0;
     f->is_nested = is_nested;
+    f->is_static = esi_libc_is_static();
     found.address = info->si_code > 0 ? (uintptr_t)info->si_addr : 0;
     /* A rule that does not need the place must not depend on it: the tables that give the place may be
      * damaged. */
@@ -156,7 +165,7 @@ static struct found fault_gather(const siginfo_t *info, const void *context, str
     if (info->si_code > 0)
         fault_find_place(&found, p, info);
     else if (info->si_signo == SIGABRT && f->is_ours)
-        fault_find_wrong_free(&found, p);
+        fault_find_refusal(&found, p);
     if (info->si_code > 0 || (info->si_signo == SIGABRT && f->is_ours))
         f->is_for_loader = esi_loader_calls(found.caller.pc ? found.caller : found.at, esi_span_of(p));
     return found;
@@ -277,7 +286,8 @@ static void on_fault(int signo, siginfo_t *info, void *context)
     fault->pc = found.at.pc;
     fault->text[0] = '\0';
     note_frames(fault, &found);
-    if (found.facts.is_wrong_free) { /* the report begins at the call, not in abort() */
+    if (found.facts.is_wrong_free ||
+        found.facts.is_fortify) { /* the report begins at the call, not in abort() */
         fault->frame_count = esi_unwind(found.caller, found.span, fault->frames, ESI_FAULT_FRAMES);
         fault->pc = fault->frames[0] = found.caller.pc - 1;
     }
@@ -365,6 +375,7 @@ static es_atom fault_atom_of(enum esi_fault_kind kind)
         return es_am_sigill;
     case ESI_FAULT_ABORT:
     case ESI_FAULT_WRONG_FREE:
+    case ESI_FAULT_FORTIFY:
         return es_am_sigabrt;
     case ESI_FAULT_TRAP:
         return es_am_sigtrap;
@@ -563,6 +574,7 @@ es_err esi_fault_start(void)
     esi_leaves_start();
     esi_loader_start();
     esi_wrong_free_start();
+    esi_fortify_start();
     esi_dump_start();
     esi_panic_hook = on_panic;
     esi_fiber_on_abandon = esi_panic_on_abandon;

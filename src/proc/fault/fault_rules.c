@@ -17,6 +17,8 @@ static enum esi_fault_kind fault_rules_kind_of(const struct esi_fault_facts *f)
     case SIGTRAP:
         return ESI_FAULT_TRAP;
     case SIGABRT:
+        if (f->is_fortify)
+            return ESI_FAULT_FORTIFY;
         return f->is_wrong_free ? ESI_FAULT_WRONG_FREE : ESI_FAULT_ABORT;
     default:
         return ESI_FAULT_OTHER;
@@ -48,9 +50,10 @@ static enum esi_fault_rule rule_of(const struct esi_fault_facts *f)
         return ESI_RULE_RUNTIME;
     if (f->is_for_loader)
         return ESI_RULE_LOADER;
-    if (f->signo == SIGABRT && !f->is_wrong_free)
+    if (f->signo == SIGABRT && !f->is_wrong_free && !f->is_fortify)
         return ESI_RULE_ABORT;
-    return rule_of_place(f);
+    enum esi_fault_rule rule = rule_of_place(f);
+    return rule == ESI_RULE_OTHER && f->is_static ? ESI_RULE_STATIC : rule;
 }
 
 struct esi_verdict esi_fault_decide(const struct esi_fault_facts *facts)
@@ -105,6 +108,8 @@ const char *esi_fault_rule_text(enum esi_fault_rule rule)
         return "rule 6: in a library named by es_contain()";
     case ESI_RULE_OTHER:
         return "rule 7: in code that may hold locks";
+    case ESI_RULE_STATIC:
+        return "rule 7: glibc is linked statically and cannot be told from other code; link without -static";
     default:
         return "no rule";
     }

@@ -20,6 +20,8 @@ struct esi_fault_facts {
     bool is_overflow;   /* the process's stack is used up, and the process accessed the guard area */
     bool is_jump;       /* the address accessed is the pc itself: a call or jump to an address without code */
     bool is_wrong_free; /* free() has refused memory of the process; `at_leaf` is set: wrong_free.h */
+    bool is_fortify;    /* a check of _FORTIFY_SOURCE has refused a call; `at_leaf` is set: fortify.h */
+    bool is_static;     /* libc is part of the executable */
     enum esi_module_kind at;     /* the kind of the code that was interrupted */
     bool at_leaf;                /* ... in one of libc's leaf functions */
     enum esi_module_kind caller; /* the kind of its caller (leaf functions and jumps only) */
@@ -44,6 +46,7 @@ enum esi_fault_rule {
     ESI_RULE_LEAF,     /* 5: a leaf function of libc, called by marked code */
     ESI_RULE_PROMISED, /* 6: a library named by es_contain() */
     ESI_RULE_OTHER,    /* 7: everything else */
+    ESI_RULE_STATIC,   /* 7: any place may be in libc */
 };
 
 enum esi_fault_kind {
@@ -54,6 +57,7 @@ enum esi_fault_kind {
     ESI_FAULT_ILL,
     ESI_FAULT_ABORT,
     ESI_FAULT_WRONG_FREE,
+    ESI_FAULT_FORTIFY,
     ESI_FAULT_TRAP,
     ESI_FAULT_STACK_OVERFLOW,
 };

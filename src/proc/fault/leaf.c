@@ -1,59 +1,52 @@
-/* proc/fault/leaf.c - finds the leaf functions of libc.
+/* proc/fault/leaf.c - lists the leaf functions of libc.
  *
- * libc is stripped, and the loader chooses each of these functions among variants for the processor. So the
- * address comes from dlsym(), which gives the chosen variant, and the size from its .eh_frame entry. Some
- * leaf functions call each other (strncat calls strnlen), so finding the caller may take a few steps. */
-#include <dlfcn.h>
+ * Some leaf functions call each other (strncat calls strnlen), so finding the caller may take a few steps. */
 #include <stddef.h>
 #include "proc/fault/leaf.h"
-#include "proc/fault/module_kind.h"
+#include "proc/fault/libc_code.h"
 
+/* clang-format off */
 /* Not in this list: strdup and similar functions, which allocate; strtok, strerror and strcoll, which have
  * state. */
 static const char *const names[] = {
-    "memcpy",        "memmove",        "mempcpy",      "memset",       "memcmp",       "memchr",
-    "memrchr",       "rawmemchr",      "memccpy",      "memmem",       "bcmp",         "bcopy",
-    "bzero",         "explicit_bzero", "strlen",       "strnlen",      "strcpy",       "strncpy",
-    "stpcpy",        "stpncpy",        "strcat",       "strncat",      "strcmp",       "strncmp",
-    "strcasecmp",    "strncasecmp",    "strchr",       "strchrnul",    "strrchr",      "strstr",
-    "strspn",        "strcspn",        "strpbrk",      "strsep",       "strcasestr",   "__memcpy_chk",
-    "__memmove_chk", "__mempcpy_chk",  "__memset_chk", "__strcpy_chk", "__stpcpy_chk", "__strncpy_chk",
-    "__strcat_chk",  "__strncat_chk",  "strtok_r",     "wcslen",       "wmemset",      "wmemcmp",
-    "wmemchr",
-};
+    "memcpy", "memmove", "mempcpy", "memset", "memcmp", "memchr", "memrchr", "rawmemchr", "memccpy", "memmem",
+    "bcmp", "bcopy", "bzero", "explicit_bzero", "memset_explicit", "__memcmpeq", "strlen", "strnlen",
+    "strcpy", "strncpy", "stpcpy", "stpncpy", "strcat", "strncat", "strlcpy", "strlcat", "strcmp", "strncmp",
+    "strcasecmp", "strncasecmp", "strchr", "strchrnul", "strrchr", "strstr", "strspn", "strcspn", "strpbrk",
+    "strsep", "strcasestr", "strtok_r", "wcslen", "wcsnlen", "wcscpy", "wcsncpy", "wcpcpy", "wcpncpy",
+    "wcscat", "wcsncat", "wcslcpy", "wcslcat", "wcscmp", "wcsncmp", "wcschr", "wcsrchr", "wmemcpy",
+    "wmemmove", "wmempcpy", "wmemset", "wmemcmp", "wmemchr", NULL};
 
-enum { LEAVES_MAX = sizeof names / sizeof *names, STEPS_MAX = 4 };
+/* What _FORTIFY_SOURCE calls in their place. */
+static const char *const fortified_names[] = {
+    "__memcpy_chk", "__memmove_chk", "__mempcpy_chk", "__memset_chk", "__explicit_bzero_chk",
+    "__memset_explicit_chk", "__strcpy_chk", "__stpcpy_chk", "__strncpy_chk", "__stpncpy_chk", "__strcat_chk",
+    "__strncat_chk", "__strlcpy_chk", "__strlcat_chk", "__wcscpy_chk", "__wcsncpy_chk", "__wcpcpy_chk",
+    "__wcpncpy_chk", "__wcscat_chk", "__wcsncat_chk", "__wcslcpy_chk", "__wcslcat_chk", "__wmemcpy_chk",
+    "__wmemmove_chk", "__wmempcpy_chk", "__wmemset_chk", NULL};
 
-/* Written while no process runs; read by signal handlers. */
-static struct {
-    uintptr_t start, end;
-} leaves[LEAVES_MAX];
-static int leaf_count;
+/* These only read the locale. They jump to functions that do the work. */
+static const char *const number_names[] = {
+    "atoi", "atol", "atoll", "atof", "strtol", "strtoul", "strtoll", "strtoull", "strtod", "strtof",
+    "__isoc23_strtol", "__isoc23_strtoul", "__isoc23_strtoll", "__isoc23_strtoull", NULL};
+/* clang-format on */
+
+enum { STEPS_MAX = 4 };
+
+static struct esi_libc_set leaves;
 
 void esi_leaves_start(void)
 {
-    leaf_count = 0;
-    /* Looked up in libc itself, not in an interceptor that precedes it. */
-    void *libc = dlopen("libc.so.6", RTLD_LAZY | RTLD_NOLOAD);
-    for (size_t i = 0; libc && i < LEAVES_MAX; i++) {
-        uintptr_t start, end, address = (uintptr_t)dlsym(libc, names[i]);
-        if (address && esi_module_kind_of(address) == ESI_MODULE_LIBC &&
-            esi_function_bounds(address, &start, &end)) {
-            leaves[leaf_count].start = start;
-            leaves[leaf_count++].end = end;
-        }
-    }
-    if (libc)
-        dlclose(libc);
+    if (leaves.count > 0)
+        return;
+    esi_libc_set_add(&leaves, names, false);
+    esi_libc_set_add(&leaves, fortified_names, false);
+    esi_libc_set_add(&leaves, number_names, true);
 }
 
 bool esi_leaf_holds(uintptr_t pc)
 {
-    for (int i = 0; i < leaf_count; i++) {
-        if (pc >= leaves[i].start && pc < leaves[i].end)
-            return true;
-    }
-    return false;
+    return esi_libc_set_holds(&leaves, pc);
 }
 
 bool esi_leaf_caller(struct esi_frame frame, struct esi_stack_span stack, struct esi_frame *out)

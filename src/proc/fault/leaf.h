@@ -1,9 +1,9 @@
-/* proc/fault/leaf.h - the leaf functions: libc's memory and string functions, which hold no lock and keep
- * no state.
+/* proc/fault/leaf.h - the leaf functions: libc's functions for memory, strings and numbers in text, which
+ * hold no lock and keep no state.
  *
  * If a process's code calls one of them and it faults, the fault is the process's own (rule 5 in
- * fault_rules.h). leaf.c lists the functions. Their addresses are found when a node starts, because the
- * loader chooses the variants for the machine. */
+ * fault_rules.h). leaf.c lists the functions. Their addresses are found when the first node starts,
+ * because the loader chooses the variants for the machine. */
 #ifndef PROC_FAULT_LEAF_H
 #define PROC_FAULT_LEAF_H
 

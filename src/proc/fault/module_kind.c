@@ -5,6 +5,7 @@
 #include "proc/fault/module_kind.h"
 
 #include <dlfcn.h>
+#include <gnu/libc-version.h>
 #include <link.h>
 #include <pthread.h>
 #include <stdatomic.h>
@@ -33,7 +34,6 @@ static struct {
 static int mark_count;
 static char promises[PROMISES_MAX][64];
 static int promise_count;
-static uintptr_t libc_address; /* an address in libc */
 static bool is_started;
 
 struct span {
@@ -77,10 +77,17 @@ static bool is_sanitizer(const char *name)
     return false;
 }
 
+/* The text lies in libc however the program is linked. dlsym() finds nothing in a static program, and the
+ * address of a function may be that of a stub in the executable. */
+static bool holds_libc(const struct esi_module *module)
+{
+    return esi_module_holds(module, (uintptr_t)gnu_get_libc_version());
+}
+
 static enum esi_module_kind decide_kind(const struct esi_module *module)
 {
-    bool is_libc = esi_module_holds(module, libc_address) || module->is_loader ||
-                   strncmp(module->name, "linux-vdso", 10) == 0 || is_sanitizer(module->name);
+    bool is_libc = holds_libc(module) || module->is_loader || strncmp(module->name, "linux-vdso", 10) == 0 ||
+                   is_sanitizer(module->name);
     bool is_runtime = esi_module_holds(module, (uintptr_t)&esi_module_kind_of);
     /* The loader needs a function that it calls to return in the same thread, because it holds a lock owned
      * by that thread. */
@@ -135,7 +142,7 @@ static int warn_of_missing_flags(void)
     int count = 0;
     for (int i = 0; i < mark_count; i++) {
         const struct esi_module *module = esi_module_of(marks[i].address);
-        if (!module || module->kind != ESI_MODULE_MARKED || marks[i].flags & ESI_MARK_FLAGS)
+        if (!module || marks[i].flags & ESI_MARK_FLAGS)
             continue;
         count++;
         if (!marks[i].is_warned)
@@ -224,9 +231,7 @@ void esi_module_unmark(const void *address)
 
 es_err esi_module_kinds_start(void)
 {
-    void *in_libc = dlsym(RTLD_DEFAULT, "gnu_get_libc_version");
     uint32_t before = esi_uninterrupted_lock(&lock);
-    libc_address = (uintptr_t)in_libc;
     is_started = module_kind_build();
     es_err err = is_started ? ES_OK : ES_ENOMEM;
     warn_of_sanitizer();
@@ -292,6 +297,12 @@ void esi_modules_foreign(uintptr_t *low, uintptr_t *high)
 {
     *low = atomic_load_explicit(&foreign_low, memory_order_relaxed);
     *high = atomic_load_explicit(&foreign_high, memory_order_relaxed);
+}
+
+bool esi_libc_is_static(void)
+{
+    const struct esi_module *runtime = esi_module_of((uintptr_t)&esi_libc_is_static);
+    return runtime && runtime->kind == ESI_MODULE_FOREIGN;
 }
 
 enum esi_module_kind esi_module_kind_of(uintptr_t address)

@@ -37,6 +37,9 @@ void esi_module_kinds_stop(void);
 /* Returns the kind of the module whose code contains `address`. Async-signal-safe. */
 enum esi_module_kind esi_module_kind_of(uintptr_t address);
 
+/* Is libc in one module with the runtime? False while there is no table. Async-signal-safe. */
+bool esi_libc_is_static(void);
+
 /* Gives the range that contains all FOREIGN and CONTAINED code. Other code may lie in between. Equal
  * addresses: there is none. Any thread. */
 void esi_modules_foreign(uintptr_t *low, uintptr_t *high);

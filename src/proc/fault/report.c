@@ -372,6 +372,11 @@ static void add_fault_hint(struct esi_report_text *r, struct esi_process *p, con
         esi_report_text_say(r, "hint", "free() got memory of es_new() or es_alloc(): use es_free()");
         return;
     }
+    if (fault->kind == ESI_FAULT_FORTIFY) {
+        esi_report_text_say(
+            r, "hint", "_FORTIFY_SOURCE refused the call: a buffer is too small, or an argument is invalid");
+        return;
+    }
     const char *hint = add_gift(r, fault) ? NULL : hint_for_address(p, fault);
     if (hint)
         esi_report_text_say(r, "hint", hint);

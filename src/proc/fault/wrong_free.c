@@ -1,37 +1,25 @@
 /* proc/fault/wrong_free.c - see wrong_free.h.
  *
- * The argument of free() is in no register any more. But glibc computes the address of its chunk, two words
- * before the payload, and the functions on the way to abort() save that on the stack. No other code has a use
- * for this address. */
+ * Two words are looked for in the frames of libc. The address of glibc's message, which it has passed to
+ * writev(), shows which check has failed, and so that no lock is held. The address of the supposed mapping
+ * tells memory of the process from a damaged chunk of malloc(), which fails the same check. The argument of
+ * free() itself is lost. But glibc has computed this address for munmap(), and its variadic function for
+ * messages stores the registers that may hold arguments. */
 #include "proc/fault/wrong_free.h"
 
-#include <dlfcn.h>
+#include <string.h>
+#include "backtrace/module.h"
 #include "proc/mailbox/message.h"
 #include "proc/process/process.h"
 
-enum { STEPS_MAX = 12, CHUNK_HEAD_BYTES = 2 * sizeof(size_t) };
+enum { CHUNK_HEAD_BYTES = 2 * sizeof(size_t) };
 
-/* Written while no process runs; read by signal handlers. Both 0: not found. */
-static uintptr_t free_start, free_end;
+static struct esi_libc_set free_code;
 
 void esi_wrong_free_start(void)
 {
-    /* Looked up in libc itself: another allocator may hold a lock when it aborts. */
-    void *libc = dlopen("libc.so.6", RTLD_LAZY | RTLD_NOLOAD);
-    uintptr_t address = libc ? (uintptr_t)dlsym(libc, "free") : 0;
-    if (!address || !esi_function_bounds(address, &free_start, &free_end))
-        free_start = free_end = 0;
-    if (libc)
-        dlclose(libc);
-}
-
-/* Moves `*frame` to the caller of free(). False: free() is not among the nearest callers. */
-static bool wrong_free_unwind(struct esi_frame *frame, struct esi_stack_span stack)
-{
-    for (int step = 0; step < STEPS_MAX && esi_unwind_step(frame, stack); step++)
-        if (frame->pc - 1 - free_start < free_end - free_start)
-            return esi_unwind_step(frame, stack);
-    return false;
+    if (free_code.count == 0)
+        esi_libc_set_add(&free_code, (const char *const[]){"free", NULL}, true);
 }
 
 /* Erases `value` in `words`, so that a later abort on the same stack does not find it. False: it is not
@@ -48,21 +36,32 @@ static bool wrong_free_erase(struct esi_stack_span words, uintptr_t value)
     return is_found;
 }
 
-bool esi_wrong_free_find(const struct esi_process *p, struct esi_frame at, struct esi_stack_span stack,
-                         struct esi_frame *caller)
+static bool wrong_free_erase_message(const struct esi_libc_call *call)
 {
-    struct esi_frame frame = at;
-    if (at.sp < stack.low || !wrong_free_unwind(&frame, stack) || frame.sp > stack.high)
+    static const char message[] = "munmap_chunk(): invalid pointer";
+    const struct esi_module *libc = esi_module_of(call->places[0]);
+    for (uintptr_t at = call->words.low, word; libc && esi_stack_read(call->words, at, &word);
+         at += sizeof word) {
+        if (esi_module_holds(libc, word) && esi_module_holds(libc, word + sizeof message - 1) &&
+            memcmp((const void *)word, message, sizeof message) == 0)
+            return wrong_free_erase(call->words, word);
+    }
+    return false;
+}
+
+bool esi_wrong_free_find(const struct esi_process *p, const struct esi_libc_call *call)
+{
+    if (!esi_libc_set_holds(&free_code, call->places[call->count - 1]) || !wrong_free_erase_message(call))
         return false;
     /* If the heap is damaged after all, the list may not end. */
     int64_t left = p->memory_bytes / (int64_t)sizeof(struct esi_message);
     for (struct esi_list *it = p->memory.prev; it != &p->memory && left-- > 0; it = it->prev) {
         const struct esi_message *block = ESI_CONTAINER_OF(it, struct esi_message, in_list);
-        uintptr_t chunk = (uintptr_t)block->words - CHUNK_HEAD_BYTES;
-        if (wrong_free_erase((struct esi_stack_span){at.sp, frame.sp}, chunk)) {
-            *caller = frame;
+        /* glibc reads `size_bytes` as the chunk's offset in the mapping; since 2.43 without its lowest bit. */
+        uintptr_t mapping = (uintptr_t)block->words - CHUNK_HEAD_BYTES - block->size_bytes;
+        if (wrong_free_erase(call->words, mapping) ||
+            (block->size_bytes % 2 && wrong_free_erase(call->words, mapping + 1)))
             return true;
-        }
     }
     return false;
 }

@@ -20,17 +20,17 @@ struct esi_offheap;
 
 /* The state of a block. The runtime checks it wherever user code gives a block back.
  *
- * Each value ends with the bits 1001, and begins the word before the payload. glibc's free() takes that word
- * for the size of a chunk of its main arena, which is no multiple of 16, and aborts before it changes
- * anything: proc/fault/wrong_free.h. */
+ * Each value ends with the bits 1011, and begins the word before the payload. glibc's free() takes that word
+ * for the size of a chunk that has a mapping of its own. The size is no multiple of 16, so free() aborts with
+ * no lock held: proc/fault/wrong_free.h. */
 enum esi_block_state {
-    ESI_BLOCK_SENT = 0x5e19, /* in an inbox or in a mailbox */
+    ESI_BLOCK_SENT = 0x5e1b, /* in an inbox or in a mailbox */
     /* in a mailbox; a receive shows it to its clauses, and no other code takes it out */
-    ESI_BLOCK_SHOWN = 0x5e39,
-    ESI_BLOCK_OWNED = 0x0e49, /* belongs to a process: on its `memory` list */
+    ESI_BLOCK_SHOWN = 0x5e3b,
+    ESI_BLOCK_OWNED = 0x0e4b, /* belongs to a process: on its `memory` list */
     /* also on that list, but a receive or a call uses it: user code cannot free it */
-    ESI_BLOCK_HELD = 0x4e19,
-    ESI_BLOCK_FREED = 0xdea9,
+    ESI_BLOCK_HELD = 0x4e1b,
+    ESI_BLOCK_FREED = 0xdeab,
 };
 
 /* What the header of a timer's message holds until the timer fires (link/timer_book.h). */
