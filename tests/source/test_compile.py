@@ -1,26 +1,31 @@
-"""test_compile.py - what must not compile does not, and the compiler says why in the words that are expected.
+"""test_compile.py - what must not compile does not, and the compiler names the line and the cause.
 
-Every tests/compile/**/*.c opens with lines of these forms and is tried with gcc and with clang:
+Every tests/compile/*/*.c opens with lines of these forms and is tried with each compiler of compilers.py:
 
-    // expect: REGEX           it fails, and a diagnostic matches
+    // expect: REGEX           it fails, and an error matches
     // expect: warning: REGEX  it compiles, and a warning matches
     // expect: clean           it compiles without a word
     // expect-gcc: REGEX       the same for one compiler, which then overrides `expect`
     // expect-clang: clean
     // flags: -O2 ...          added for both; also flags-gcc, flags-clang
 
+The error or warning must be about the line with /* here */. REGEX holds names, never a compiler's wording.
+
 Flags are those of a consumer with -O1 -Wall -Wextra -Werror, so a warning is a failure. Seeded: a right program
-that is expected to fail, and a wrong one that is expected to compile, must both be found out.
+that is expected to fail, a wrong one that is expected to compile, a wrong name and a wrong line must be found out.
 """
+from __future__ import annotations
+
 import pathlib
 import re
 import shlex
 import tempfile
 
+import compilers
 import source_tree
 
 
-def expectations(text):
+def expectations(text: str) -> dict[str, str]:
     found = {}
     for line in text.splitlines():
         said = re.match(r'// (expect|flags)(-gcc|-clang)?: *(.*?) *$', line)
@@ -31,56 +36,59 @@ def expectations(text):
     return found
 
 
-def faults_of(root, file, name):
-    wanted = expectations(file.read_text())
-    faults = []
-    for compiler in ('gcc', 'clang'):
-        expect = wanted.get(f'expect-{compiler}', wanted.get('expect'))
-        if expect is None:
-            faults.append(f'{name}: says nowhere what to expect of {compiler}')
-            continue
-        flags = shlex.split(wanted.get('flags', '')) + shlex.split(wanted.get(f'flags-{compiler}', ''))
-        with tempfile.TemporaryDirectory() as folder:
-            status, said = source_tree.run(compiler, '-std=gnu17', '-O1', '-Wall', '-Wextra', '-Werror', '-fno-diagnostics-color',
-                                     *source_tree.consumer_cflags(root), *flags, '-I', root / 'include',
-                                     '-c', file, '-o', f'{folder}/a.o')
-        if expect == 'clean':
-            if status or said:
-                faults.append(f'{name}: {compiler} should compile it without a word, but says:\n{said}')
-        elif expect.startswith('warning: '):
-            if status or not re.search(expect, said):
-                faults.append(f'{name}: {compiler} should compile it and say "{expect}", but says:\n{said}')
-        elif not status:
-            faults.append(f'{name}: {compiler} compiles it; expected: {expect}')
-        elif not re.search(expect, said):
-            faults.append(f'{name}: {compiler} does not say "{expect}", but:\n{said}')
-    return faults
+def fault_of(root: pathlib.Path, file: pathlib.Path, compiler: compilers.Compiler) -> str:
+    """What is wrong, or nothing."""
+    text = file.read_text()
+    wanted, line = expectations(text), compilers.marked_line(text)
+    expect = wanted.get(f'expect-{compiler.family}', wanted.get('expect'))
+    if expect is None:
+        return f'{file}: says nowhere what to expect of {compiler.family}'
+    flags = shlex.split(wanted.get('flags', '')) + shlex.split(wanted.get(f'flags-{compiler.family}', ''))
+    status, said = compiler.run('-std=gnu17', '-O1', '-Wall', '-Wextra', '-Werror', *source_tree.consumer_cflags(root), *flags,
+                                '-I', root / 'include', '-S', file, '-o', '/dev/null')
+    if expect == 'clean':
+        return f'{file}: {compiler} should compile it without a word, but says:\n{said}' if status or said else ''
+    if line is None:
+        return f'{file}: no line has {compilers.MARK}'
+    severity = 'warning' if expect.startswith('warning: ') else 'error'
+    names = expect.removeprefix('warning: ')
+    if bool(status) == (severity == 'error') and any(
+            report.severity == severity and report.is_at(file, line) and re.search(names, report.message)
+            for report in compilers.reports(said)):
+        return ''
+    return f'{file}:{line}: {compiler} should give the {severity} "{names}", but says:\n{said or "nothing"}'
 
 
-def seeded(root):
-    right, wrong = 'int main(void)\n{\n    return 0;\n}\n', 'int main(void)\n{\n    return missing;\n}\n'
+def seeded(root: pathlib.Path, compiler: compilers.Compiler) -> list[str]:
+    right = 'int main(void)\n{\n    return 0; /* here */\n}\n'
+    wrong = right.replace('0', 'missing')
     trials = [
-        ('// expect: clean\n' + right, 0), ('// expect: missing.* undeclared|undeclared .*missing\n' + wrong, 0),
-        ('// expect: clean\n' + wrong, 2), ('// expect: undeclared\n' + right, 2), ('// expect: banana\n' + wrong, 2),
-        (right, 2), ('// expect: clean\n// expect-clang: undeclared\n' + right, 1),
+        ('// expect: clean\n' + right, False), ('// expect: missing\n' + wrong, False),
+        ('// expect: clean\n' + wrong, True), ('// expect: missing\n' + right, True), ('// expect: banana\n' + wrong, True),
+        (right, True), (f'// expect: clean\n// expect-{compiler.family}: missing\n' + right, True),
+        ('// expect: missing\n/* here */\n' + wrong, True), ('// expect: warning: missing\n' + wrong, True),
+        ('// expect: missing\n' + wrong.replace(compilers.MARK, ''), True),
     ]
     faults = []
-    for text, count in trials:
+    for text, is_fault in trials:
         with tempfile.TemporaryDirectory() as folder:
             file = pathlib.Path(folder, 'a.c')
             file.write_text(text)
-            found = faults_of(root, file, 'seeded')
-        if len(found) != count:
-            faults.append(f'{len(found)} faults instead of {count} in the seeded\n{text}{found}')
+            fault = fault_of(root, file, compiler)
+        if bool(fault) != is_fault:
+            faults.append(f'{compiler}: {fault or "no fault"} in the seeded\n{text}')
     return faults
 
 
-if __name__ == '__main__':
-    top, _ = source_tree.arguments()
-    source_tree.have('gcc', 'clang')
+def main() -> None:
+    root, build = source_tree.arguments()
+    tried = compilers.chosen(build)
     # Those two folders belong to test_mistakes.py.
-    files = [f for f in source_tree.sources(top, 'tests/compile', endings=('.c',)) if f.parent.name not in ('contract', 'ownership')]
-    found = seeded(top)
-    for each in files:
-        found += faults_of(top, each, each.relative_to(top))
-    source_tree.verdict(found, len(files) + 1)
+    files = [f for f in sorted(root.glob('tests/compile/*/*.c')) if f.parent.name not in ('contract', 'ownership')]
+    jobs = [(root, file, compiler) for compiler in tried for file in files if file.parent.name != 'cplusplus' or compiler.has_cplusplus]
+    faults = [fault for fault in source_tree.in_parallel(lambda job: fault_of(*job), jobs) if fault]
+    source_tree.verdict(faults + [fault for compiler in tried for fault in seeded(root, compiler)], len(jobs))
+
+
+if __name__ == '__main__':
+    main()

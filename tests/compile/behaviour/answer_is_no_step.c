@@ -1,4 +1,4 @@
-// expect: incompatible types? when returning|incompatible result type|incompatible type
+// expect: es_answer.*es_step
 #include <engset.h>
 typedef struct {
     int64_t n;
@@ -7,5 +7,5 @@ es_step locked(door *self, const es_event *event);
 es_step locked(door *self, const es_event *event)
 {
     (void)self, (void)event;
-    return es_noreply();
+    return es_noreply(); /* here */
 }

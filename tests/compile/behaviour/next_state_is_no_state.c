@@ -8,5 +8,5 @@ static int locked(void *self, const es_event *event)
 es_step f(void);
 es_step f(void)
 {
-    return es_next_state(locked);
+    return es_next_state(locked); /* here */
 }

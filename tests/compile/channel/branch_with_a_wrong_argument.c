@@ -1,4 +1,4 @@
-// expect: incompatible
+// expect: -Wincompatible-pointer-types
 #include <engset.h>
 typedef struct {
     int x;
@@ -10,5 +10,5 @@ static void g(frame *mine)
 }
 void f(int *number)
 {
-    es_par es_branch(g, number);
+    es_par es_branch(g, number); /* here */
 }

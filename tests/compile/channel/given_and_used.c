@@ -1,4 +1,4 @@
-// expect-gcc: used after .es_chan_give
+// expect-gcc: -Wuse-after-free
 // expect-clang: clean
 #include <engset.h>
 typedef struct {
@@ -9,5 +9,5 @@ void f(es_chan_out(frame *) out)
 {
     frame *mine = es_new(frame);
     es_free(es_chan_give(out, mine));
-    mine->x = 1;
+    mine->x = 1; /* here */
 }

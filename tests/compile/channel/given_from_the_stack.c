@@ -1,4 +1,4 @@
-// expect-gcc: called on unallocated object .mine
+// expect-gcc: -Wfree-nonheap-object
 // expect-clang: clean
 #include <engset.h>
 typedef struct {
@@ -8,5 +8,5 @@ ES_STRUCT(frame, x);
 void f(es_chan_out(frame *) out)
 {
     frame mine = {1};
-    es_free(es_chan_give(out, &mine));
+    es_free(es_chan_give(out, &mine)); /* here */
 }

@@ -1,4 +1,4 @@
-// expect: ignoring return value of
+// expect: -Wunused-result
 #include <engset.h>
 typedef struct {
     int x;
@@ -6,5 +6,5 @@ typedef struct {
 ES_STRUCT(frame, x);
 void f(es_chan_out(frame *) out)
 {
-    es_chan_give(out, es_new(frame));
+    es_chan_give(out, es_new(frame)); /* here */
 }

@@ -1,4 +1,4 @@
-// expect: _Generic|generic
+// expect: [Gg]eneric
 #include <engset.h>
 typedef struct {
     int x;
@@ -7,5 +7,5 @@ ES_STRUCT(frame, x);
 void f(es_chan_in(frame *) in)
 {
     int number;
-    es_chan_recv(in, &number);
+    es_chan_recv(in, &number); /* here */
 }

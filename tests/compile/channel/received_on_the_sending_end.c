@@ -1,4 +1,4 @@
-// expect: _Generic|generic
+// expect: [Gg]eneric
 #include <engset.h>
 typedef struct {
     int x;
@@ -7,5 +7,5 @@ ES_STRUCT(frame, x);
 void f(es_chan_out(int) out)
 {
     int number;
-    es_chan_recv(out, &number);
+    es_chan_recv(out, &number); /* here */
 }

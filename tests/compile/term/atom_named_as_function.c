@@ -1,4 +1,4 @@
-// expect: redeclared as different kind|redefinition of .link. as different kind
+// expect: 'link'
 #include <engset.h>
 #include <unistd.h>
-ES_ATOMS(link);
+ES_ATOMS(link); /* here */

@@ -1,3 +1,3 @@
-// expect: two or more data types|cannot combine
+// expect: .
 #include <engset.h>
-ES_ATOMS(int);
+ES_ATOMS(int); /* here */

@@ -1,6 +1,6 @@
-// expect: undeclared|undeclared identifier
+// expect: 'pong'
 #include <engset.h>
 bool g(es_term t)
 {
-    return es_match(t, ES_TUPLE(pong, 1));
+    return es_match(t, ES_TUPLE(pong, 1)); /* here */
 }

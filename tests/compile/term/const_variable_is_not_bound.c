@@ -1,6 +1,6 @@
-// expect: not compatible with any
+// expect: [Gg]eneric
 #include <engset.h>
 bool f(es_term t, const int64_t *n)
 {
-    return es_match(t, ES_TUPLE(1, n));
+    return es_match(t, ES_TUPLE(1, n)); /* here */
 }

@@ -1,9 +1,9 @@
-// expect: not compatible with any
+// expect: [Gg]eneric
 #include <engset.h>
 struct foo {
     int x;
 };
 bool f(es_term t, struct foo foo)
 {
-    return es_match(t, ES_TUPLE(1, foo));
+    return es_match(t, ES_TUPLE(1, foo)); /* here */
 }

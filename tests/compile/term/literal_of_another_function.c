@@ -1,4 +1,4 @@
-// expect-gcc: dangling pointer to an unnamed temporary|is used uninitialized
+// expect-gcc: -Wdangling-pointer|-Wuninitialized
 // expect-clang: clean
 #include <engset.h>
 ES_ATOMS(point);
@@ -8,5 +8,5 @@ static es_literal make(int x)
 }
 void f(es_pid to)
 {
-    es_send(to, make(7));
+    es_send(to, make(7)); /* here */
 }

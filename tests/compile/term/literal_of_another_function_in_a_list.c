@@ -1,4 +1,4 @@
-// expect-gcc: dangling pointer to an unnamed temporary|is used uninitialized
+// expect-gcc: -Wdangling-pointer|-Wuninitialized
 // expect-clang: clean
 // flags: -O2
 #include <engset.h>
@@ -9,5 +9,5 @@ static es_term make(int x)
 }
 void f(es_pid to)
 {
-    es_call(to, ES_LIST(point, make(7)), 1000);
+    es_call(to, ES_LIST(point, make(7)), 1000); /* here */
 }

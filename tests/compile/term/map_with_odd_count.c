@@ -2,5 +2,5 @@
 #include <engset.h>
 bool f(es_term t)
 {
-    return es_match(t, ES_MAP(1, 2, 3));
+    return es_match(t, ES_MAP(1, 2, 3)); /* here */
 }

@@ -4,4 +4,4 @@ typedef struct {
     uint32_t length;
     uint8_t bytes[1500];
 } frame;
-ES_STRUCT(frame, bytes);
+ES_STRUCT(frame, bytes); /* here */

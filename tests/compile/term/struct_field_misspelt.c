@@ -1,6 +1,6 @@
-// expect: no member named .lenght
+// expect: 'lenght'
 #include <engset.h>
 typedef struct {
     uint32_t length;
 } frame;
-ES_STRUCT(frame, lenght);
+ES_STRUCT(frame, lenght); /* here */

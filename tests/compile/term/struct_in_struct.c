@@ -1,8 +1,8 @@
-// expect: not compatible with any
+// expect: [Gg]eneric
 #include <engset.h>
 typedef struct {
     struct {
         int x;
     } inner;
 } frame;
-ES_STRUCT(frame, inner);
+ES_STRUCT(frame, inner); /* here */

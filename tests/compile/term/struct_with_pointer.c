@@ -3,4 +3,4 @@
 typedef struct {
     char *name;
 } frame;
-ES_STRUCT(frame, name);
+ES_STRUCT(frame, name); /* here */
