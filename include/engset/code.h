@@ -47,13 +47,13 @@ ES_END_DECLS
  * conversion the two types must have the same name, the same size and, if they are described by .state, the same
  * fields; then the callback code_change runs, under the same rules. */
 #define ES_CONVERT(behaviour, version, Old, function)                                                       \
-    ESI_CONVERSION(__COUNTER__, ESI_PART_FROM, behaviour, version, Old, function, esi_state_of_##behaviour, \
+    ESI_CONVERSION(ESI_COUNTER, ESI_PART_FROM, behaviour, version, Old, function, esi_state_of_##behaviour, \
                    Old)
 
 /* Declares the way back to `version`: es_err function(Old *old, const counter *now, es_term extra). An upgrade
  * without a way back is refused. */
 #define ES_CONVERT_BACK(behaviour, version, Old, function)                             \
-    ESI_CONVERSION(__COUNTER__, ESI_PART_BACK, behaviour, version, Old, function, Old, \
+    ESI_CONVERSION(ESI_COUNTER, ESI_PART_BACK, behaviour, version, Old, function, Old, \
                    esi_state_of_##behaviour)
 
 #define ESI_CONVERSION(...) ESI_CONVERSION_(__VA_ARGS__)

@@ -14,6 +14,9 @@
 #define ESI_CAT(a, b)  ESI_CAT_(a, b)
 #define ESI_CAT_(a, b) a##b
 
+/* A new number at each use. clang's -Wpedantic reports __COUNTER__ unless a system header has written it. */
+#define ESI_COUNTER __COUNTER__
+
 /* A branch of _Generic. Elsewhere clang-format takes a type before a colon for a label. */
 /* clang-format off */
 #define ESI_WHEN(type, value) type: value

@@ -94,9 +94,9 @@ ES_END_DECLS
 /* Declares atoms, at file scope. The name is the text, without one trailing '_' (exit_ is the atom exit: use
  * this for names that libc or C defines). At most 32 at a time. The same name may be declared again in the
  * same file. */
-#define ES_ATOMS(...) ESI_ATOMS(__COUNTER__, __VA_ARGS__)
+#define ES_ATOMS(...) ESI_ATOMS(ESI_COUNTER, __VA_ARGS__)
 /* Declares one atom with any text: ES_ATOM(node_down, "node.down"); */
-#define ES_ATOM(name, text) ESI_ATOM(__COUNTER__, name, text)
+#define ES_ATOM(name, text) ESI_ATOM(ESI_COUNTER, name, text)
 
 #define ESI_ATOM_VARIABLE(c, name) static es_atom name;
 #define ESI_ATOM_ADDRESS(c, name)  &name,

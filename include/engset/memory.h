@@ -137,7 +137,7 @@ ES_API void esi_defer_run(struct esi_defer *defer);
  * called from there. It does not run after a fault, nor when an exit signal ends the process while it waits or has
  * branches (es_par): see es_own(). Without memory the function runs at once, and the process ends with
  * system_limit. Any thread. */
-#define es_defer(function, argument)     ESI_DEFER(function, argument, __COUNTER__)
+#define es_defer(function, argument)     ESI_DEFER(function, argument, ESI_COUNTER)
 #define ESI_DEFER(function, argument, n) ESI_DEFER_(function, argument, n)
 #define ESI_DEFER_(function, argument, n)                                                                \
     struct esi_defer esi_defer_##n                                                                       \

@@ -1,16 +1,25 @@
-"""test_public_headers.py - each public header compiles alone, in every standard, before and after <errno.h> and <pthread.h>.
+"""test_public_headers.py - the public headers and their macros compile without a warning.
 
-C11, C17 and C2x with gcc and clang, C++17 with g++ and clang++, each with -Wall -Wextra -pedantic -Werror.
-These two matter because engset.h gives errno and pthread_self() another meaning inside processes, whatever comes first.
+Each compiler of compilers.py gets -Wall -Wextra -Wpedantic, and compiles
 
-What a header lacks depends on the language alone, so each is tried by itself once as C and once as C++, with no other one before it; all of them
-together, from the first to the last and back, are tried with every compiler and standard.
+  - all headers, from the first to the last and back, before and after <errno.h> and <pthread.h>, as C11, C17, C2x and
+    C++17. These two matter because engset.h gives errno and pthread_self() another meaning, whatever comes first;
+  - tests/compile/every_macro.c, and all headers as C++, at -O0 and -O2, with and without _FORTIFY_SOURCE.
+
+What a header lacks depends on the language alone, so each is tried by itself once as C and once as C++, with no other one before it.
 """
+from __future__ import annotations
+
+import pathlib
+import re
+
+import compilers
 import source_tree
 
-C = [(cc, 'c', std) for cc in ('gcc', 'clang') for std in ('c11', 'c17', 'c2x')]
-CXX = [(cc, 'c++', 'c++17') for cc in ('g++', 'clang++')]
-ALONE = [('gcc', 'c', 'c17'), ('clang++', 'c++', 'c++17')]
+STANDARDS = {'c': ('c11', 'c17', 'c2x'), 'c++': ('c++17',)}
+LEVELS = ('-O0', '-O2', f'-O0 {compilers.FORTIFIED}', f'-O2 {compilers.FORTIFIED}')
+MACROS = 'tests/compile/every_macro.c'
+OF_CONTRACTS = {'ES_ON'}  # needs what `engset contract` writes: test_mistakes.py compiles it
 
 OTHERS = {'c': '#include <errno.h>\n#include <pthread.h>\n',
           'c++': '#include <cerrno>\n#include <errno.h>\n#include <pthread.h>\n'}
@@ -22,27 +31,62 @@ USE = 'int engset_use(void);\nint engset_use(void) { return errno; }\n' \
 TURNED_ASIDE = '#ifndef pthread_self\n#error "pthread_self is as it was"\n#endif\n'
 TURN_IT_ASIDE = {'engset.h', 'engset/mark.h'}
 
+# A compiler, its flags, the source, and what that is.
+Job = tuple[compilers.Compiler, str, str, str]
 
-def check(job):
-    root, names, (compiler, language, standard), others_first = job
+
+def header_job(compiler: compilers.Compiler, language: str, flags: str, names: list[str], others_first: bool) -> Job:
     others = (OTHERS if len(names) == 1 else ALL_OTHERS)[language]
     lines = [others, ''.join(f'#include <{name}>\n' for name in names)]
     text = ''.join(lines if others_first else reversed(lines)) + USE
     if TURN_IT_ASIDE & set(names):
         text += TURNED_ASIDE
-    status, said = source_tree.run(compiler, f'-std={standard}', '-x', language, '-Wall', '-Wextra', '-pedantic', '-Werror',
-                             '-fsyntax-only', *source_tree.consumer_cflags(root), '-I', root / 'include', '-', input=text)
-    if status == 0:
-        return None
     what = f'<{names[0]}>' if len(names) == 1 else f'all headers from <{names[0]}> to <{names[-1]}>'
-    when = 'after' if others_first else 'before'
-    return f'{compiler} -std={standard}: {what} {when} the others:\n{said}'
+    return compiler, f'-x {language} {flags} -fsyntax-only', text, f'{what} {"after" if others_first else "before"} the others'
+
+
+def header_jobs(tried: list[compilers.Compiler], language: str, headers: list[str]) -> list[Job]:
+    jobs = [header_job(compiler, language, f'-std={standard}', names, first)
+            for compiler in tried for standard in STANDARDS[language] for names in (headers, headers[::-1]) for first in (False, True)]
+    if language == 'c':
+        return jobs + [header_job(tried[0], language, '-std=c17', [header], False) for header in headers]
+    jobs += [header_job(compiler, language, level, headers, False) for compiler in tried for level in LEVELS]
+    return jobs + [header_job(compiler, language, '-std=c++17', [header], False) for compiler in tried[-1:] for header in headers]
+
+
+def macro_jobs(tried: list[compilers.Compiler], root: pathlib.Path) -> list[Job]:
+    """gcc finds some things only while it makes code. -fsyntax-only is enough for the other standards."""
+    ways = [f'{level} -S -o /dev/null' for level in LEVELS] + [f'-std={standard} -fsyntax-only' for standard in STANDARDS['c']]
+    return [(compiler, f'-x c {way}', (root / MACROS).read_text(), MACROS) for compiler in tried for way in ways]
+
+
+def fault_of(root: pathlib.Path, job: Job) -> str:
+    """What is wrong, or nothing."""
+    compiler, flags, text, what = job
+    status, said = compiler.run(*flags.split(), '-Wall', '-Wextra', '-Wpedantic', *source_tree.consumer_cflags(root),
+                                '-I', root / 'include', '-', text=text)
+    # Some versions of glibc warn that _FORTIFY_SOURCE needs optimization.
+    is_ours = any('/features.h:' not in report.text for report in compilers.reports(said))
+    return f'{compiler} {flags}: {what}:\n{said}' if status or is_ours else ''
+
+
+def unused_macros(root: pathlib.Path, headers: list[str]) -> list[str]:
+    """The public macros with parameters that every_macro.c does not use."""
+    text = ''.join((root / 'include' / header).read_text() for header in headers)
+    used = set(re.findall(r'\w+', source_tree.without_comments((root / MACROS).read_text())))
+    public = set(re.findall(r'^#define ((?:es|ES)_\w+)\(', text, re.M))
+    return [f'{MACROS} does not use {name}()' for name in sorted(public - used - OF_CONTRACTS)]
+
+
+def main() -> None:
+    root, build = source_tree.arguments()
+    tried = compilers.chosen(build)
+    headers = [str(header.relative_to(root / 'include')) for header in source_tree.sources(root, 'include', endings=('.h',))]
+    jobs = macro_jobs(tried, root) + header_jobs(tried, 'c', headers)
+    jobs += header_jobs([compiler for compiler in tried if compiler.has_cplusplus], 'c++', headers)
+    faults = [fault for fault in source_tree.in_parallel(lambda job: fault_of(root, job), jobs) if fault]
+    source_tree.verdict(faults + unused_macros(root, headers), len(jobs))
 
 
 if __name__ == '__main__':
-    top, _ = source_tree.arguments()
-    source_tree.have('gcc', 'clang', 'g++', 'clang++')
-    headers = [str(header.relative_to(top / 'include')) for header in source_tree.sources(top, 'include', endings=('.h',))]
-    jobs = [(top, [header], how, False) for header in headers for how in ALONE]
-    jobs += [(top, names, how, first) for names in (headers, headers[::-1]) for how in C + CXX for first in (False, True)]
-    source_tree.verdict([fault for fault in source_tree.in_parallel(check, jobs) if fault], len(jobs))
+    main()

@@ -1,0 +1,305 @@
+/* every_macro.c - uses each public macro that has parameters or opens a block. It is compiled, never run:
+ * tests/source/test_public_headers.py checks that no compiler warns, and that no macro is missing here. */
+#include <engset.h>
+#include <engset/contract.h>
+#include <engset/interface.h>
+
+ES_ATOMS(get, put);
+ES_ATOMS(ok); ES_ATOMS(later); /* two in one line */
+ES_ATOM(node_down, "node.down");
+
+typedef struct {
+    int32_t length;
+    uint8_t bytes[60];
+} frame;
+ES_STRUCT(frame, length, bytes);
+
+/* ------------------------ terms, messages, processes */
+
+es_term terms(es_term term, es_builder *builder)
+{
+    int64_t n = 0;
+    es_build(builder, ES_CONS(1.5, ES_NIL));
+    es_drop(es_term_to_binary(ES_T(node_down), 0));
+    if (es_match(term, ES_TUPLE(put, &n, ES_ANY)))
+        return es_keep(ES_MAP(put, n, get, es_lend(ES_LIST("text", true))));
+    return es_keep(ES_TUPLE());
+}
+
+static void idles(void)
+{
+    es_exit(ok);
+}
+
+static void counts(es_term n)
+{
+    es_send_exit(es_self(), n);
+}
+ES_FUNCTION(counts);
+
+void processes(es_pid pid, es_ref ref)
+{
+    es_spawn(idles);
+    es_spawn_link(counts, 1);
+    es_spawn_monitor(&ref, idles);
+    es_spawn_opt(ES_WITH(.name = "idle"), idles);
+    es_monitor(pid);
+    es_monitor_opt(ES_AT(get, put), NULL);
+    es_become(es_current(counts), 2);
+}
+
+void sends(es_pid pid, es_ref ref)
+{
+    es_send(pid, ok);
+    es_send_priority(ref, ok);
+    es_send_wait(pid, ok, 10);
+    es_send_after(10, pid, ok);
+    es_send_at(10, pid, ok);
+    es_start_timer(10, pid, ok);
+    es_start_timer_at(10, pid, ok);
+}
+
+void receives(es_pid pid)
+{
+    int n = 0;
+    es_term from;
+    es_receive {
+        es_case(ES_TUPLE(put, &n)) es_send(pid, n);
+        es_case_when(&n, n > 0) es_send(pid, n);
+        es_case_call(from, get) es_reply_to(from, n);
+        es_case_struct(frame, got) es_move(pid, got);
+        es_after(10) return;
+    }
+}
+
+#define BLOCK(...) do { __VA_ARGS__ } while (0)
+
+__typeof__(es_new(frame)) memory(es_pid pid, es_term message)
+{
+    es_defer(es_free, es_new(frame)); es_defer(es_free, es_alloc(1)); /* two in one line */
+    BLOCK(es_defer(es_free, es_new(frame));); /* in the argument of another macro */
+    for (frame *made = es_new(frame); made; made = NULL)
+        es_give(pid, made);
+    return es_struct_of(frame, message);
+}
+
+void calls(es_pid pid, es_requests *set, es_response *response, es_term *out)
+{
+    int n;
+    es_request request = es_send_request(pid, get);
+    es_ask(pid, get, 10, &n);
+    if (es_try_ask(pid, get, 10, &n) == ES_OK)
+        es_cast(pid, n);
+    es_drop(es_call(pid, get, 10));
+    es_try_call(pid, get, 10, out);
+    es_check_response(*out, request, out);
+    es_requests_add(set, request, get);
+    es_requests_check(set, *out, true, response);
+    es_multi_call(ES_NIL, get, get, 10);
+}
+
+int others(void)
+{
+    es_log(ES_LOG_WARNING, "text");
+    es_log_with(ES_LOG_WARNING, ES_LOG_FIELDS({"key", "value"}), "%d", 1);
+    return ES_CHILD_FD(1) + ES_CHILD_SIGNALED(9);
+}
+
+/* ------------------------ channels */
+
+static void reads(es_chan_in(int) in)
+{
+    int n;
+    es_chan_recv(in, &n);
+    es_chan_recv_wait(in, &n, 10);
+    es_drop(es_chan_reason(in));
+}
+
+void channels(es_barrier barrier, es_term *reason)
+{
+    es_chan(int) numbers = es_chan_new(int, 0);
+    es_chan_out(int) out = es_out(numbers);
+    es_chan_share(out);
+    es_par es_branch(reads, es_in(numbers));
+    es_try_par(reason) es_branch(idles);
+    es_par_barrier(barrier) es_branch(counts, 1);
+    es_chan_send(out, 1);
+    es_chan_send_wait(out, 1, 10);
+    es_chan_close_with(out, ok);
+    es_chan_close(numbers);
+}
+
+int alternatives(es_chan(int) numbers, int fd, void *endpoint)
+{
+    int n = 0;
+    es_alt {
+        es_alt_recv(numbers, &n) return es_alt_error();
+        es_alt_send(numbers, &n) return 1;
+        es_alt_readable(fd) return 2;
+        es_alt_writable(fd) return 3;
+        es_alt_after(10) break;
+    }
+    es_pri_alt {
+        es_alt_recv_if(fd > 0, numbers, &n) return 4;
+        es_alt_send_if(fd > 1, numbers, &n) return 5;
+        es_alt_talk(endpoint) return 6;
+        es_alt_message return 7;
+        es_alt_at(10) return 8;
+        es_alt_skip return 9;
+    }
+    return n;
+}
+
+/* ------------------------ behaviours */
+
+static es_answer on_call(frame *self, es_term request, es_from from)
+{
+    (void)from;
+    switch (self->length) {
+    case 0: return es_reply(ok);
+    case 1: return es_stop(ok);
+    case 2: return es_stop_reply(ok, ok);
+    case 3: return es_with_continue(es_noreply(), later);
+    default: return es_unknown(request);
+    }
+}
+ES_SERVER(framer, frame, .call = on_call, .state = ES_STATE(frame));
+
+static es_err copies(frame *to, const frame *from, es_term extra)
+{
+    (void)extra;
+    *to = *from;
+    return ES_OK;
+}
+ES_CONVERT(framer, "1", frame, copies); ES_CONVERT_BACK(framer, "1", frame, copies); /* two in one line */
+
+static void acknowledges(es_term args)
+{
+    es_init_ack(args);
+}
+
+void starts(es_pid *pid, es_ref *ref, es_term *out)
+{
+    es_start(&framer, ES_NIL);
+    es_start_link(&framer, ES_NIL);
+    es_start_monitor(ref, &framer, ES_NIL);
+    es_start_opt(NULL, &framer, ES_NIL);
+    es_try_start(NULL, &framer, ES_NIL, pid, out);
+    es_start_function(NULL, acknowledges, ok, out);
+    es_stop_process(*pid, ok, 10);
+}
+
+void inspects(es_pid pid, es_term *out)
+{
+    es_sys_suspend(pid);
+    es_sys_resume(pid);
+    es_sys_get_state(pid, out);
+    es_sys_replace_state(pid, ok);
+    es_sys_get_status(pid, out);
+    es_sys_change_code(pid, ok, ok);
+    es_sys_trace(pid, true);
+    es_sys_log(pid, 10);
+    es_sys_get_log(pid, out);
+    es_sys_statistics(pid, true);
+    es_sys_get_statistics(pid, out);
+    es_sys_no_debug(pid);
+}
+
+static es_step locked(frame *self, const es_event *event)
+{
+    es_next_event(ES_EVENT_INTERNAL, 1);
+    es_next_call(event->from, get);
+    es_state_timeout(10, later);
+    es_event_timeout(10, later);
+    es_named_timeout(later, 10, later);
+    es_cancel_state_timeout();
+    es_cancel_event_timeout();
+    es_cancel_named_timeout(later);
+    if (self->length)
+        return es_next_state(locked);
+    return self->bytes[0] ? es_stop_machine(ok) : es_stop_and_reply(ok, event->from, ok);
+}
+ES_STATEM(door, frame, .states = ES_STATES(locked));
+
+ES_EVENT_HANDLER(listener, frame, .call = on_call);
+
+es_answer events(es_term *out, int n)
+{
+    es_pid manager = es_event_start(NULL);
+    es_event_which which = ES_HANDLER(listener);
+    es_event_add(manager, ES_HANDLER(listener, 1), ok, out);
+    es_event_add_supervised(manager, which, ok, out);
+    es_event_swap(manager, which, ok, which, ok, out);
+    es_event_swap_supervised(manager, which, ok, which, ok, out);
+    es_event_call(manager, which, get, 10, out);
+    es_event_notify(manager, ok);
+    es_event_sync_notify(manager, ok);
+    es_event_handlers(manager, out);
+    es_event_delete(manager, which, ok, out);
+    if (n)
+        return n > 1 ? es_remove_handler() : es_swap_handler(ok, which, ok);
+    return es_with_swap(es_ok(), ok, which, ok);
+}
+
+static es_term echoes(es_term args)
+{
+    return args;
+}
+
+ES_POOL(framers, .worker = &framer);
+
+void tasks(es_pid *worker, es_term *out)
+{
+    es_task_async(echoes, ok);
+    es_task_async_nolink(echoes, ok);
+    es_task_each(ES_LIST(1, 2), echoes, ES_TASKS(.timeout_ms = 10));
+    es_pool_call(put, get, 10, out);
+    es_pool_take(put, 10, worker);
+    es_pool_give(put, *worker);
+}
+
+/* ------------------------ supervisors, applications, clusters */
+
+ES_SUPERVISOR(root, ES_CHILDREN({.id = "framer", ES_START(framer, .name = "framer")}, {ES_START(door)}));
+
+void supervises(es_pid pid, const es_child_spec *spec, es_child_counts *counted, es_term *out)
+{
+    es_start_child(pid, ok, &pid, out);
+    es_add_child(pid, spec, &pid, out);
+    es_terminate_child(pid, "framer");
+    es_restart_child(pid, "framer");
+    es_delete_child(pid, "framer");
+    es_which_children(pid, out);
+    es_count_children(es_partition(&root, 1), counted);
+    es_application_set_env("frames", get, 1);
+}
+
+static es_err prepares(void)
+{
+    return ES_OK;
+}
+ES_APPLICATION(frames, .supervisor = &root, .needs = ES_NEEDS("other"), ES_PHASES({"prepare", prepares}));
+
+ES_EXPORT(frames, echo, 1, echoes); ES_EXPORT(frames, echo, 2, echoes); /* two in one line */
+
+void clusters(es_atom node, es_pid pid, es_term *out)
+{
+    es_rpc(node, get, put, ES_NIL, 10, out);
+    es_spawn_at(node, get, put, ES_NIL, &pid);
+    es_spawn_link_at(node, get, put, ES_NIL, &pid);
+    es_global_register(get, pid, NULL);
+    es_global_unregister(get);
+    es_pg_join(get, put, es_global_whereis(get));
+    es_pg_leave(get, put, pid);
+    es_pg_members(get, put);
+    es_pg_local_members(get, put);
+}
+
+#define main first_main /* a program has only one of the two */
+ES_APPLICATION_MAIN(frames);
+#undef main
+
+ES_MAIN(args)
+{
+    (void)args;
+}
