@@ -18,9 +18,9 @@
  *         ES_ON(PEER_GONE)   return;
  *     ES_ON_END
  *
- * A message that is not allowed in a state, a message that is not handled, and a state that is not used do
- * not compile. What the compiler cannot see is checked when the program runs: the process then ends with
- * {protocol, Contract, State, Expected, Got}.
+ * A message that is not allowed in a state, a message that is not handled, and a send whose result is ignored
+ * do not compile. What the compiler cannot see is checked when the program runs: the process then ends with
+ * {protocol, Contract, State, Expected, Got}. See docs/reference/compilers.md.
  *
  * Programs use ES_ON() and ES_ON_END; the rest is for the files that `engset contract` writes. C only. */
 #ifndef ENGSET_CONTRACT_H

@@ -24,8 +24,8 @@ ES_BEGIN_DECLS
 
 /* ------------------------ memory */
 
-/* For functions that return memory: gcc and clang then find memory that is freed twice, or used after it was
- * given away. es_react() is among them, and therefore declared before. */
+/* For functions that return memory: gcc and clang's analyser then find memory that is freed twice, or used
+ * after it was given away. es_react() is among them, and therefore declared before. */
 #if defined(__GNUC__) && !defined(__clang__) && __GNUC__ >= 11
 #define ESI_OWNED                                                                                   \
     __attribute__((malloc(es_free, 1), malloc(es_give, 2), malloc(es_react, 2), warn_unused_result, \
@@ -65,7 +65,7 @@ void *esi_new_to_follow(size_t size_bytes, const struct es_struct_descriptor *ty
     __attribute__((ownership_returns(malloc, 1)));
 #define ESI_NEW(type, size_bytes) __builtin_memset(esi_new_to_follow(size_bytes, type), 0, size_bytes)
 #else
-#define ESI_NEW(type, size_bytes) ESI_WATCHED(esi_new)(type)
+#define ESI_NEW(type, size_bytes) ESI_MUST_USE(esi_new, type)
 #endif
 
 /* As es_give(), and sets the variable to NULL: for a struct member, which compilers do not track. */

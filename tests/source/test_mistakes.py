@@ -1,56 +1,83 @@
 """test_mistakes.py - which mistakes with contracts and with given memory each compiler reports.
 
-The programs are tests/compile/contract/*.c and tests/compile/ownership/*.c. Each opens with lines of this form, one for each way to compile it:
+The programs are tests/compile/contract/*.c and tests/compile/ownership/*.c; compilers.py chooses the compilers. Each
+program opens with lines of these forms:
 
-    // gcc: REGEX              plain `gcc -c` says this, as an error or a warning
-    // clang --analyze: silent     it says nothing
-    // all: silent             nor do gcc and clang with many warnings, at each level of optimization, and their analysers
+    // row: WORDS: REGEX          the row of docs/reference/compilers.md that begins with WORDS says whether there is an
+                                  error, a warning or nothing. REGEX is in the report
+    // gcc -Wall: REGEX           with these flags there is such an error or warning
+    // gcc -O2: warning: REGEX    there is such a warning, and the program compiles
+    // gcc -Wall (-I): REGEX      not with -isystem
+    // clang --analyze: silent    it says nothing
+    // all: silent                nor do gcc and clang with many warnings, at each level of optimization, and their analysers
 
-Each is tried with the headers found by -I and by -isystem. A mistake that plain gcc or plain clang lets pass must be run by tests/contract/mistakes.c.
+REGEX holds names, never a compiler's wording. The headers are found by -I and by -isystem. A report must be about the line
+with /* here */. The file is enough for an analyser, and for gcc with -isystem or -flto: it then does not say where a macro is used.
 
-Most of a compiler's time goes into its start and the headers. So files with the same command are compiled as one: those that must be silent together,
-and the others together. A file that does not get its result that way is compiled alone, and only that can be a fault.
+A mistake that a compiler lets pass must be run by tests/contract/mistakes.c, which must expect what the row says.
+
+Most of a compiler's time goes into its start and the headers. So files with the same command are compiled as one: those
+that must be silent together, and the others together. A file that does not get its result that way is compiled alone,
+and only that can be a fault.
 
 The contracts of tests/compile/contract and examples/contracts are compiled first; what `engset contract` writes is silent everywhere, too.
 Seeded: a wrong expectation of each kind must be found out.
 """
 from __future__ import annotations
 
+from dataclasses import dataclass
 import pathlib
 import re
 import shutil
 import tempfile
 
+import compilers
+import compilers_page
 import source_tree
 
 WARNINGS = '-Wall -Wextra -Wpedantic'
-EVERYWHERE = (f'gcc -std=c17 -D_GNU_SOURCE -O0 {WARNINGS}', f'gcc -O3 {WARNINGS}', 'gcc -fanalyzer', f'clang -std=c17 -D_GNU_SOURCE -O2 {WARNINGS}', 'clang --analyze')
+EVERYWHERE = {'gcc': (f'-std=c17 -D_GNU_SOURCE -O0 {WARNINGS}', f'-O3 {WARNINGS}', f'-O2 {compilers.FORTIFIED} {WARNINGS}', '-fanalyzer'),
+              'clang': (f'-std=c17 -D_GNU_SOURCE -O2 {WARNINGS}', f'-O2 {compilers.FORTIFIED} {WARNINGS}', '--analyze')}
 FOLDERS = ('tests/compile/contract', 'tests/compile/ownership')
+RUNNER = 'tests/contract/mistakes.c'
 
 
+@dataclass
 class Trial:
     """One file, one way to compile it, and what is expected."""
+    file: pathlib.Path
+    compiler: compilers.Compiler
+    flags: str
+    include: str
+    verdict: str  # error, warning, "error or warning", no
+    names: str = ''
 
-    def __init__(self, file: pathlib.Path, command: str, expected: str, include: str) -> None:
-        self.file, self.command, self.expected, self.include = file, command, expected, include
-
-    def compile(self, file: pathlib.Path, root: pathlib.Path, written: pathlib.Path) -> str:
+    def compile(self, file: pathlib.Path, root: pathlib.Path, written: pathlib.Path) -> tuple[int, str]:
         """What the compiler says of `file`, which is or holds this trial's."""
-        limit = ('-ferror-limit=0',) if self.command.startswith('clang') else ()
-        _, said = source_tree.run(*self.command.split(), *limit, '-fno-diagnostics-color', self.include, root / 'include', self.include, written,
-                                  '-iquote', self.file.parent, '-S', file, '-o', '/dev/null')
-        return str(said)
+        is_linked = self.compiler.family == 'gcc' and '-flto' in self.flags  # some checks then run in the linker
+        stage = ('-fPIC', '-shared', '-nostdlib') if is_linked else () if self.flags == '--analyze' else ('-S',)
+        with tempfile.TemporaryDirectory(dir=written.parent) as folder:
+            return self.compiler.run(*self.flags.split(), self.include, root / 'include', self.include, written, '-iquote', self.file.parent,
+                                     *stage, file, '-o', f'{folder}/out')
 
-    def is_in(self, said: str) -> bool:
-        return bool(re.search(r'(error|warning): ' + self.expected, said))
+    def is_shown(self, status: int, said: str) -> bool:
+        if self.verdict == 'no':
+            return not status and not said
+        if self.verdict == 'warning' and status:
+            return False
+        is_macro_hidden = self.compiler.family == 'gcc' and (self.include == '-isystem' or '-flto' in self.flags)
+        has_line = 'analyze' not in self.flags and not is_macro_hidden
+        line = (compilers.marked_line(self.file.read_text()) or 0) if has_line else None
+        return any(report.severity in self.verdict and report.is_at(self.file, line) and re.search(self.names, report.message)
+                   for report in compilers.reports(said))
 
     def fault(self, root: pathlib.Path, written: pathlib.Path) -> str:
         """What is wrong, or nothing."""
-        said = self.compile(self.file, root, written)
-        what = f'{self.file.name}: {self.command} ({self.include})'
-        if self.expected == 'silent':
-            return f'{what} should say nothing, but says:\n{said}' if said else ''
-        return '' if self.is_in(said) else f'{what} does not say "{self.expected}", but: {said or "nothing"}'
+        status, said = self.compile(self.file, root, written)
+        if self.is_shown(status, said):
+            return ''
+        expected = 'say nothing' if self.verdict == 'no' else f'give the {self.verdict} "{self.names}" at the marked line'
+        return f'{self.file.name}: {self.compiler} {self.flags} ({self.include}) should {expected}, but says:\n{said or "nothing"}'
 
 
 def joined(files: list[pathlib.Path]) -> str:
@@ -73,12 +100,8 @@ def not_shown_together(trials: list[Trial], root: pathlib.Path, written: pathlib
     with tempfile.NamedTemporaryFile('w', suffix='.c', dir=written.parent) as source:
         source.write(joined([trial.file for trial in trials]))
         source.flush()
-        said = trials[0].compile(pathlib.Path(source.name), root, written)
-    if trials[0].expected == 'silent':
-        return trials if said else []
-    reports = re.split(r'^(?=\S+: (?:error|warning): )', said, flags=re.M)  # each with its notes
-    return [trial for trial in trials
-            if not any(trial.is_in(report) and re.search(re.escape(str(trial.file)) + r':\d+:\d+: ', report) for report in reports)]
+        status, said = trials[0].compile(pathlib.Path(source.name), root, written)
+    return [trial for trial in trials if not trial.is_shown(status, said)]
 
 
 def faults_of_kind(trials: list[Trial], root: pathlib.Path, written: pathlib.Path) -> list[str]:
@@ -95,27 +118,60 @@ def faults_of(trials: list[Trial], root: pathlib.Path, written: pathlib.Path) ->
     kinds: dict[tuple[object, ...], list[Trial]] = {}
     for trial in trials:
         has_own_header = '#include "' in trial.file.read_text()  # which may have pragmas
-        kinds.setdefault((trial.command, trial.include, trial.expected == 'silent', trial.file.parent, has_own_header), []).append(trial)
+        kinds.setdefault((trial.compiler, trial.flags, trial.include, trial.verdict, trial.file.parent, has_own_header), []).append(trial)
     found = source_tree.in_parallel(lambda kind: faults_of_kind(kind, root, written), kinds.values())
     return [fault for faults in found for fault in faults]
 
 
-def must_run(file: pathlib.Path, trials: list[Trial]) -> bool:
-    """Is it a mistake that one of the plain compilers lets pass? Of ownership plain clang knows nothing."""
-    plain = [trial.expected for trial in trials if trial.command in ('gcc', 'clang') and trial.include == '-I']
-    is_mistake = any(trial.expected != 'silent' for trial in trials)
-    return is_mistake and ('silent' in plain or file.parent.name == 'ownership')
+def row_of(text: str, rows: list[compilers_page.Row]) -> compilers_page.Row | None:
+    wanted = re.search(r'^// row: ([^:\n]*)', text, re.M)
+    found = [row for row in rows if wanted and row.mistake.startswith(wanted[1])]
+    assert not wanted or len(found) == 1, f'{len(found)} rows of {compilers_page.PAGE} begin with "{wanted[1]}"'
+    return found[0] if found else None
 
 
-def trials_of(file: pathlib.Path, text: str) -> list[Trial]:
+def trials_of_row(file: pathlib.Path, compiler: compilers.Compiler, row: compilers_page.Row, names: str, cflags: str) -> list[Trial]:
     found = []
-    for line in text.splitlines():
-        wanted = re.match(r'// (gcc|clang|all)([^:]*): *(.*?) *$', line)
-        if not wanted:
-            break
-        commands = EVERYWHERE if wanted[1] == 'all' else (wanted[1] + wanted[2],)
-        found += [Trial(file, command, wanted[3], include) for command in commands for include in ('-I', '-isystem')]
+    for flags in compilers_page.FLAGS[compiler.family]:
+        verdict = row.verdict(compiler, flags)
+        if verdict is None:
+            print(f'left out: {file.name} with {compiler} {flags}, of which the table says nothing')
+            continue
+        found += [Trial(file, compiler, f'{flags} {cflags}', include, verdict, names)
+                  for include in (('-I',) if '-flto' in flags else ('-I', '-isystem'))]
     return found
+
+
+def trials_of(file: pathlib.Path, compiler: compilers.Compiler, row: compilers_page.Row | None, cflags: str) -> list[Trial]:
+    found = []
+    for who, flags, expected in re.findall(r'^// (row|gcc|clang|all) ?([^:]*): *(.*?) *$', file.read_text(), re.M):
+        if who == 'row' and row:
+            found += trials_of_row(file, compiler, row, expected.partition(': ')[2], cflags)
+        elif who in ('all', compiler.family):
+            verdict = 'no' if expected == 'silent' else 'warning' if expected.startswith('warning: ') else 'error or warning'
+            found += [Trial(file, compiler, each, include, verdict, expected.removeprefix('warning: '))
+                      for each in (EVERYWHERE[compiler.family] if who == 'all' else (flags.removesuffix(' (-I)'),))
+                      for include in (('-I',) if flags.endswith('(-I)') else ('-I', '-isystem'))]
+    return found
+
+
+def run_time_fault(file: pathlib.Path, row: compilers_page.Row | None, runner: str) -> str:
+    """Does the runner run a mistake that may compile, and expect the reason that its row gives?"""
+    run = re.search(rf'X\({file.stem}, [^"]*?\),[\s\\]*(STALE|TOUCHED|".*?")\)', runner)
+    if row is None:
+        text = file.read_text()
+        is_passed = re.search(r'^// (gcc|clang): silent', text, re.M) and compilers.MARK in text
+        return f'{file.name}: a compiler lets it pass, but {RUNNER} does not run it' if is_passed and not run else ''
+    if row.is_always_refused() or row.at_run_time == 'not found':
+        return ''
+    if not run:
+        return f'{file.name}: a compiler lets it pass, but {RUNNER} does not run it'
+    reason = re.search(rf'#define {run[1]} +(".*?")', runner) if run[1].isupper() else None
+    begin = re.match(r'"(normal|\{signal,\w+|\{\w+)', reason[1] if reason else run[1])
+    assert begin, f'{RUNNER}: {run[1]} is no exit reason'
+    cell = 'released when the process ends' if begin[1] == 'normal' else f'`{begin[1].replace(",", ", ")}, …}}`'
+    cell = f'with `ES_POISON=1` {cell}' if run[1] == 'TOUCHED' else cell
+    return '' if cell == row.at_run_time else f'{file.name}: {RUNNER} expects "{cell}", but the table says "{row.at_run_time}"'
 
 
 def write_contracts(root: pathlib.Path, engset: pathlib.Path, written: pathlib.Path) -> list[str]:
@@ -138,41 +194,44 @@ def marker_faults(root: pathlib.Path) -> list[str]:
             if re.match(r'# *\d', line) and line != f'# {number + 1} __FILE__']
 
 
-def seeded(root: pathlib.Path, written: pathlib.Path) -> list[str]:
-    right, wrong = 'int f(void);\nint f(void)\n{\n    return 0;\n}\n', 'int f(void)\n{\n    return missing;\n}\n'
-    cases = [('// gcc: silent\n' + right, 0), ('// clang: .*undeclared\n' + wrong, 0), ('// gcc: silent\n' + wrong, 1), ('// gcc: .*undeclared\n' + right, 1),
-             ('// clang --analyze: banana\n' + wrong, 1), ('// gcc: .*undeclared\n' + wrong, 0), (right, 0),
-             ('// clang --analyze: silent\n' + right, 0), ('// clang --analyze: silent\n' + right.replace('0;', '*(volatile int *)0;'), 1)]
-    trials = []
-    folder = written.parent / 'seeded'
-    folder.mkdir()
-    for number, (text, _) in enumerate(cases):
-        file = folder / f'seeded_{number}.c'
-        file.write_text(text)
-        trials += trials_of(file, text)[:1]
-    found = faults_of(trials, root, written)
+def seeded(root: pathlib.Path, written: pathlib.Path, compiler: compilers.Compiler) -> list[str]:
+    right = 'int f(void);\nint f(void)\n{\n    return 0; /* here */\n}\n'
+    wrong, crashes = right.replace('0', 'missing'), right.replace('0', '*(volatile int *)0')
+    analyser = EVERYWHERE[compiler.family][-1]
+    cases = [('', 'no', '', right, 0), ('', 'error', 'missing', wrong, 0), ('', 'no', '', wrong, 1), ('', 'error', 'missing', right, 1),
+             ('', 'error', 'banana', wrong, 1), ('', 'warning', 'missing', wrong, 1), ('', 'error', 'missing', '/* here */\n' + wrong, 1),
+             ('-Wall', 'warning', '-Wunused', right.replace('return', 'int n; return'), 0),
+             ('-Wall', 'error', '-Wunused', right.replace('return', 'int n; return'), 1),
+             (analyser, 'error', 'banana', wrong, 1), (analyser, 'no', '', right, 0), (analyser, 'no', '', crashes, 1)]
+    with tempfile.TemporaryDirectory() as folder:
+        trials = []
+        for number, (flags, verdict, names, text, _) in enumerate(cases):
+            file = pathlib.Path(folder, f'seeded_{number}.c')
+            file.write_text(text)
+            trials.append(Trial(file, compiler, flags, '-I', verdict, names))
+        found = faults_of(trials, root, written)
     counts = [sum(fault.startswith(f'seeded_{number}.c:') for fault in found) for number in range(len(cases))]
-    return [f'{got} faults instead of {count} in the seeded\n{text}' for (text, count), got in zip(cases, counts) if got != count]
+    return [f'{compiler}: {got} faults in the seeded {case}' for case, got in zip(cases, counts) if got != case[-1]]
 
 
 def main() -> None:
     root, build = source_tree.arguments()
-    source_tree.have('gcc', 'clang')
+    tried, rows = compilers.chosen(build), compilers_page.rows(root)
+    cflags = ' '.join(source_tree.consumer_cflags(root))
+    runner = (root / RUNNER).read_text()
+    programs = {file: row_of(file.read_text(), rows) for file in source_tree.sources(root, *FOLDERS, endings=('.c',))}
+    faults = [f'{compilers_page.PAGE}: no program names the row "{row.mistake}"' for row in rows if row not in programs.values()]
+    faults += [f'{file.name}: does not say what to expect' for file in programs if not re.match(r'// (row|gcc|clang|all)', file.read_text())]
+    faults += [fault for fault in (run_time_fault(file, row, runner) for file, row in programs.items()) if fault]
     with tempfile.TemporaryDirectory() as folder:
         written = pathlib.Path(folder)
-        faults = write_contracts(root, build / 'src/cli/engset', written)
+        faults += write_contracts(root, build / 'src/cli/engset', written)
         mine = written / 'compile'
-        runner = (root / 'tests/contract/mistakes.c').read_text()
-        trials = []
-        for file in source_tree.sources(root, *FOLDERS, endings=('.c',)):
-            expected = trials_of(file, file.read_text())
-            faults += [] if expected else [f'{file.name}: does not say what to expect']
-            if must_run(file, expected) and f'/{file.name}"' not in runner:
-                faults.append(f'{file.name}: a compiler lets it pass, but tests/contract/mistakes.c does not run it')
-            trials += expected
-        for file in sorted(written.glob('*/*.c')):
-            trials += [Trial(file, command, 'silent', '-I') for command in EVERYWHERE]
-        faults += faults_of(trials, root, mine) + marker_faults(root) + seeded(root, mine)
+        trials = [trial for compiler in tried for file, row in programs.items() for trial in trials_of(file, compiler, row, cflags)]
+        trials += [Trial(file, compiler, flags, '-I', 'no')
+                   for compiler in tried for file in sorted(written.glob('*/*.c')) for flags in EVERYWHERE[compiler.family]]
+        faults += faults_of(trials, root, mine) + marker_faults(root)
+        faults += [fault for compiler in tried for fault in seeded(root, mine, compiler)]
     source_tree.verdict(faults, len(trials))
 
 

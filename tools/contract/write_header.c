@@ -439,10 +439,40 @@ static void put_givers(FILE *to, const struct esi_contract *contract, int side, 
         esi_macro_put(&macro, "#define %s_send_%s(es_s", here.text, name);
         put_arguments(&macro, message, AS_PARAMETERS);
         ESI_MACRO_LINE(&macro, ")");
-        esi_macro_put(&macro, "    ESI_WATCHED(%s_send_%s)(", here.text, name);
+        if (seen->steps[i].next == ESI_END)
+            esi_macro_put(&macro, "    ESI_WATCHED(%s_send_%s)(", here.text, name);
+        else
+            esi_macro_put(&macro, "    ESI_MUST_USE(%s_send_%s,", here.text, name);
         put_gift(&macro, here.text, "es_s");
         put_arguments(&macro, message, AS_GIFTS);
         fputs(")\n", to);
+    }
+}
+
+/* ------------------------ states that must be used */
+
+static void put_checked_call(FILE *to, const char *prefix, const char *suffix)
+{
+    fprintf(to, "#define %s%s(...) ESI_MUST_USE(%s%s, __VA_ARGS__)\n", prefix, suffix, prefix, suffix);
+}
+
+/* The sends that return a state. For gcc those that move pointers are macros already: see put_givers(). */
+static void put_checked_sends(FILE *to, const struct esi_contract *contract, int side, unsigned state)
+{
+    struct esi_c_name here = esi_c_state(contract, side, state);
+    const struct esi_side_state *seen = &contract->sides[side][state];
+    for (unsigned i = 0; i < seen->step_count; i++) {
+        const struct esi_side_step *step = &seen->steps[i];
+        char suffix[ESI_NAME_ROOM + 8];
+        if (!step->is_sent || step->next == ESI_END || esi_may_be_refused(contract, step))
+            continue;
+        bool is_giver = esi_moves_pointer(contract->messages[step->message]);
+        snprintf(suffix, sizeof suffix, "_send_%s", message_name(contract, step));
+        if (is_giver)
+            fprintf(to, "#ifndef %s%s\n", here.text, suffix);
+        put_checked_call(to, here.text, suffix);
+        if (is_giver)
+            fputs("#endif\n", to);
     }
 }
 
@@ -513,6 +543,10 @@ static void put_contract(FILE *to, const struct esi_contract *contract)
     put_maker(to, name, "_connect", esi_c_state(contract, ESI_SIDE_CLIENT, 0).text);
     put_maker(to, name, "_accept", esi_c_state(contract, ESI_SIDE_SERVER, 0).text);
     for_each_state(to, contract, put_givers);
+    fputs("#endif\n\n#ifdef ESI_STRICT_PER_CALL /* a state that is ignored: see engset/strict.h */\n", to);
+    put_checked_call(to, name, "_connect");
+    put_checked_call(to, name, "_accept");
+    for_each_state(to, contract, put_checked_sends);
     fputs("#endif\n\n", to);
 }
 

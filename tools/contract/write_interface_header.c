@@ -34,7 +34,10 @@ static void put_declarations(FILE *to, const struct esi_contract *interface,
     fputs(esi_object_of(request) ? " ESI_TAKES(2);\n" : ";\n", to);
     if (esi_object_of(request))
         fprintf(to, "ESI_TAKES_OBJECT(%s_%s, 2)\n", name, own);
-    if (request->is_call || request->field_count)
+    if (request->is_call)
+        fprintf(to, "#define %s_%s(to, ...) ESI_MUST_USE(%s_%s, esi_lend(ESI_TO(to)), __VA_ARGS__)\n", name,
+                own, name, own);
+    else if (request->field_count)
         fprintf(to, "#define %s_%s(to, ...) ESI_WATCHED(%s_%s)(esi_lend(ESI_TO(to)), __VA_ARGS__)\n", name,
                 own, name, own);
     else

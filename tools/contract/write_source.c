@@ -211,7 +211,7 @@ static void put_send_function(FILE *to, const struct esi_contract *contract, int
             to,
             "bool %s_may_%s_(const void *taken)\n{\n    return esi_talk_knows(taken, &%s_place_, %u);\n}\n\n",
             esi_c_state(contract, side, state).text, name, esi_c_state(contract, side, state).text, number);
-    else if (esi_moves_pointer(message)) /* for gcc the name is a macro, too */
+    else if (!may_be_refused) /* the name may be a macro, too */
         fprintf(to, "#undef %s_send_%s\n", esi_c_state(contract, side, state).text, name);
     if (may_be_refused)
         esi_c_try_head(to, contract, side, state, step);
@@ -306,6 +306,7 @@ static void put_contract(FILE *to, const struct esi_contract *contract)
             "    *client = ends[ESI_CLIENT];\n    *server = ends[ESI_SERVER];\n}\n\n",
             name, esi_c_state(contract, ESI_SIDE_CLIENT, 0).text,
             esi_c_state(contract, ESI_SIDE_SERVER, 0).text, name);
+    fprintf(to, "#undef %s_connect\n#undef %s_accept\n", name, name);
     fprintf(to,
             "%s *%s_connect(es_term to, int64_t timeout_ms)\n"
             "{\n    return esi_talk_connect(&%s_contract_, to, timeout_ms);\n}\n\n",

@@ -1,7 +1,6 @@
-// gcc: silent
-// gcc -fanalyzer: .*-Wanalyzer-malloc-leak
-// clang: silent
-// clang --analyze: .*unix.Malloc
+// row: an object or a state is forgotten
+// gcc -fanalyzer: -Wanalyzer-malloc-leak
+// clang --analyze: unix.Malloc
 #include "tcp.h"
 void client(tcp_client_Ready *s, bool is_late)
 {

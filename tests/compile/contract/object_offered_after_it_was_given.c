@@ -1,12 +1,11 @@
-// gcc: .*-Werror=use-after-free
-// gcc -fanalyzer: .*-Werror=use-after-free
-// clang: silent
-// clang --analyze: .*unix.Malloc
+// row: an object is given twice: -Wuse-after-free
+// gcc -fanalyzer: -Wuse-after-free
+// clang --analyze: unix.Malloc
 #include "shop.h"
 void client(large_shop_client_Open *s, es_pid other, form *filled)
 {
     es_give(other, filled);
-    large_shop_client_Open_SEND_OrderForm(s, filled)
+    large_shop_client_Open_SEND_OrderForm(s, filled) /* here */
         ES_ON(SENT, next)          large_shop_client_Asked_close(next);
         ES_ON(NOT_SUPPORTED, same) large_shop_client_Open_close(same);
     ES_ON_END

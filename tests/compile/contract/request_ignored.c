@@ -1,11 +1,10 @@
-// gcc: .*-Werror=unused-result
-// gcc -fanalyzer: .*-Werror=unused-result
-// clang: .*-Wunused-result
+// row: the next state: -Wunused-result
+// gcc -fanalyzer: -Wunused-result
 // clang --analyze: silent
 #include <engset.h>
 #include "screen.h"
 void clear(es_pid server);
 void clear(es_pid server)
 {
-    screen_clear(server, 1000);
+    screen_clear(server, 1000); /* here */
 }

@@ -1,12 +1,10 @@
-// gcc: .*-Werror=incompatible-pointer-types
-// gcc -fanalyzer: .*-Werror=incompatible-pointer-types
-// clang: .*-Wincompatible-pointer-types
-// clang --analyze: silent
+// row: a message is sent in: -Wincompatible-pointer-types
+// gcc -fanalyzer: -Wincompatible-pointer-types
 #include <engset.h>
 #include "screen.h"
 int total_of(es_pid server);
 int total_of(es_pid server)
 {
     int total;
-    return screen_add(server, 1, 1000, &total) == ES_OK ? total : 0;
+    return screen_add(server, 1, 1000, &total) == ES_OK ? total : 0; /* here */
 }

@@ -1,7 +1,6 @@
-// gcc: silent
+// row: an old state
 // gcc -fanalyzer: silent
-// clang: silent
-// clang --analyze: .*unix.Malloc
+// clang --analyze: unix.Malloc
 #include "tcp.h"
 struct caller { tcp_client_Ready *ready; };
 void client(struct caller *c)

@@ -1,7 +1,6 @@
-// gcc: silent
-// gcc -fanalyzer: .*-Wanalyzer-double-free
-// clang: silent
-// clang --analyze: .*unix.Malloc
+// row: an old state
+// gcc -fanalyzer: -Wanalyzer-double-free
+// clang --analyze: unix.Malloc
 #include "tcp.h"
 void server(tcp_server_Ready *s)
 {

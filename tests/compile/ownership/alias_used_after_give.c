@@ -1,11 +1,10 @@
-// gcc: .*-Werror=use-after-free
-// gcc -O2 -Wall: .*-Werror=use-after-free
-// gcc -fanalyzer: .*-Wanalyzer-use-after-free
-// clang --analyze: .*unix.Malloc
+// row: an object is read: -Wuse-after-free
+// gcc -fanalyzer -DES_NO_STRICT: -Wanalyzer-use-after-free
+// clang --analyze: unix.Malloc
 #include "frame.h"
 int f(es_pid to)
 {
     frame *m = es_new(frame), *q = m;
     es_give(to, m);
-    return q->length;
+    return q->length; /* here */
 }

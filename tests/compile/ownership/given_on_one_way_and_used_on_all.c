@@ -1,7 +1,6 @@
-// gcc: silent
-// gcc -O2 -Wall: silent
-// gcc -fanalyzer: .*-Wanalyzer-use-after-free
-// clang --analyze: .*unix.Malloc
+// row: the same through a struct
+// gcc -fanalyzer: -Wanalyzer-use-after-free
+// clang --analyze: unix.Malloc
 #include "frame.h"
 int f(es_pid to, bool is_far)
 {

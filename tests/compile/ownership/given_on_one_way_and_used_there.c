@@ -1,7 +1,6 @@
-// gcc: silent
-// gcc -O2 -Wall: .*-Werror=use-after-free
-// gcc -fanalyzer: .*-Wanalyzer-use-after-free
-// clang --analyze: .*unix.Malloc
+// row: the same through an inner: -Wuse-after-free
+// gcc -fanalyzer: -Wanalyzer-use-after-free
+// clang --analyze: unix.Malloc
 #include "frame.h"
 int f(es_pid to, bool is_far)
 {
@@ -9,7 +8,7 @@ int f(es_pid to, bool is_far)
     if (is_far)
         es_give(to, m);
     if (is_far)
-        return m->length;
+        return m->length; /* here */
     es_free(m);
     return 0;
 }

@@ -1,7 +1,6 @@
-// gcc: silent
-// gcc -O2 -Wall: silent
-// gcc -fanalyzer: .*-Wanalyzer-malloc-leak
-// clang --analyze: .*unix.Malloc
+// row: an object or a state is forgotten
+// gcc -fanalyzer: -Wanalyzer-malloc-leak
+// clang --analyze: unix.Malloc
 #include "frame.h"
 void f(es_pid to, bool is_far)
 {

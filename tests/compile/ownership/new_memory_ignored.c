@@ -1,9 +1,8 @@
-// gcc: .*-Werror=unused-result
-// gcc -O2 -Wall: .*-Werror=unused-result
-// gcc -fanalyzer: .*-Werror=unused-result
-// clang --analyze: .*unix.Malloc
+// row: the result of `es_new()`: -Wunused-result
+// gcc -fanalyzer: -Wunused-result
+// clang --analyze: unix.Malloc
 #include "frame.h"
 void f(void)
 {
-    es_new(frame);
+    es_new(frame); /* here */
 }
