@@ -2,12 +2,12 @@
 """test_contract_page.py ENGSET LIBRARY PAGE - does the contract of the tutorial do what the page says?
 
 Writes the page's files, runs `engset contract`, and compiles and runs the program with gcc and clang. Then makes the page's mistakes: each
-compiler must refuse them, gcc with the words on the page.
+compiler must refuse them at their line, with the label or the option that the page shows.
 """
 import importlib.machinery
 import importlib.util
 import pathlib
-import re
+import os
 import shutil
 import subprocess
 import sys
@@ -37,7 +37,7 @@ def expect(holds: bool, what: str, seen: str) -> None:
 def build(compiler: str, text: str, folder: pathlib.Path) -> subprocess.CompletedProcess[str]:
     (folder / 'coffee.c').write_text(text)
     return subprocess.run([compiler, *FLAGS, '-O1', 'coffee.c', 'bar.c', '-o', 'coffee', str(LIBRARY), '-pthread', '-lm'], cwd=folder,
-                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, env={'LC_ALL': 'C', 'PATH': '/usr/bin:/bin'})
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, env={'LC_ALL': 'C', 'PATH': os.environ['PATH']})
 
 
 def replaced(text: str, old: str, new: str) -> str:
@@ -56,6 +56,7 @@ mistakes = {
     'ordered twice': replaced(program, '    bar_client_Asked_RECV(asked, m)\n',
                               '    asked = bar_client_Counter_send_Order(counter, "espresso");\n    bar_client_Asked_RECV(asked, m)\n'),
 }
+refused = {'Closed is not handled': 'bar_client_Asked_RECV(', 'paid at the counter': '(counter, 250)', 'ordered twice': '(counter, "espresso")'}
 with tempfile.TemporaryDirectory() as name:
     folder = pathlib.Path(name)
     (folder / 'bar.contract').write_text(contract)
@@ -63,15 +64,17 @@ with tempfile.TemporaryDirectory() as name:
     expect(done.returncode == 0, 'engset contract writes the files', done.stdout)
     for compiler in ('gcc', 'clang'):
         if not shutil.which(compiler):
+            print(f'left out: {compiler}, which is not installed')
             continue
         done = build(compiler, program, folder)
         expect(done.returncode == 0 and not done.stdout, f'{compiler} takes the program', done.stdout)
         ran = subprocess.run([folder / 'coffee'], stdout=subprocess.PIPE, text=True, timeout=60)
         expect(ran.stdout.strip() == outputs[0], f'what {compiler} makes prints what the page says', ran.stdout)
         for (what, text), error in zip(mistakes.items(), outputs[1:], strict=True):
-            done = build(compiler, text, folder)
-            says = re.sub('[‘’]', "'", done.stdout)
             if compiler == 'clang' and what == 'ordered twice':
-                continue  # the page's how-to says so: clang finds it with --analyze
-            expect(done.returncode != 0 and (compiler != 'gcc' or error in says), f'{compiler} refuses: {what}', done.stdout)
+                continue  # the page says so
+            done = build(compiler, text, folder)
+            line = text.count('\n', 0, text.index(refused[what])) + 1
+            expect(done.returncode != 0 and samples.says_the_same(f'coffee.c:{line}: {error}', done.stdout),
+                   f'{compiler} refuses: {what}', done.stdout)
 sys.exit(1 if failures else 0)
