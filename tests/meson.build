@@ -116,6 +116,7 @@ endif
 # It compares answers, which a sanitizer does not change.
 if not get_option('tests').disabled() and get_option('b_sanitize') == 'none'
   subdir('oracle')
+  subdir('cxx')
 endif
 if thread_test_programs.length() > 0
   alias_target('thread_tests', thread_test_programs)

@@ -5,6 +5,7 @@
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
+#include "backtrace/demangle.h"
 #include "backtrace/elf.h"
 #include "backtrace/line.h"
 #include "backtrace/module.h"
@@ -137,6 +138,8 @@ static void symbol_find_function(const struct file *file, uint64_t address, stru
     size_t length = strnlen(name, sizeof out->function - 1);
     memcpy(out->function, name, length);
     out->function[length] = '\0';
+    if (strncmp(name, "_Z", 2) == 0)
+        esi_demangle(name, out->function, sizeof out->function);
     name_main(out->function);
     out->offset = address - entry->address;
     out->is_global = entry->is_global;

@@ -14,7 +14,7 @@
 #define ESI_SYMBOL_MAIN "ES_MAIN"
 
 struct esi_symbol {
-    char function[96]; /* "" when unknown */
+    char function[96]; /* "" when unknown; a name of C++ is demangled */
     uint64_t offset;   /* from the function's start, or from the module's base when the function is unknown */
     bool is_global;    /* the function is visible outside its module */
     char module[48];   /* "" when `pc` is in no module */

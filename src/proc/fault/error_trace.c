@@ -41,6 +41,18 @@ void esi_error_trace_free(struct esi_process *p)
 
 enum whose { USERS, RUNTIMES, PUBLIC };
 
+/* Between `throw` and the terminate handler lie functions of the C++ runtime, which may be linked statically. */
+static bool is_of_cxx_runtime(const struct esi_symbol *symbol)
+{
+    static const char *const starts[] = {"__cxa_",        "__cxxabiv1::",           "__gxx_personality",
+                                         "_Unwind_",      "__clang_call_terminate", "std::terminate(",
+                                         "std::__throw_", "std::rethrow_exception("};
+    for (size_t i = 0; i < sizeof starts / sizeof *starts; i++)
+        if (strncmp(symbol->function, starts[i], strlen(starts[i])) == 0)
+            return true;
+    return strncmp(symbol->module, "libstdc++.", 10) == 0 || strncmp(symbol->module, "libgcc_s.", 9) == 0;
+}
+
 static enum whose whose(uintptr_t frame)
 {
     struct esi_symbol symbol;
@@ -49,6 +61,8 @@ static enum whose whose(uintptr_t frame)
     if (esi_module_kind_of(frame - 1) == ESI_MODULE_RUNTIME)
         return PUBLIC;
     esi_symbol_find(frame - 1, false, &symbol);
+    if (is_of_cxx_runtime(&symbol))
+        return PUBLIC;
     if (strncmp(symbol.function, "es_", 3) != 0 && strncmp(symbol.function, "esi_", 4) != 0)
         return USERS;
     /* esi_rx_next() may have jumped to a static function, which then has its frame. */

@@ -34,6 +34,7 @@
 #include "proc/fault/module_kind.h"
 #include "proc/fault/report.h"
 #include "proc/fault/error_trace.h"
+#include "proc/fault/uncaught.h"
 #include "proc/fault/wrong_free.h"
 #include "proc/process/memory.h"
 #include "proc/schedule/schedule.h"
@@ -422,6 +423,7 @@ void esi_fault_landed(struct esi_worker *w, struct esi_process *p)
     esi_assert(fault != NULL);
     esi_assert(atomic_load_explicit(&w->in_runtime, memory_order_relaxed));
     esi_fiber_was_left(&p->fiber);
+    esi_cxx_discard();
     if (fault->signo == 0) {
         landed_from_kill(p);
         return;
@@ -576,6 +578,7 @@ es_err esi_fault_start(void)
     esi_wrong_free_start();
     esi_fortify_start();
     esi_dump_start();
+    esi_cxx_set_terminate_hook(esi_uncaught_end);
     esi_panic_hook = on_panic;
     esi_fiber_on_abandon = esi_panic_on_abandon;
     esi_thread_on_loss = on_loss;

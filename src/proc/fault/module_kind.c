@@ -17,6 +17,7 @@
 #include "base/log.h"
 #include "base/uninterrupted.h"
 #include "platform/sanitize.h"
+#include "proc/fault/cxx_runtime.h"
 
 enum { MARKS_MAX = 256, PROMISES_MAX = 32 };
 
@@ -35,6 +36,10 @@ static int mark_count;
 static char promises[PROMISES_MAX][64];
 static int promise_count;
 static bool is_started;
+
+/* The table has had this module. relaxed: the thread that has built the table reads it. */
+#define LIBSTDCXX "libstdc++.so.6"
+static _Atomic bool has_libstdcxx;
 
 struct span {
     uintptr_t low, high;
@@ -124,6 +129,8 @@ static void module_kind_describe(struct esi_module *module)
     module->is_lasting |= esi_module_is_ours(kind) || kind == ESI_MODULE_LIBC;
     if (kind == ESI_MODULE_FOREIGN || kind == ESI_MODULE_CONTAINED)
         note_foreign(module);
+    if (strcmp(module->name, LIBSTDCXX) == 0)
+        atomic_store_explicit(&has_libstdcxx, true, memory_order_relaxed);
 }
 
 static bool module_kind_build(void)
@@ -176,11 +183,18 @@ static void warn_of_sanitizer(void)
 
 /* ---- the mark ---- */
 
-static uintptr_t base_of(uintptr_t address)
+/* Finds the C++ runtime of modules that have no mark. The lock is not held. */
+static void find_libstdcxx(void)
+{
+    esi_cxx_find(atomic_load_explicit(&has_libstdcxx, memory_order_relaxed) ? LIBSTDCXX : NULL);
+}
+
+/* NULL in a static program. */
+static const struct link_map *map_of(const void *address)
 {
     struct link_map *map = NULL;
     Dl_info info;
-    return dladdr1((void *)address, &info, (void **)&map, RTLD_DL_LINKMAP) && map ? map->l_addr : 0;
+    return dladdr1(address, &info, (void **)&map, RTLD_DL_LINKMAP) ? map : NULL;
 }
 
 /* Stores a mark. A module has one entry, even if several of its object files call this. True: the entry is
@@ -205,16 +219,20 @@ static bool note_mark(uintptr_t address, uintptr_t base, unsigned flags)
 
 void esi_module_mark(const void *address, unsigned flags)
 {
-    uintptr_t base = base_of((uintptr_t)address);
+    const struct link_map *map = map_of(address);
     uint32_t before = esi_uninterrupted_lock(&lock);
-    if (note_mark((uintptr_t)address, base, flags) && is_started && module_kind_build())
+    bool is_new = note_mark((uintptr_t)address, map ? map->l_addr : 0, flags);
+    if (is_new && is_started && module_kind_build())
         warn_of_missing_flags();
     esi_uninterrupted_unlock(&lock, before);
+    if (is_new)
+        esi_cxx_find(map ? map->l_name : NULL);
 }
 
 void esi_module_unmark(const void *address)
 {
-    uintptr_t base = base_of((uintptr_t)address);
+    const struct link_map *map = map_of(address);
+    uintptr_t base = map ? map->l_addr : 0;
     uint32_t before = esi_uninterrupted_lock(&lock);
     for (int i = 0; i < mark_count; i++) {
         if (marks[i].base == base) {
@@ -241,6 +259,7 @@ es_err esi_module_kinds_start(void)
         err = ES_EINVAL;
     }
     esi_uninterrupted_unlock(&lock, before);
+    find_libstdcxx();
     return err;
 }
 
@@ -290,6 +309,7 @@ es_err es_contain(const char *soname)
         err = ES_ENOMEM;
     }
     esi_uninterrupted_unlock(&lock, before);
+    find_libstdcxx();
     return err;
 }
 

@@ -427,6 +427,8 @@ static const char *report_hint_for(es_term reason)
         return "an argument that makes no sense: see the function in the manual";
     if (es_is(head, es_am_badmatch))
         return "es_ask() got an answer that its pattern does not match: a type that differs, or a missing &?";
+    if (es_is(head, es_am_nocatch))
+        return "a C++ exception was not caught, or left a noexcept function: catch it before it reaches C";
     if (es_is(head, es_am_double_free))
         return "the memory was given back twice";
     if (es_is(head, es_am_use_after_give))

@@ -28,6 +28,7 @@
 #include "proc/process/counted.h"
 #include "proc/process/memory.h"
 #include "proc/node/node.h"
+#include "proc/fault/cxx_runtime.h"
 #include "proc/fault/panic.h"
 #include "proc/fault/report.h"
 #include "proc/fault/error_trace.h"
@@ -52,6 +53,7 @@ ES_NORETURN void esi_end_now(struct esi_process *self)
         esi_switch_out(self, ESI_REQUEST_YIELD);
     if (__builtin_expect(esi_modules_change(), 0))
         esi_fault_check_end(self);
+    esi_cxx_discard();
     if (self->is_ending) { /* in a destructor: the end goes on with the next one */
         end_end(self);
         esi_leave_for_good(self, ESI_REQUEST_ENDED);

@@ -13,6 +13,7 @@
 #include "platform/clock.h"
 #include "platform/poller.h"
 #include "platform/thread.h"
+#include "proc/fault/cxx_runtime.h"
 #include "proc/fault/fault.h"
 #include "proc/node/node.h"
 #include "proc/node/outside.h"
@@ -165,7 +166,10 @@ int64_t es_loop_step(int64_t budget_ns)
     int errno_before = *loop.worker->errno_address;
     uint64_t now = esi_clock_now_ns();
     uint64_t until = budget_ns == ES_INFINITY ? ESI_NO_DEADLINE : now + (uint64_t)budget_ns;
+    struct esi_cxx_state exceptions; /* the program's loop may run in a catch block */
+    esi_cxx_take(&exceptions);
     uint64_t deadline = loop_step(loop.worker, until);
+    esi_cxx_put(&exceptions);
     *loop.worker->errno_address = errno_before;
     if (deadline == ESI_NO_DEADLINE)
         return ES_INFINITY;

@@ -4,6 +4,7 @@
  * the process in the next slot is ready, the thread switches directly to that one's stack. The process that
  * arrives there then does what the one that left asked for (esi_arrived). */
 #include "platform/clock.h"
+#include "proc/fault/cxx_runtime.h"
 #include "proc/process/end.h"
 #include "proc/schedule/enter.h"
 #include "proc/schedule/foreign.h"
@@ -45,7 +46,8 @@ static inline __attribute__((always_inline)) struct esi_fiber *wait_leave_for(st
     return &q->fiber;
 }
 
-__attribute__((noinline)) void esi_switch_out(struct esi_process *self, enum esi_request request)
+static inline __attribute__((always_inline)) void wait_switch_out(struct esi_process *self,
+                                                                  enum esi_request request)
 {
     struct esi_worker *w = esi_worker_now();
     self->request = (uint8_t)request;
@@ -53,6 +55,24 @@ __attribute__((noinline)) void esi_switch_out(struct esi_process *self, enum esi
     esi_slice_end(w, self);
     esi_fiber_switch(&self->fiber, &w->fiber);
     esi_wait_end(self);
+}
+
+/* The process keeps its C++ exceptions on its own stack while it does not run. */
+static __attribute__((noinline)) void wait_switch_out_with_exceptions(struct esi_process *self,
+                                                                      enum esi_request request)
+{
+    struct esi_cxx_state exceptions;
+    esi_cxx_take(&exceptions);
+    wait_switch_out(self, request);
+    esi_cxx_put(&exceptions);
+}
+
+__attribute__((noinline)) void esi_switch_out(struct esi_process *self, enum esi_request request)
+{
+    if (esi_cxx_is_used() && esi_cxx_has_exceptions())
+        wait_switch_out_with_exceptions(self, request);
+    else
+        wait_switch_out(self, request);
 }
 
 void **esi_leave_at_top(struct esi_process *self, enum esi_request request)
@@ -64,6 +84,7 @@ void **esi_leave_at_top(struct esi_process *self, enum esi_request request)
 
 ES_NORETURN void esi_leave_for_good(struct esi_process *self, enum esi_request request)
 {
+    esi_cxx_discard();
     struct esi_worker *w = esi_worker_now();
     self->request = (uint8_t)request;
     struct esi_fiber *to = wait_leave_for(w, self);
@@ -109,6 +130,10 @@ struct esi_fiber *esi_wait_begin(struct esi_process *self, uint64_t deadline_ns)
     }
     if (deadline_ns != ESI_NO_DEADLINE)
         set_alarm(self, deadline_ns);
+    if (esi_cxx_is_used() && esi_cxx_has_exceptions()) {
+        wait_switch_out_with_exceptions(self, ESI_REQUEST_PARK);
+        return NULL;
+    }
     struct esi_worker *w = esi_worker_now();
     self->request = ESI_REQUEST_PARK;
     self->errno_value = *w->errno_address;

@@ -1,0 +1,53 @@
+/* backtrace/demangle.c - calls the demangler on a stack of its own.
+ *
+ * It uses about a hundred bytes of stack for each character of a symbol, and more for nested templates. The
+ * caller may be a process with 16 KiB. */
+#include "backtrace/demangle.h"
+
+#include <stdatomic.h>
+#include <stdlib.h>
+#include <string.h>
+#include "platform/context.h"
+#include "platform/stack.h"
+
+enum { SYMBOL_BYTES_MAX = 1024, STACK_BYTES = 1 << 20 };
+
+static _Atomic(esi_demangler *) the_demangler; /* relaxed: it points to code */
+
+struct job {
+    esi_demangler *demangler;
+    const char *symbol;
+    char *name; /* of malloc(); NULL: none */
+    void *caller_sp;
+};
+
+void esi_demangler_set(esi_demangler *demangler)
+{
+    atomic_store_explicit(&the_demangler, demangler, memory_order_relaxed);
+}
+
+static void **demangle_main(void *argument)
+{
+    struct job *job = argument;
+    int status;
+    job->name = job->demangler(job->symbol, NULL, NULL, &status);
+    return &job->caller_sp;
+}
+
+void esi_demangle(const char *symbol, char *name, size_t size)
+{
+    struct job job = {.demangler = atomic_load_explicit(&the_demangler, memory_order_relaxed),
+                      .symbol = symbol};
+    struct esi_stack *stack;
+    if (job.demangler && strlen(symbol) <= SYMBOL_BYTES_MAX &&
+        esi_stack_open(NULL, STACK_BYTES, &stack) == ES_OK) {
+        /* No fiber: all calls on that stack return, in this thread, so the sanitizers' records stay right. */
+        esi_context_switch(&job.caller_sp, esi_context_make(stack->low, stack->high, demangle_main, &job));
+        esi_stack_close(NULL, &stack);
+    }
+    const char *text = job.name ? job.name : symbol;
+    size_t length = strnlen(text, size - 1);
+    memcpy(name, text, length);
+    name[length] = '\0';
+    free(job.name);
+}

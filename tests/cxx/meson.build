@@ -1,0 +1,4 @@
+# C++ behind extern "C". The script links with -static and loads modules, so not with a sanitizer.
+test('cxx/linking', import('python').find_installation(),
+  args: [files('test_linking.py'), meson.project_source_root(), libengset.get_shared_lib(), libengset.get_static_lib(), cc.get_id(), consumer_cflags],
+  suite: ['cxx', 'all'], env: test_env, timeout: 600)
