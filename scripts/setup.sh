@@ -20,6 +20,7 @@ build|libssl-dev|file /usr/include/openssl/ssl.h|optional|encrypted streams: lib
 test|openssl|cmd openssl|optional|the other side in the tests of encrypted streams
 test|libcmocka-dev|file /usr/include/cmocka.h|required|the test framework
 test|netbase|file /etc/services|required|the names of services, which a test looks up
+test|iproute2|cmd ip|optional|makes the networks in which the tests of clusters run
 test|libosip2-dev|file /usr/include/osip2/osip.h|optional|parses SIP in the telephone exchange example
 test|libuv1-dev|file /usr/include/uv.h|optional|an event loop that drives a node in an example
 test|sip-tester|cmd sipp|optional|plays the telephones of the exchange example

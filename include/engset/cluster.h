@@ -50,12 +50,18 @@ typedef struct es_join_options {
      * address. Other nodes still call the host in the name. Source: the kernel parameter
      * inet_dist_use_interface. */
     const char *listen_address;
+    /* For a program that soon ends, such as a command: this node starts no epmd, and is not the port mapper
+     * of its host. While none runs there, it can call other nodes, and they cannot call it. */
+    bool never_mapper;
 } es_join_options;
 
 /* Makes this node a member of a cluster, under the name "name@host", and waits until it can be reached.
- * `options` may be NULL. The node listens at each address of `host` that this machine has, at most 16; without
- * TLS and .insecure_cleartext only at the loopback addresses among them. If no port mapper (epmd) runs on this
- * machine, the node is one itself, unless .peer_port is set.
+ * `options` may be NULL. The node listens at each address of `host` that this machine has, at most 16;
+ * without TLS and .insecure_cleartext only at the loopback addresses among them.
+ *
+ * If no port mapper runs on this machine, a node that other hosts reach starts the program epmd, which
+ * outlives it, as `erl` does. A loopback node is the port mapper itself. So is any other node if PATH has no
+ * epmd, or ES_START_EPMD is 0 in the environment. With .peer_port or .never_mapper the node does neither.
  *
  * If ENGSET_NODE is set in the environment, the program joins by itself when the node starts, and this call
  * only waits for that. ENGSET_NODE is the name, or `stdin`: then the first line of the standard input is

@@ -1,11 +1,14 @@
 /* address.c - Internet addresses, and who connects to one. */
 #include "dist/address.h"
 
+#include <engset/libc.h>
 #include <engset/process.h>
 #include <engset/resolve.h>
 #include <netinet/in.h>
 #include <stdio.h>
 #include <string.h>
+#include "platform/os.h"
+#include "proc/schedule/schedule.h"
 
 enum { PAUSE_MS = 100 };
 
@@ -93,6 +96,27 @@ bool esi_address_is_loopback(const es_address *address)
 {
     return v4_of(address) >> 24 == IN_LOOPBACKNET ||
            (address->storage.ss_family == AF_INET6 && IN6_IS_ADDR_LOOPBACK(&v6(address)->sin6_addr));
+}
+
+bool esi_address_is_any(const es_address *address)
+{
+    return address->storage.ss_family == AF_INET6 ? IN6_IS_ADDR_UNSPECIFIED(&v6(address)->sin6_addr)
+                                                  : v4_of(address) == INADDR_ANY;
+}
+
+int esi_address_probe(const es_address *address)
+{
+    const struct esi_process *self = esi_enter();
+    const int fd = esi_os_socket(address->storage.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    const bool is_bound = fd >= 0 &&
+                          esi_os_setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int)) == 0 &&
+                          esi_os_bind(fd, (const struct sockaddr *)&address->storage, address->length) == 0;
+    const int code = is_bound ? 0 : *es_errno();
+    if (fd >= 0)
+        esi_os_close(fd);
+    if (self)
+        esi_leave();
+    return code;
 }
 
 bool esi_address_is_same_host(const es_address *a, const es_address *b)

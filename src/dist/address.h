@@ -34,6 +34,13 @@ int64_t esi_accept(int listener, es_address *peer);
 /* Is it an address by which a machine reaches only itself? */
 bool esi_address_is_loopback(const es_address *address);
 
+/* Is it 0.0.0.0 or ::, which stand for all addresses? */
+bool esi_address_is_any(const es_address *address);
+
+/* Binds a socket to the address, and closes it. Returns 0, or errno: EADDRINUSE if a program listens there,
+ * EADDRNOTAVAIL if this machine does not have the address. */
+int esi_address_probe(const es_address *address);
+
 /* Do both have the same address, whatever their ports? */
 bool esi_address_is_same_host(const es_address *a, const es_address *b);
 

@@ -1,9 +1,11 @@
 /* epmd.c - asks Erlang's port mapper. */
 #include "dist/epmd.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include "dist/address.h"
 #include "dist/epmd_bytes.h"
+#include "platform/platform.h"
 
 enum { PORT_MAPPER = 4369 };
 
@@ -15,6 +17,17 @@ uint16_t esi_epmd_port(void)
     char *end;
     long port = text ? strtol(text, &end, 10) : PORT_MAPPER;
     return port > 0 && port < 65536 && (!text || !*end) ? (uint16_t)port : 0;
+}
+
+es_address esi_epmd_local(void)
+{
+    es_address address;
+    (void)esi_address_from_digits("127.0.0.1", &address);
+    const int code = esi_platform_is_sim() ? 0 : esi_address_probe(&address);
+    if (code == EADDRNOTAVAIL || code == EAFNOSUPPORT)
+        (void)esi_address_from_digits("::1", &address);
+    esi_address_set_port(&address, esi_epmd_port());
+    return address;
 }
 
 /* Sends a request, and reads the first `size` bytes of the answer. */
@@ -29,10 +42,7 @@ int64_t esi_epmd_register(const char *name, uint16_t port, bool is_hidden, uint3
                           int64_t deadline_ns)
 {
     uint8_t request[ESI_EPMD_ASKED_MOST], answer[6] = {0};
-    es_address mapper;
-    if (es_address_parse("127.0.0.1:0", &mapper) != ES_OK)
-        return ES_EINVAL;
-    esi_address_set_port(&mapper, esi_epmd_port());
+    const es_address mapper = esi_epmd_local();
     int64_t fd = es_connect(&mapper, deadline_ns);
     if (fd < 0)
         return fd;
@@ -44,6 +54,8 @@ int64_t esi_epmd_register(const char *name, uint16_t port, bool is_hidden, uint3
     es_close((int)fd);
     if (error == ES_ETAKEN)
         return es_fail(ES_ETAKEN, "another node of this host has the name %s", name);
+    if (got == 0)
+        return es_fail(ES_ECLOSED, "the port mapper has closed the connection without an answer");
     return got < 0 ? got : es_fail(ES_EPROTO, "%s", no_mapper);
 }
 

@@ -9,9 +9,13 @@
 /* The port of port mappers: ERL_EPMD_PORT in the environment, or 4369; 0: that is no port. */
 uint16_t esi_epmd_port(void);
 
+/* Where the nodes of this host register: that port at 127.0.0.1, or at ::1 if the host has no IPv4. */
+es_address esi_epmd_local(void);
+
 /* Registers this node, by its name without the host, and returns the connection that keeps it registered.
  * Writes the number of this life of the node to `*creation`.
- *   ES_ETAKEN  another node has the name
+ *   ES_ETAKEN   another node has the name
+ *   ES_ECLOSED  the port mapper has ended before it answered
  *   and the errors of es_connect() */
 int64_t esi_epmd_register(const char *name, uint16_t port, bool is_hidden, uint32_t *creation,
                           int64_t deadline_ns);

@@ -2,6 +2,8 @@
  * connection lasts. */
 #include "dist/mapper.h"
 
+#include <engset/libc.h>
+#include <engset/link.h>
 #include <engset/match.h>
 #include <engset/memory.h>
 #include <engset/node.h>
@@ -10,6 +12,7 @@
 #include <engset/receive.h>
 #include <engset/send.h>
 #include <engset/spawn.h>
+#include <errno.h>
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
@@ -18,8 +21,10 @@
 #include "dist/address.h"
 #include "dist/epmd.h"
 #include "dist/epmd_bytes.h"
+#include "dist/mapper_addresses.h"
+#include "dist/self.h"
 
-enum { REQUEST_MS = 60000 /* as epmd */, NS_PER_MS = 1000000 };
+enum { REQUEST_MS = 60000 /* as epmd */, PAUSE_MIN_MS = 5, PAUSE_MAX_MS = 2000, NS_PER_MS = 1000000 };
 
 /* A registered node. It belongs to its connection's process. */
 struct entry {
@@ -76,6 +81,18 @@ static void leave_and_free(void *entry)
 
 /* ---- requests ---- */
 
+static int64_t request_deadline(void)
+{
+    return es_now_ns() + REQUEST_MS * (int64_t)NS_PER_MS;
+}
+
+static void wait_for_close(int fd)
+{
+    uint8_t rest[64];
+    while (es_read(fd, rest, sizeof rest, ES_INFINITY) > 0) {
+    }
+}
+
 /* Enters a node for the calling process, until that ends. Returns its creation; 0: the name is taken, or
  * there is no memory. */
 static uint32_t enter_for_caller(const struct esi_epmd_node *node)
@@ -94,19 +111,29 @@ static uint32_t enter_for_caller(const struct esi_epmd_node *node)
     return creation;
 }
 
-/* Registers the node until its connection ends. */
+/* Registers the node until its connection ends. An Erlang node does not serve its own addresses, and does not
+ * tell them: a port mapper for the network finds them by the node's port. */
 static void register_node(int fd, const struct esi_epmd_node *node)
 {
-    uint8_t answer[ESI_EPMD_REGISTERED_MOST], rest[64];
+    uint8_t answer[ESI_EPMD_REGISTERED_MOST];
+    struct esi_addresses addresses = {0};
+    struct esi_mapper_listeners listeners;
     uint32_t creation = enter_for_caller(node);
     size_t length = esi_epmd_put_registered(node, creation, answer);
-    if (es_write(fd, answer, length, es_now_ns() + REQUEST_MS * (int64_t)NS_PER_MS) == (int64_t)length)
-        while (es_read(fd, rest, sizeof rest, ES_INFINITY) > 0) {
-        }
+    if (creation && esi_self()->is_wide)
+        esi_mapper_addresses_of((uint16_t)(node->about[0] << 8 | node->about[1]), &addresses);
+    esi_mapper_listeners_start(&addresses, false, &listeners);
+    if (es_write(fd, answer, length, request_deadline()) == (int64_t)length)
+        wait_for_close(fd);
+    esi_mapper_listeners_stop(&listeners);
 }
 
 static size_t describe(const struct esi_epmd_node *wanted, uint8_t *out)
 {
+    static const struct esi_epmd_node mark = {.about = {0, 1}}; /* at port 1 */
+    if (wanted->name_length == strlen(ESI_MAPPER_MARK) &&
+        memcmp(wanted->name, ESI_MAPPER_MARK, wanted->name_length) == 0)
+        return esi_epmd_put_found(&mark, out);
     uint32_t before = esi_uninterrupted_lock(&lock);
     const struct entry *entry = entry_of(wanted);
     size_t size = esi_epmd_put_found(entry ? &entry->node : NULL, out);
@@ -140,36 +167,129 @@ static void answer_request(int fd, const uint8_t *request, size_t size, bool is_
     else if (wish == ESI_EPMD_LIST)
         length = list_names(answer, sizeof answer);
     if (length) /* a node that has gone needs no answer */
-        (void)es_write(fd, answer, length, es_now_ns() + REQUEST_MS * (int64_t)NS_PER_MS);
+        (void)es_write(fd, answer, length, request_deadline());
+}
+
+/* Passes a question to the node that keeps the names, and its answer back. `request` begins with its length.
+ * Other requests are dropped: that node would take them for local ones. */
+static void forward_request(int fd, const uint8_t *request, size_t size)
+{
+    uint8_t answer[1024];
+    struct esi_epmd_node node;
+    const enum esi_epmd_wish kind = esi_epmd_take_request(request + 2, size - 2, &node);
+    if (kind != ESI_EPMD_FIND && kind != ESI_EPMD_LIST)
+        return;
+    const es_address local = esi_epmd_local();
+    const int64_t deadline_ns = request_deadline(), mapper = es_connect(&local, deadline_ns);
+    int64_t got = mapper < 0 ? mapper : es_write((int)mapper, request, size, deadline_ns);
+    while (got > 0 && (got = es_read((int)mapper, answer, sizeof answer, deadline_ns)) > 0)
+        got = es_write(fd, answer, (size_t)got, deadline_ns);
 }
 
 /* ---- connections ---- */
 
-/* `about` is {Fd, IsLocal}. */
+/* `about` is {Fd, IsLocal, IsProxy}. */
 static void connection_main(es_term about)
 {
     int fd = 0;
-    bool is_local = false;
-    uint8_t head[2], request[ESI_EPMD_REQUEST_MOST];
-    int64_t deadline_ns = es_now_ns() + REQUEST_MS * (int64_t)NS_PER_MS;
-    if (!es_match(about, ES_TUPLE(&fd, &is_local)) || es_read_exactly(fd, head, 2, deadline_ns) != 2)
+    bool is_local = false, is_proxy = false;
+    uint8_t request[2 + ESI_EPMD_REQUEST_MOST];
+    const int64_t deadline_ns = request_deadline();
+    if (!es_match(about, ES_TUPLE(&fd, &is_local, &is_proxy)) ||
+        es_read_exactly(fd, request, 2, deadline_ns) != 2)
         return;
-    size_t size = (size_t)head[0] << 8 | head[1];
-    if (size > 0 && size <= sizeof request &&
-        es_read_exactly(fd, request, size, deadline_ns) == (int64_t)size)
-        answer_request(fd, request, size, is_local);
+    const size_t size = (size_t)request[0] << 8 | request[1];
+    if (size == 0 || size > ESI_EPMD_REQUEST_MOST ||
+        es_read_exactly(fd, request + 2, size, deadline_ns) != (int64_t)size)
+        return;
+    if (is_proxy)
+        forward_request(fd, request, 2 + size);
+    else
+        answer_request(fd, request + 2, size, is_local);
+}
+
+/* The processes of the connections are linked, so that other nodes notice when this node leaves the
+ * cluster. */
+static void mapper_accept(int listener, bool is_proxy)
+{
+    es_address peer, local;
+    for (int64_t accepted; (accepted = esi_accept(listener, &peer)) >= 0;) {
+        bool is_local = esi_address_is_loopback(&peer) || (es_local_address((int)accepted, &local) == ES_OK &&
+                                                           esi_address_is_same_host(&peer, &local));
+        es_pid pid = es_spawn_link(connection_main, ES_TUPLE(accepted, is_local, is_proxy));
+        if (es_pid_is_none(pid) || es_fd_give((int)accepted, pid) != ES_OK)
+            es_close((int)accepted);
+    }
 }
 
 void esi_mapper_main(es_term listener)
 {
     int64_t fd = 0;
-    es_address peer, local;
     es_get_int64(listener, &fd);
-    for (int64_t accepted; (accepted = esi_accept((int)fd, &peer)) >= 0;) {
-        bool is_local = esi_address_is_loopback(&peer) || (es_local_address((int)accepted, &local) == ES_OK &&
-                                                           esi_address_is_same_host(&peer, &local));
-        es_pid pid = es_spawn(connection_main, ES_TUPLE(accepted, is_local));
-        if (es_pid_is_none(pid) || es_fd_give((int)accepted, pid) != ES_OK)
-            es_close((int)accepted);
+    mapper_accept((int)fd, false);
+}
+
+/* ---- more addresses ---- */
+
+/* Returns a listener at the address. While another program listens there, a silent connection to it shows
+ * when it ends. The pauses grow while that does not work. */
+static int listener_await(const es_address *address)
+{
+    int64_t fd;
+    for (int64_t pause_ms = PAUSE_MIN_MS; (fd = es_listen(address, NULL)) < 0;) {
+        const int64_t from_ns = es_now_ns();
+        const bool is_in_use = fd == ES_EOS && *es_errno() == EADDRINUSE;
+        if (is_in_use && (fd = es_connect(address, request_deadline())) >= 0) {
+            wait_for_close((int)fd);
+            es_close((int)fd);
+        }
+        if (es_now_ns() - from_ns > pause_ms * NS_PER_MS)
+            pause_ms = PAUSE_MIN_MS;
+        es_sleep(pause_ms);
+        pause_ms = pause_ms < PAUSE_MAX_MS / 2 ? 2 * pause_ms : PAUSE_MAX_MS;
+    }
+    return (int)fd;
+}
+
+/* `about` is {Address, Fd, IsProxy}. Fd < 0: there is no listener yet. */
+static void listener_main(es_term about)
+{
+    es_address address;
+    es_bin bytes;
+    int fd = -1;
+    bool is_proxy = false;
+    if (!es_match(about, ES_TUPLE(&bytes, &fd, &is_proxy)))
+        return;
+    memcpy(&address, bytes.data, sizeof address);
+    mapper_accept(fd >= 0 ? fd : listener_await(&address), is_proxy);
+}
+
+void esi_mapper_listeners_start(const struct esi_addresses *addresses, bool is_proxy,
+                                struct esi_mapper_listeners *out)
+{
+    out->count = 0;
+    for (int i = 0; i < addresses->count; i++) {
+        const es_address *address = &addresses->all[i];
+        const int64_t fd = es_listen(address, NULL);
+        if (fd == ES_EOS && (*es_errno() == EADDRNOTAVAIL || *es_errno() == EAFNOSUPPORT))
+            continue;
+        const es_pid pid =
+            es_spawn_link(listener_main, ES_TUPLE(es_bytes(address, sizeof *address), fd, is_proxy));
+        if (es_pid_is_none(pid) || (fd >= 0 && es_fd_give((int)fd, pid) != ES_OK))
+            es_exit(es_am_system_limit);
+        out->pids[out->count++] = pid;
+    }
+}
+
+void esi_mapper_listeners_stop(struct esi_mapper_listeners *listeners)
+{
+    while (listeners->count > 0) {
+        const es_pid pid = listeners->pids[--listeners->count];
+        const es_ref ref = es_monitor(pid);
+        es_unlink(pid);
+        es_send_exit(pid, es_am_kill);
+        es_receive
+            es_case(ES_TUPLE(es_am_DOWN, ref, ES_ANY, ES_ANY, ES_ANY)) {
+            }
     }
 }

@@ -291,7 +291,7 @@ static es_err join_as(es_term wish)
     esi_self_renew();
     if (!es_match(wish, ES_TUPLE(&text, &port, &esi_self()->tick_ms, &esi_self()->allows_cleartext,
                                  &esi_self()->is_hidden, &esi_self()->busy_bytes, &esi_self()->only_messages,
-                                 &encrypt, &esi_self()->peer_port, &address)))
+                                 &encrypt, &esi_self()->peer_port, &address, &esi_self()->never_mapper)))
         return ES_EINVAL;
     memcpy(name, text.data, text.size);
     memcpy(listen_address, address.data, address.size);
@@ -400,10 +400,10 @@ es_err esi_join_encrypted(const char *name, const es_join_options *options, esi_
         return es_last_error() == ES_ETAKEN ? es_fail(ES_EEXIST, "join: this node has joined already")
                                             : es_last_error();
     int64_t ticktime_ms = o->ticktime_ms ? o->ticktime_ms : ESI_TICK_MS;
-    es_literal wish =
-        ES_TUPLE(name, o->port, ticktime_ms, o->insecure_cleartext, o->hidden,
-                 o->busy_bytes ? o->busy_bytes : ESI_BUSY_BYTES, o->messages_only,
-                 (uint64_t)(uintptr_t)encrypt, o->peer_port, o->listen_address ? o->listen_address : "");
+    es_literal wish = ES_TUPLE(name, o->port, ticktime_ms, o->insecure_cleartext, o->hidden,
+                               o->busy_bytes ? o->busy_bytes : ESI_BUSY_BYTES, o->messages_only,
+                               (uint64_t)(uintptr_t)encrypt, o->peer_port,
+                               o->listen_address ? o->listen_address : "", o->never_mapper);
     error = es_try_call(kernel, ES_TUPLE(join, wish), ES_INFINITY, &answer);
     if (error == ES_ECLOSED && es_match(answer, ES_TUPLE(es_am_shutdown, &error, &why)))
         es_fail((es_err)error, "join: %s: %.*s", name, (int)why.size, (const char *)why.data);

@@ -2,20 +2,20 @@
 #include "dist/registrar.h"
 
 #include <engset/libc.h>
-#include <engset/link.h>
 #include <engset/logger.h>
 #include <engset/match.h>
 #include <engset/memory.h>
 #include <engset/port.h>
 #include <engset/process.h>
-#include <engset/receive.h>
 #include <engset/send.h>
 #include <engset/spawn.h>
 #include <errno.h>
 #include <string.h>
 #include "dist/address.h"
 #include "dist/epmd.h"
+#include "dist/epmd_start.h"
 #include "dist/mapper.h"
+#include "dist/mapper_addresses.h"
 #include "dist/self.h"
 
 ES_ATOMS(registered, not_registered);
@@ -28,73 +28,97 @@ enum {
     NS_PER_MS = 1000000
 };
 
-static es_pid mapper; /* ES_NO_PID: it runs elsewhere */
+static int64_t register_deadline(void)
+{
+    return es_now_ns() + REGISTER_MS * (int64_t)NS_PER_MS;
+}
+
+/* The port mapper in this node; count 0: it runs elsewhere. */
+static struct esi_mapper_listeners mapper, mapper_loopback;
+/* For this node's addresses, while it is registered at a port mapper in a node. */
+static struct esi_mapper_listeners own_addresses;
+
+/* The connection to the port mapper; -1: none. */
+static _Atomic(int) registration = -1;
+static _Atomic(bool) is_ending;
 
 /* Starts a port mapper in this node. False: another one has taken the port. */
 static bool start_mapper(void)
 {
-    es_address address;
-    const char *any = esi_self()->is_wide ? "[::]:0" : "127.0.0.1:0";
-    if (es_address_parse(any, &address) != ES_OK)
-        return false;
-    esi_address_set_port(&address, esi_epmd_port());
-    int64_t fd = es_listen(&address, NULL);
+    const es_address first = esi_mapper_first_address();
+    struct esi_addresses loopback = {0};
+    int64_t fd = es_listen(&first, NULL);
     if (fd < 0)
         return false;
-    mapper = es_spawn_link(esi_mapper_main, fd);
-    if (!es_pid_is_none(mapper) && es_fd_give((int)fd, mapper) == ES_OK) {
-        es_log(ES_LOG_INFO, "no port mapper runs at port %d: this node is the port mapper of its host",
-               esi_epmd_port());
-        return true;
+    const es_pid pid = es_spawn_link(esi_mapper_main, fd);
+    if (es_pid_is_none(pid) || es_fd_give((int)fd, pid) != ES_OK) {
+        es_close((int)fd);
+        return false;
     }
-    es_close((int)fd);
-    return false;
+    mapper = (struct esi_mapper_listeners){.count = 1, .pids = {pid}};
+    esi_mapper_loopback_addresses(&loopback);
+    esi_mapper_listeners_start(&loopback, false, &mapper_loopback);
+    es_log(ES_LOG_INFO, "no port mapper runs at port %d: this node is the port mapper of its host",
+           esi_epmd_port());
+    return true;
 }
 
 /* Afterwards its port is free. */
 static void stop_mapper(void)
 {
-    if (es_pid_is_none(mapper))
-        return;
-    es_ref ref = es_monitor(mapper);
-    es_unlink(mapper);
-    es_send_exit(mapper, es_am_kill);
-    es_receive
-        es_case(ES_TUPLE(es_am_DOWN, ref, ES_ANY, ES_ANY, ES_ANY)) {
-        }
-    mapper = ES_NO_PID;
+    esi_mapper_listeners_stop(&mapper_loopback);
+    esi_mapper_listeners_stop(&mapper);
 }
 
-/* Returns the connection that keeps the node registered; < 0: an es_err. */
+/* epmd listens where its administrator wants it to, so no proxy stands before it. */
+static void serve_own_addresses(void)
+{
+    struct esi_addresses addresses;
+    const es_address first = esi_mapper_first_address();
+    if (esi_self()->never_mapper || (mapper.count > 0 && esi_address_is_any(&first)))
+        return;
+    esi_mapper_own_addresses(&addresses);
+    if (addresses.count > 0 &&
+        (mapper.count > 0 || esi_epmd_find(esi_epmd_local(), ESI_MAPPER_MARK, register_deadline()) > 0))
+        esi_mapper_listeners_start(&addresses, mapper.count == 0, &own_addresses);
+}
+
+/* Returns the connection that keeps the node registered; < 0: an es_err. ES_ENOTFOUND: no port mapper runs,
+ * and this node may not be one. */
 static int64_t register_here(const char *name, uint16_t port, uint32_t *creation)
 {
+    bool may_start_epmd = esi_self()->is_wide;
     for (int tries = 0;; tries++) {
-        int64_t fd = esi_epmd_register(name, port, esi_self()->is_hidden, creation,
-                                       es_now_ns() + REGISTER_MS * (int64_t)NS_PER_MS);
+        int64_t fd = esi_epmd_register(name, port, esi_self()->is_hidden, creation, register_deadline());
         int code = fd == ES_EOS ? *es_errno() : 0;
-        bool is_gone = fd == ES_ECLOSED || fd == ES_ETAKEN || code == ECONNREFUSED || code == ECONNRESET;
-        if (!is_gone || tries == TRIES)
+        bool is_gone = fd == ES_ECLOSED || code == ECONNREFUSED || code == ECONNRESET;
+        if (fd >= 0)
+            serve_own_addresses();
+        if (is_gone && esi_self()->never_mapper)
+            return ES_ENOTFOUND;
+        if ((!is_gone && fd != ES_ETAKEN) || tries == TRIES || is_ending)
             return fd;
+        const bool is_started = is_gone && ((may_start_epmd && esi_epmd_start()) || start_mapper());
+        may_start_epmd &= !is_gone;
         /* Another node of this host is starting one, or the one before is ending, or the node that had the
          * name. */
-        if (fd == ES_ETAKEN || !start_mapper())
+        if (!is_started)
             es_sleep(TRY_AGAIN_MS);
     }
 }
-
-/* The connection to the port mapper; -1: none. */
-static _Atomic(int) registration = -1;
-static _Atomic(bool) is_ending;
 
 /* Waits until the port mapper has ended, or has been started again. */
 static void wait_for_loss(int fd)
 {
     uint8_t rest[64];
     registration = fd;
+    if (is_ending) /* esi_registrar_end() has not seen the connection */
+        es_shutdown(fd, SHUT_WR);
     while (es_read(fd, rest, sizeof rest, ES_INFINITY) > 0) {
     }
     registration = -1;
     es_close(fd);
+    esi_mapper_listeners_stop(&own_addresses); /* they would keep epmd from listening */
 }
 
 void esi_registrar_end(void)
@@ -116,9 +140,11 @@ void esi_registrar_main(es_term about)
         return;
     memcpy(name, text.data, text.size);
     is_ending = false;
-    mapper = ES_NO_PID;
+    mapper.count = mapper_loopback.count = own_addresses.count = 0;
     int64_t fd = register_here(name, (uint16_t)port, &creation);
-    if (fd < 0) {
+    if (fd == ES_ENOTFOUND) {
+        creation = esi_creation_new();
+    } else if (fd < 0) {
         char why[256];
         snprintf(why, sizeof why, "%s", es_last_detail());
         stop_mapper();
@@ -130,14 +156,14 @@ void esi_registrar_main(es_term about)
         if (fd >= 0)
             wait_for_loss((int)fd);
         else
-            es_sleep(PAUSE_MS);
+            es_sleep(fd == ES_ENOTFOUND ? TRY_AGAIN_MS : PAUSE_MS);
         if (is_ending) {
             stop_mapper();
             return;
         }
         fd = register_here(name, (uint16_t)port,
                            &later_creation); /* the pids of this node keep the first one */
-        if (fd < 0) {
+        if (fd < 0 && fd != ES_ENOTFOUND && !is_ending) {
             char why[256];
             snprintf(why, sizeof why, "%s", es_last_detail());
             es_log(ES_LOG_WARNING, "%s cannot be registered again: %s", esi_self()->name, why);

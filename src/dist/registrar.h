@@ -7,7 +7,8 @@
 /* The function of that process. `about` is {Name, Port, Asker}, and Name has no host. The Asker gets
  * {registered, Creation}, or {not_registered, Error, Text}, and then the process ends. Afterwards it
  * registers the node again whenever the connection to the port mapper is lost. If no port mapper runs on this
- * host, this process starts one in this node (mapper.h). */
+ * host, this process starts epmd (epmd_start.h), or else one in this node (mapper.h). With .never_mapper it
+ * waits for one, and the Asker does not. */
 void esi_registrar_main(es_term about);
 
 /* The registrar removes this node from the port mapper, and ends. */

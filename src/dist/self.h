@@ -22,6 +22,7 @@ struct esi_self {
     bool allows_cleartext;
     esi_encrypt encrypt; /* NULL: the connections are not encrypted */
     bool is_hidden;
+    bool never_mapper;
     bool only_messages; /* of other nodes */
     bool is_wide;       /* it listens at more than the loopback address */
     int peer_port;      /* where all other nodes listen; 0: the port mapper tells it */

@@ -1,6 +1,8 @@
-/* addresses.c - proves at which addresses a node listens, and which it calls. In a simulated world localhost
- * is 127.0.0.1 and ::1. surroundings.py has the cases that need a hosts file or a network. */
+/* addresses.c - proves at which addresses a node listens, which it calls, and when it is the port mapper. In
+ * a simulated world localhost is 127.0.0.1 and ::1. surroundings.py has the cases that need a hosts file or a
+ * network. */
 #include "conversation.h"
+#include "dist/mapper.h"
 
 enum { PORT = 4370, PEER_PORT = 4371 };
 
@@ -81,6 +83,40 @@ SHORT_STORY(listen_address_does_not_open_a_node_to_the_network_in_cleartext)
     EXPECT(node_answers_at("127.0.0.2") && node_answers_at("[::1]"));
 }
 
+/* ---- the port mapper ---- */
+
+SHORT_STORY(a_node_that_is_never_the_port_mapper_registers_when_one_comes)
+{
+    const es_address mapper = local_at(esi_epmd_port());
+    EXPECT(join_as("node@127.0.0.1", (es_join_options){.never_mapper = true}) == ES_OK);
+    for (int i = 0; i < 2; i++) {
+        es_sleep(5000);
+        const int64_t listener = es_listen(&mapper, NULL);
+        const es_pid pid = es_spawn(esi_mapper_main, listener);
+        EXPECT(listener >= 0 && es_fd_give((int)listener, pid) == ES_OK);
+        es_sleep(100);
+        EXPECT(port_of("node") == PORT);
+        es_send_exit(pid, es_am_kill);
+    }
+    const int64_t from_ms = now_ms();
+    EXPECT(es_node_leave(5000) == ES_OK && now_ms() - from_ms < 100 && times_logged("registered") == 0);
+}
+
+static void ends_before_it_answers(void)
+{
+    const es_address mapper = local_at(esi_epmd_port());
+    char request[64];
+    const int64_t fd = es_accept((int)es_listen(&mapper, NULL), NULL, ES_INFINITY);
+    EXPECT(es_read((int)fd, request, sizeof request, ES_INFINITY) > 0);
+}
+
+SHORT_STORY(a_node_joins_while_the_port_mapper_ends)
+{
+    es_spawn(ends_before_it_answers);
+    settle();
+    EXPECT(join_as("node@127.0.0.1", (es_join_options){0}) == ES_OK && port_of("node") == PORT);
+}
+
 int main(void)
 {
     be_quiet();
@@ -91,6 +127,8 @@ int main(void)
         cmocka_unit_test(a_node_calls_each_address_of_a_name),
         cmocka_unit_test(listen_address_takes_the_place_of_the_name),
         cmocka_unit_test(listen_address_does_not_open_a_node_to_the_network_in_cleartext),
+        cmocka_unit_test(a_node_that_is_never_the_port_mapper_registers_when_one_comes),
+        cmocka_unit_test(a_node_joins_while_the_port_mapper_ends),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

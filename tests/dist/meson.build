@@ -65,3 +65,11 @@ foreach release, erlang : erlang_releases
     args: [files('chat.py'), cluster_chat, erlang], suite: ['dist'] + erlang_suites, env: test_env, timeout: 900)
 endforeach
 test('dist/options', import('python').find_installation(), args: [files('options.py'), erlang_node], suite: 'dist', env: test_env, timeout: 120)
+
+# Hosts files and networks, in namespaces.
+surroundings_node = executable('surroundings_node', 'surroundings_node.c', dependencies: engset_dep, override_options: unoptimized)
+foreach rows, suites : {'quick': ['dist', 'erlang'], 'rest': ['dist', 'erlang', 'all']}
+  test('dist/surroundings/' + rows, import('python').find_installation(),
+    args: [files('surroundings.py'), surroundings_node, engset_command, rows],
+    depends: engset_node, suite: suites, env: test_env, timeout: 900)
+endforeach

@@ -138,7 +138,7 @@ REAL_STORY(a_node_listens_only_where_it_is_told, 1, "SEC-01 DST-33")
     int wide, before = listeners(&wide);
     EXPECT(before == 0);
     begin();
-    EXPECT(listeners(&wide) == 2 && wide == 0); /* for nodes, and for those that ask for its port */
+    EXPECT(listeners(&wide) == 3 && wide == 0); /* for nodes; as port mapper at 127.0.0.1 and 127.0.1.1 */
     int fd = meet("peer@127.0.0.1", "secret");
     EXPECT(fd >= 0);
     es_close(fd);

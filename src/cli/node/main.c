@@ -78,6 +78,9 @@ static void give_command(void *unused)
 {
     (void)unused;
     wish.join.hidden = true;
+    /* After --restart the node calls this command, and another host may have no port mapper to find it by. */
+    wish.join.never_mapper =
+        !wish.command.restart || strcmp(strchr(wish.name, '@'), strchr(wish.node, '@')) == 0;
     wish.command.say = say;
     if (node_join(wish.name, &wish.join) == ES_OK &&
         (wish.admitted ? admit() : es_release_do(&wish.command)) == ES_OK)

@@ -1,0 +1,23 @@
+/* dist/mapper_addresses.h - chooses the addresses at which the port mapper in a node is served.
+ *
+ * If ERL_EPMD_ADDRESS is set, it lists the addresses other than loopback that may be used, as for epmd. Each
+ * address that these functions return has the port of port mappers. Call from: processes. */
+#ifndef DIST_MAPPER_ADDRESSES_H
+#define DIST_MAPPER_ADDRESSES_H
+
+#include "dist/address.h"
+
+/* Only one program can listen here, and that makes it the port mapper. It is esi_epmd_local(), or 0.0.0.0 or
+ * :: if this node listens there. */
+es_address esi_mapper_first_address(void);
+
+/* The loopback addresses that the port mapper serves besides esi_epmd_local(): 127.0.1.1 and ::1. */
+void esi_mapper_loopback_addresses(struct esi_addresses *out);
+
+/* The addresses at which this node listens, without those three. */
+void esi_mapper_own_addresses(struct esi_addresses *out);
+
+/* The addresses of this machine's interfaces at which a program listens at `port`, without those three. */
+void esi_mapper_addresses_of(uint16_t port, struct esi_addresses *out);
+
+#endif
