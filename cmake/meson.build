@@ -4,11 +4,12 @@ cmake_dir_to_prefix = []
 foreach folder : cmake_dir.split('/')
   cmake_dir_to_prefix += '..'
 endforeach
+pointer_bytes = cc.sizeof('void *')
 
 foreach name : ['engsetConfig.cmake', 'engsetConfigVersion.cmake']
   configure_file(input: name + '.in', output: name, install_dir: cmake_dir, format: 'cmake@', configuration: {
     'VERSION': meson.project_version(),
-    'POINTER_BYTES': cc.sizeof('void *'),
+    'POINTER_BYTES': pointer_bytes,
     'PREFIX': get_option('prefix'),
     'CMAKEDIR': get_option('prefix') / cmake_dir,
     'TO_PREFIX': '/'.join(cmake_dir_to_prefix),

@@ -37,6 +37,8 @@ foreach name, needed : source_tests
     env: test_env,
     timeout: 600)
 endforeach
+test('source/fetch_content', python, args: [files('../package/test_fetch_content.py'), root],
+  suite: ['source', 'all'], env: test_env, timeout: 1200)
 tls_sample = openssl.found() ? ['--tls', libengset_tls.get_static_lib()] : []
 test('source/doc_samples', python,
   args: [files('../../scripts/doc-samples'), '--library', libengset.get_static_lib(), tls_sample],
