@@ -5,7 +5,7 @@ DESTDIR ?=
 export DESTDIR
 
 .DEFAULT_GOAL := help
-.PHONY: help demo test test-all test-long test-bare check bench soak install docs clean
+.PHONY: help demo test test-all test-long test-bare check bench soak install package docs clean
 
 help:
 	@echo 'make demo        see a telephone exchange survive its own crashes'
@@ -17,6 +17,7 @@ help:
 	@echo 'make bench       measure, and compare with Erlang and Go'
 	@echo 'make soak        50,000 calls and twenty minutes of faults; writes build/soak.md'
 	@echo 'make install     build for release and install (PREFIX=$(PREFIX), DESTDIR=$(DESTDIR))'
+	@echo 'make package     Debian packages and a source archive, in build/package'
 	@echo 'make docs        write docs/reference from the header comments'
 	@echo 'make clean       remove build/'
 	@echo 'Each installs the Debian packages that it misses, and says which.'
@@ -53,6 +54,9 @@ soak:
 
 install:
 	@PREFIX='$(PREFIX)' scripts/install.sh
+
+package:
+	@scripts/package
 
 docs:
 	@scripts/setup.sh docs

@@ -1,7 +1,7 @@
 #!/bin/sh
 # scripts/setup.sh [--list] GROUP... - makes sure that what a task needs is on this machine.
 #
-# Groups: build test test-all bare demo soak bench tools docs ci. What is there already is not touched, and then nothing is printed. What is
+# Groups: build test test-all bare demo soak bench tools package docs ci. What is there already is not touched, and then nothing is printed. What is
 # missing is installed with apt-get, by root or through sudo. On another system the list of what is needed is
 # printed instead. A missing optional package is named with what is lost; only a missing required one stops.
 set -u
@@ -60,6 +60,9 @@ tools|erlang-observer|file /var/lib/dpkg/info/erlang-observer.list|required|obse
 tools|erlang-wx|file /var/lib/dpkg/info/erlang-wx.list|required|the windows of observer
 bare|mmdebstrap|cmd mmdebstrap|required|makes a bare Debian in a folder
 bare|git|cmd git|required|puts the sources there
+package|libssl-dev|file /usr/include/openssl/ssl.h|required|the package libengset-tls
+package|debhelper|cmd dh|required|builds the Debian packages
+package|lintian|cmd lintian|optional|checks the Debian packages
 docs|python3|cmd python3|required|writes the reference from the headers
 END
 }
@@ -127,11 +130,11 @@ for word in "$@"; do
     case $word in
         --list) list=yes ;;
         build) groups="$groups build" ;;
-        test | demo | bench | tools) groups="$groups build $word" ;;
+        test | demo | bench | tools | package) groups="$groups build $word" ;;
         test-all) groups="$groups build test test-all" ;;
         soak) groups="$groups build demo soak" ;;
         docs | ci | bare) groups="$groups $word" ;;
-        *) say "no such group: $word (build test test-all bare demo soak bench tools docs ci)" >&2; exit 2 ;;
+        *) say "no such group: $word (build test test-all bare demo soak bench tools package docs ci)" >&2; exit 2 ;;
     esac
 done
 [ -n "$groups" ] || groups=' build'

@@ -89,7 +89,7 @@ pkg.generate(libengset,
   name: 'engset',
   description: 'Erlang-style processes, messages and supervision for C',
   extra_cflags: consumer_cflags,
-  variables: ['bindir=${prefix}' / get_option('bindir'), 'engset=${bindir}/engset'],
+  variables: ['engset=${bindir}/engset'],
   uninstalled_variables: ['engset=' + engset_command.full_path()],
   libraries_private: '-pthread')
 pkg.generate(libengset_preempt,
