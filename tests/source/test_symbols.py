@@ -8,6 +8,7 @@ import json
 import pathlib
 import re
 import sys
+import tempfile
 
 import source_tree
 
@@ -45,15 +46,28 @@ def version_faults(root: pathlib.Path, libraries: list[pathlib.Path], coming: st
                      for name, version in today.items() if version != released.get(name, coming)]
 
 
+def script_faults(script: pathlib.Path, coming: str) -> list[str]:
+    """Functions that nobody has entered in the version script get the coming version."""
+    with tempfile.TemporaryDirectory() as folder:
+        source, library = pathlib.Path(folder, 'new.c'), pathlib.Path(folder, 'new.so')
+        source.write_text('void es_unlisted(void) {} void esi_unlisted(void) {} void foreign(void) {}\n')
+        output('cc', '-shared', source, f'-Wl,--version-script={script}', '-o', library)
+        shown = sorted(defined(library, '--dynamic'))
+    return [] if shown == [f'es_unlisted@@{coming}', f'esi_unlisted@@{coming}'] else [f'{script.name} exports new functions as {shown}']
+
+
 def main() -> None:
     root, build = source_tree.arguments()
-    source_tree.have('nm', 'objdump')
+    source_tree.have('cc', 'nm', 'objdump')
     version = json.loads((build / 'meson-info/intro-projectinfo.json').read_text())['version']
     installed = [pathlib.Path(file) for file in json.loads((build / 'meson-info/intro-installed.json').read_text())]
     shared = sorted({file.with_name(file.name.split('.')[0] + '.so') for file in installed if re.search(r'\.so\.\d+\.\d', file.name)})
     archives = [file for file in installed if file.suffix == '.a']
     assert shared and archives
-    faults = version_faults(root, shared, 'ENGSET_' + version.rpartition('.')[0])
+    coming = 'ENGSET_' + version.rpartition('.')[0]
+    faults = version_faults(root, shared, coming)
+    for script in ('src/engset.map', 'src/tls/engset-tls.map'):
+        faults += script_faults(root / script, coming)
     for library in shared:
         faults += file_faults(library)
     for archive in archives:
