@@ -57,9 +57,9 @@ static inline __attribute__((always_inline)) void wait_switch_out(struct esi_pro
     esi_wait_end(self);
 }
 
-/* The process keeps its C++ exceptions on its own stack while it does not run. */
-static __attribute__((noinline)) void wait_switch_out_with_exceptions(struct esi_process *self,
-                                                                      enum esi_request request)
+/* For a program with C++: the process keeps its exceptions on its own stack while it does not run. */
+static __attribute__((noinline)) void wait_switch_out_in_cxx(struct esi_process *self,
+                                                             enum esi_request request)
 {
     struct esi_cxx_state exceptions;
     esi_cxx_take(&exceptions);
@@ -69,8 +69,8 @@ static __attribute__((noinline)) void wait_switch_out_with_exceptions(struct esi
 
 __attribute__((noinline)) void esi_switch_out(struct esi_process *self, enum esi_request request)
 {
-    if (esi_cxx_is_used() && esi_cxx_has_exceptions())
-        wait_switch_out_with_exceptions(self, request);
+    if (esi_cxx_is_used())
+        wait_switch_out_in_cxx(self, request);
     else
         wait_switch_out(self, request);
 }
@@ -131,7 +131,7 @@ struct esi_fiber *esi_wait_begin(struct esi_process *self, uint64_t deadline_ns)
     if (deadline_ns != ESI_NO_DEADLINE)
         set_alarm(self, deadline_ns);
     if (esi_cxx_is_used() && esi_cxx_has_exceptions()) {
-        wait_switch_out_with_exceptions(self, ESI_REQUEST_PARK);
+        wait_switch_out_in_cxx(self, ESI_REQUEST_PARK);
         return NULL;
     }
     struct esi_worker *w = esi_worker_now();
