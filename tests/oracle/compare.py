@@ -297,7 +297,7 @@ def main():
             print(f'{len(erlang) + len(endings)} scenarios in {len(worlds)} worlds, {failed} differ')
             return 1 if failed or not erlang and not endings else 0
         unseen = unseen_lies(comparison, erlang, players)
-    unused = [row for row in comparison.rows if row not in comparison.used]
+    unused = [row for row in comparison.rows if row not in comparison.used and not row.why.startswith('since OTP')]
     for lie in unseen:
         print(f'a wrong answer on purpose was not seen: {lie}')
     for row in unused:

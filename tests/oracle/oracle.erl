@@ -302,6 +302,11 @@ match_all([Pattern | Patterns], [Value | Values], Env) ->
 %% ------------------------------------------------------------------ the steps
 
 %% Steps that take a pattern, or need more than values.
+call({'receive', {'EXIT', _, _} = Pattern}, #{has_taken_exit := true} = State) ->
+    case take(Pattern, ?QUIET, State#{has_taken_exit := false}) of
+        {timeout, Next} -> {taken_by_start_link, Next};
+        Taken -> Taken
+    end;
 call({'receive', Pattern}, State) -> take(Pattern, ?PATIENCE, State);
 call({'receive', Pattern, Time}, State) -> take(Pattern, Time, State);
 call(quiet, State) -> take('_', ?QUIET, State);
@@ -318,8 +323,8 @@ call({spawn_monitor, Role}, State) -> spawned(Role, [monitor], State);
 call({spawn_opt, Role, Options}, State) -> spawned(Role, Options, State);
 call({start, Role}, State) -> started(Role, [], [], State);
 call({start, Role, Options}, State) -> started(Role, [], Options, State);
-call({start_link, Role}, State) -> started(Role, [link], [], State);
-call({start_link, Role, Options}, State) -> started(Role, [link], Options, State);
+call({start_link, Role}, State) -> note_taken_exit(started(Role, [link], [], State));
+call({start_link, Role, Options}, State) -> note_taken_exit(started(Role, [link], Options, State));
 call({start_monitor, Role}, State) -> started(Role, [monitor], [], State);
 call({start_monitor, Role, Options}, State) -> started(Role, [monitor], Options, State);
 call({add_handler, To, Handler, Args}, State) -> add_handler(add_handler, To, Handler, Args, State);
@@ -327,6 +332,10 @@ call({add_sup_handler, To, Handler, Args}, State) -> add_handler(add_sup_handler
 call({swap_handler, To, Old, OldArgs, New, Args}, State) -> swap(swap_handler, To, {Old, OldArgs}, New, Args, State);
 call({swap_sup_handler, To, Old, OldArgs, New, Args}, State) -> swap(swap_sup_handler, To, {Old, OldArgs}, New, Args, State);
 call(Call, #{env := Env} = State) -> {do(value(Call, Env)), State}.
+
+%% Since OTP 26 a start_link that fails takes the EXIT message of its process.
+note_taken_exit({{ok, _}, _} = Started) -> Started;
+note_taken_exit({Answer, State}) -> {Answer, State#{has_taken_exit => list_to_integer(erlang:system_info(otp_release)) >= 26}}.
 
 take(Pattern, Time, #{env := Env} = State) ->
     Taken = prim_eval:'receive'(fun(Message) ->
