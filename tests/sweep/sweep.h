@@ -157,12 +157,12 @@ enum { SWEEP_OTHERS = 64 };
 
 struct sweep_use {
     int64_t blocks, names, processes;
-    int descriptors;
+    int descriptors, threads;
 };
 
-static inline int sweep_descriptors_now(void)
+static inline int sweep_entries_of(const char *path)
 {
-    DIR *folder = opendir("/proc/self/fd");
+    DIR *folder = opendir(path);
     int count = 0;
     while (folder && readdir(folder))
         count++;
@@ -174,10 +174,10 @@ static inline int sweep_descriptors_now(void)
  * counts in a row exclude that file. */
 static inline int sweep_descriptors(void)
 {
-    int count, again = sweep_descriptors_now();
+    int count, again = sweep_entries_of("/proc/self/fd");
     do {
         count = again;
-        again = sweep_descriptors_now();
+        again = sweep_entries_of("/proc/self/fd");
     } while (again != count);
     return count;
 }
@@ -193,6 +193,7 @@ static inline struct sweep_use sweep_use_now(void)
 {
     struct sweep_use use = {.names = es_registered(NULL, 0), .descriptors = sweep_descriptors()};
     use.processes = es_processes(NULL, 0);
+    use.threads = sweep_entries_of("/proc/self/task");
     if (sweep_counts_blocks())
         use.blocks = atomic_load(&live_blocks);
     return use;
@@ -204,21 +205,26 @@ static inline bool sweep_is_as_before(struct sweep_use before, struct sweep_use 
            now.descriptors == before.descriptors;
 }
 
-/* Waits, since the node clears ended processes away a little later. */
-static inline void sweep_expect_as_before(struct sweep_use before)
+/* Waits, since the node clears ended processes away a little later. False: the blocks cannot be compared,
+ * because the node has started a thread, as it does after a stall. */
+static inline bool sweep_expect_as_before(struct sweep_use before)
 {
     struct sweep_use now = sweep_use_now();
     for (int i = 0; i < 400 && !sweep_is_as_before(before, now); i++) {
         es_sleep(i < 200 ? 1 : 20);
         now = sweep_use_now();
     }
+    const bool has_new_thread = now.threads > before.threads && now.blocks > before.blocks;
+    if (has_new_thread)
+        before.blocks = now.blocks;
     if (EXPECT(sweep_is_as_before(before, now)))
-        return;
+        return !has_new_thread;
     print_message("%s, allocation %llu: blocks %lld -> %lld, names %lld -> %lld, processes %lld -> %lld, "
                   "descriptors %d -> %d\n",
                   sweep_now.row->function, (unsigned long long)sweep_now.fails_at, (long long)before.blocks,
                   (long long)now.blocks, (long long)before.names, (long long)now.names,
                   (long long)before.processes, (long long)now.processes, before.descriptors, now.descriptors);
+    return true;
 }
 
 /* ---------------------------------------------------------------- playing a row */
@@ -299,6 +305,18 @@ static inline void sweep_play(uint64_t fails_at)
         ;
 }
 
+/* Plays the row with that allocation failing, until what it leaves can be compared with `*before`. */
+static inline void sweep_play_and_compare(uint64_t fails_at, struct sweep_use *before)
+{
+    enum { TRIES = 4 };
+    for (int i = 0; EXPECT(i < TRIES); i++) {
+        sweep_play(fails_at);
+        if (sweep_expect_as_before(*before))
+            return;
+        *before = sweep_use_now();
+    }
+}
+
 static uint64_t sweep_allocations; /* allocations that the row's call has made */
 
 /* Plays the row again and again. The first two plays allocate what the node keeps for ever: the program's
@@ -313,13 +331,11 @@ static inline void sweep_story(void)
     struct sweep_use before = sweep_use_now();
     uint64_t n = 0;
     if (sweep_now.row->how & TAKES_NOTHING) {
-        sweep_play(0);
-        sweep_expect_as_before(before);
+        sweep_play_and_compare(0, &before);
         return;
     }
     do {
-        sweep_play(++n);
-        sweep_expect_as_before(before);
+        sweep_play_and_compare(++n, &before);
     } while (atomic_load(&sweep_now.has_failed) && n < SWEEP_MOST && !atomic_load(&story_notes.failures));
     sweep_allocations = n - 1;
 }
