@@ -109,7 +109,8 @@ asan_library() {
 
 # How a BUILD is made and tested: sets the variables below.
 describe() { # BUILD
-    build=$1 compiler=gcc source_folder=() options=(-Drounds="$rounds" -Dhouse=disabled) select=() targets=() wrap=()
+    build=$1 compiler=gcc source_folder=() options=(-Drounds="$rounds" -Dhouse=disabled) select=() wrap=()
+    targets=(all meson-test-prereq) # from Meson 1.7 on, `all` lacks what only tests need
     folder=$1 log=testlog build_rest=(--no-rebuild)
     case $build in
         gcc | tree)
@@ -125,7 +126,7 @@ describe() { # BUILD
             targets=(compiler_tests)
             for suite in compiler source; do select+=(--suite "$suite"); done
             if [ "$rounds" = 1 ]; then
-                targets=() select=()
+                targets=(all meson-test-prereq) select=()
             fi ;;
         asan)
             # clang compiles this in a third of gcc's time. More optimization takes longer, and the tests run no faster.

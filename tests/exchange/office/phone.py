@@ -135,7 +135,8 @@ class Phone:
         self.waits_for = f'the answer to {name}'
         answer = await self.answers.get()
         self.waits_for = ''
-        if not answer['ok']:
+        # baresip 1.1 resumes a call, and then reports that it has found no other call to put on hold.
+        if not answer['ok'] and (name, answer['data']) != ('resume', 'Invalid argument'):
             raise RuntimeError(f'{self.user}: {name} {parameters}: {answer["data"]}')
         return str(answer['data'])
 
