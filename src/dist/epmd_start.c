@@ -36,7 +36,7 @@ bool esi_epmd_start(void)
                                       .output = ES_CHILD_NULL};
     es_child child;
     char detail[256];
-    if (esi_platform_is_sim() || (allowed && strcmp(allowed, "0") == 0))
+    if (esi_platform_is_sim() || (allowed && *allowed && strcmp(allowed, "1") != 0))
         return false;
     es_err error = es_child_start(&options, &child);
     if (error == ES_OK)
