@@ -114,9 +114,8 @@ ES_API void es_unpin(void);
 /* ------------------------ functions on another stack */
 
 /* Runs `function(argument)` on a stack of `size_bytes`, for C code that needs a deep stack. The process must
- * not wait in the function. ES_EINVAL: more than 64 MiB. ES_ENOMEM: the function was not called. Process
- * only.
- */
+ * not wait in the function, and no C++ exception can leave it. ES_EINVAL: more than 64 MiB. ES_ENOMEM: the
+ * function was not called. Process only. */
 ES_API es_err es_on_big_stack(size_t size_bytes, void (*function)(void *), void *argument);
 
 /* As es_on_big_stack(), and nothing interrupts the function: a kill takes effect after it returns. Use it for

@@ -114,6 +114,14 @@ void esi_fiber_finish(struct esi_fiber *from, struct esi_fiber *to)
     esi_panic(__FILE__, __LINE__, "a fiber that has finished went on");
 }
 
+/* glibc exports it, and no longer declares it. It makes `buffer->__prev` the head of the list. */
+void _pthread_cleanup_pop(struct _pthread_cleanup_buffer *buffer, int execute);
+
+void esi_fiber_forget_libc_records(void)
+{
+    _pthread_cleanup_pop(&(struct _pthread_cleanup_buffer){.__prev = NULL}, 0);
+}
+
 void esi_fiber_after_longjmp(struct esi_fiber *thread)
 {
     (void)thread;

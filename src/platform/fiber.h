@@ -65,6 +65,11 @@ static inline void esi_fiber_was_left(struct esi_fiber *fiber)
     fiber->sp = NULL;
 }
 
+/* Call before a longjmp(). pthread_once() puts a record on the stack and into a list of the thread, and
+ * glibc's longjmp() walks that list. A process that waits or ends in a once routine leaves a stale record
+ * there. This empties the list. Async-signal-safe. */
+void esi_fiber_forget_libc_records(void);
+
 /* Call in a signal handler on the alternate stack that interrupted a fiber of this thread, directly before a
  * siglongjmp() to the thread's own stack, which `thread` represents. Async-signal-safe. */
 static inline __attribute__((always_inline)) void esi_fiber_before_longjmp(struct esi_fiber *thread)

@@ -184,7 +184,7 @@ static const struct row rows[] = {
     {"a stack that is too small for printf",
      {USER, .signo = SIGSEGV, .at = ESI_MODULE_LIBC, .is_overflow = true},
      false,
-     ESI_RULE_OTHER,
+     ESI_RULE_OVERFLOW,
      ESI_FAULT_STACK_OVERFLOW},
     {"a file that became shorter",
      {USER, .signo = SIGBUS, .at = ESI_MODULE_MARKED},
@@ -235,7 +235,7 @@ static void test_a_process_is_killed_where_it_holds_nothing(void **state)
 static void test_every_rule_has_words(void **state)
 {
     (void)state;
-    for (int rule = ESI_RULE_SENT; rule <= ESI_RULE_OTHER; rule++)
+    for (int rule = ESI_RULE_SENT; rule <= ESI_RULE_OVERFLOW; rule++)
         assert_memory_equal(esi_fault_rule_text((enum esi_fault_rule)rule), "rule ", 5);
 }
 

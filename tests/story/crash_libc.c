@@ -200,6 +200,68 @@ static void test_free_of_memory_of_a_process_leaves_no_arena_locked(void **state
     }
 }
 
+/* ---- pthread_once() ---- */
+
+static void await_message(void)
+{
+    es_receive {
+        es_case(ES_ANY) {
+        }
+    }
+}
+
+static es_pid parent;
+
+static void reply_and_wait(void)
+{
+    es_send(parent, es_am_ok);
+    await_message();
+}
+
+static void wait_in_once(pthread_once_t *once)
+{
+    pthread_once(once, reply_and_wait);
+}
+
+static void overwrite_stack_and_fault(void)
+{
+    char bytes[4096];
+    memset(bytes, 0x41, sizeof bytes);
+    __asm__ volatile("" ::"r"(bytes) : "memory");
+    read_null();
+}
+
+/* The routines end in the order of their starts, so the thread's list of records keeps the first one. */
+static void fault_after_two_onces(void *unused)
+{
+    pthread_once_t once[2] = {PTHREAD_ONCE_INIT, PTHREAD_ONCE_INIT};
+    es_ref monitors[2];
+    es_pid waiters[2];
+    (void)unused;
+    parent = es_self();
+    for (int i = 0; i < 2; i++) {
+        waiters[i] = es_spawn_monitor(&monitors[i], wait_in_once, &once[i]);
+        await_message();
+    }
+    for (int i = 0; i < 2; i++) {
+        es_send(waiters[i], es_am_ok);
+        await_down(monitors[i]);
+    }
+    for (int i = 0; i < 2; i++)
+        es_spawn_monitor(&monitors[i], overwrite_stack_and_fault);
+    for (int i = 0; i < 2; i++)
+        await_down(monitors[i]);
+}
+
+static void test_a_fault_is_contained_after_processes_have_waited_in_pthread_once(void **state)
+{
+    (void)state;
+    need_checks();
+    seen.reason[0] = 0;
+    assert_int_equal(es_run(fault_after_two_onces, NULL, &(es_options){.schedulers = 1}), 0);
+    assert_non_null(strstr(seen.reason, "{signal,sigsegv,"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -207,6 +269,7 @@ int main(void)
         cmocka_unit_test(test_a_check_that_fails_with_no_lock_held_ends_the_process),
         cmocka_unit_test(test_an_abort_with_a_lock_held_or_after_damage_ends_the_node),
         cmocka_unit_test(test_free_of_memory_of_a_process_leaves_no_arena_locked),
+        cmocka_unit_test(test_a_fault_is_contained_after_processes_have_waited_in_pthread_once),
     };
     zeros = fopen("/dev/zero", "r");
     return zeros ? cmocka_run_group_tests(tests, make_folder, remove_folder) : 1;

@@ -17,6 +17,7 @@
 #include <unistd.h>
 #include "backtrace/module.h"
 #include "base/text.h"
+#include "platform/fiber.h"
 #include "platform/thread.h"
 #include "proc/fault/dump.h"
 #include "proc/node/hooks.h"
@@ -58,6 +59,7 @@ bool esi_dump_is_here(void)
 
 ES_NORETURN void esi_dump_skip(void)
 {
+    esi_fiber_forget_libc_records();
     siglongjmp(dump.next_part, 1);
 }
 

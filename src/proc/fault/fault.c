@@ -179,6 +179,7 @@ static ES_NORETURN void fault_leave(struct esi_worker *w)
 {
     atomic_store_explicit(&w->in_runtime, 1, memory_order_relaxed);
     esi_asymmetric_light(); /* as in esi_enter(); the loop reads `lost` */
+    esi_fiber_forget_libc_records();
     esi_fiber_before_longjmp(&w->fiber);
     siglongjmp(w->jump, 1);
 }

@@ -53,7 +53,9 @@ static enum esi_fault_rule rule_of(const struct esi_fault_facts *f)
     if (f->signo == SIGABRT && !f->is_wrong_free && !f->is_fortify)
         return ESI_RULE_ABORT;
     enum esi_fault_rule rule = rule_of_place(f);
-    return rule == ESI_RULE_OTHER && f->is_static ? ESI_RULE_STATIC : rule;
+    if (rule != ESI_RULE_OTHER)
+        return rule;
+    return f->is_static ? ESI_RULE_STATIC : f->is_overflow ? ESI_RULE_OVERFLOW : rule;
 }
 
 struct esi_verdict esi_fault_decide(const struct esi_fault_facts *facts)
@@ -110,6 +112,8 @@ const char *esi_fault_rule_text(enum esi_fault_rule rule)
         return "rule 7: in code that may hold locks";
     case ESI_RULE_STATIC:
         return "rule 7: glibc is linked statically and cannot be told from other code; link without -static";
+    case ESI_RULE_OVERFLOW:
+        return "rule 7: stack overflow in code that may hold locks; raise .stack_size_bytes";
     default:
         return "no rule";
     }

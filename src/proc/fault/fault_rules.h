@@ -47,6 +47,7 @@ enum esi_fault_rule {
     ESI_RULE_PROMISED, /* 6: a library named by es_contain() */
     ESI_RULE_OTHER,    /* 7: everything else */
     ESI_RULE_STATIC,   /* 7: any place may be in libc */
+    ESI_RULE_OVERFLOW, /* 7: the stack was used up there */
 };
 
 enum esi_fault_kind {

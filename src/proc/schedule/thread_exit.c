@@ -74,6 +74,7 @@ static void go_to_handler(struct esi_process *self, void *given)
         return;
     jmp_buf place = {{.__mask_was_saved = 0}};
     memcpy(place, buffer->__cancel_jmp_buf, sizeof buffer->__cancel_jmp_buf);
+    esi_fiber_forget_libc_records();
     esi_leave();
     longjmp(place, 1);
 }
