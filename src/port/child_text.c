@@ -123,7 +123,8 @@ static void put_environment(struct writer *w, const es_child_options *options)
 static void put_groups(struct writer *w, const es_child_options *options, struct esi_child_request *head)
 {
     size_t size = (size_t)options->group_count * sizeof(gid_t);
-    w->bytes = (w->bytes + sizeof(gid_t) - 1) & ~(sizeof(gid_t) - 1);
+    while (w->bytes % sizeof(gid_t))
+        child_text_put(w, "");
     head->groups_at = w->bytes;
     if (w->at && size)
         memcpy(w->at + w->bytes, options->groups, size);

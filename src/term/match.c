@@ -1,6 +1,7 @@
 /* match.c - matches any pattern, for the cases that engset/match.h does not do inline; and sorts map
  * literals. */
-#undef ESI_RUNTIME /* treated as code of a program: the memory that it reads may be freed */
+#undef ESI_RUNTIME        /* treated as code of a program: the memory that it reads may be freed */
+#undef __clang_analyzer__ /* this file needs the inline functions that the header hides from analysers */
 #include <engset/match.h>
 
 #include "base/assert.h"

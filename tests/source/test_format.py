@@ -4,10 +4,12 @@ A short run looks at the files that have changed since the commit SINCE of test_
 import os
 import pathlib
 import re
+import sys
 
 import source_tree
 from test_new_code import SINCE
 
+VERSION = 14  # that of Debian 12
 AT_ONCE = 50  # files a call: starting clang-format takes longer than reading one
 
 
@@ -23,6 +25,9 @@ def to_look_at(root: pathlib.Path, files: list[pathlib.Path]) -> list[pathlib.Pa
 if __name__ == '__main__':
     root, _ = source_tree.arguments()
     source_tree.have('clang-format')
+    if f'version {VERSION}.' not in source_tree.run('clang-format', '--version')[1]:
+        print(f'the layout is that of clang-format {VERSION}; other versions differ from it')
+        sys.exit(source_tree.SKIPPED)
     files = source_tree.sources(root, 'src', 'include', 'tests', 'examples', 'bench', 'tools')
     # What must not compile need not be pretty.
     files = [f.relative_to(root) for f in files if 'compile' not in f.relative_to(root).parts]

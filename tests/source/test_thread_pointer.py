@@ -45,6 +45,7 @@ BY_TABLE = math.inf  # behind all addresses: where all jumps by a table meet bef
 PLANTED = r'''
 #include <errno.h>
 #include "proc/schedule/enter.h"
+#include "proc/schedule/schedule.h"
 #include "proc/process/process.h"
 #undef errno
 #define errno (*__errno_location())

@@ -369,10 +369,11 @@ void esi_mailbox_start(struct esi_mailbox *mailbox, struct esi_mailbox_cursor *c
 typedef uint32_t four_tags __attribute__((vector_size(16), aligned(4), may_alias));
 enum { BLOCK = 16 };
 
-static inline bool has_any(four_tags hits)
+/* By address: gcc 14 for aarch64 fails at an argument of this type. */
+static inline bool has_any(const four_tags *hits)
 {
     uint64_t halves[2];
-    memcpy(halves, &hits, sizeof halves);
+    memcpy(halves, hits, sizeof halves);
     return halves[0] | halves[1];
 }
 
@@ -384,7 +385,7 @@ static uint64_t skip_blocks_1(const struct esi_mailbox_index *index, uint64_t sl
         const four_tags *at = (const four_tags *)(index->tags + slot);
         four_tags hits = (four_tags)(at[0] == wanted) | (four_tags)(at[1] == wanted) |
                          (four_tags)(at[2] == wanted) | (four_tags)(at[3] == wanted);
-        if (has_any(hits))
+        if (has_any(&hits))
             break;
     }
     return slot;
@@ -399,7 +400,7 @@ static uint64_t skip_blocks(const struct esi_mailbox_index *index, uint64_t slot
         for (int t = 0; t < tag_count; t++)
             for (int i = 0; i < BLOCK / 4; i++)
                 hits |= (four_tags)(at[i] == (four_tags){tags[t], tags[t], tags[t], tags[t]});
-        if (has_any(hits))
+        if (has_any(&hits))
             break;
     }
     return slot;
