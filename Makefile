@@ -53,7 +53,7 @@ soak:
 	@scripts/soak.sh
 
 install:
-	@PREFIX='$(PREFIX)' scripts/install.sh
+	@PREFIX='$(subst ','\'',$(PREFIX))' scripts/install.sh
 
 package:
 	@scripts/package

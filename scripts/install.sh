@@ -34,16 +34,25 @@ prefix=$(absolute "${PREFIX:-/usr/local}")
 destdir=$(absolute "${DESTDIR:-}")
 unset DESTDIR
 sudo=
-for folder in '' /bin /include /lib; do
+for folder in '' /bin /include /include/engset /lib /lib64 "/lib/$(cc -print-multiarch 2>/dev/null)" /share; do
     may_write "$destdir$prefix$folder" || sudo=sudo
 done
 if [ -n "$sudo" ] && ! command -v sudo >/dev/null; then
     refuse "you may not write to $destdir$prefix, and there is no sudo."
 fi
+if ! may_write build || ! may_write build/release; then
+    echo "install: build/ belongs to another user. Remove it by \`sudo make clean\`, and try again." >&2
+    exit 1
+fi
+case $prefix in
+    *[[:space:]\'\"]*)
+        echo "install: warning: a shell cannot use what pkg-config prints for $prefix; CMake and Meson can." >&2 ;;
+esac
 scripts/setup.sh build
 mkdir -p build
 if [ "$(id -u)" = 0 ]; then
     trap 'chown -h --reference=. build; chown -hR --reference=. build/release*' EXIT # after `sudo make install`
+    trap 'exit 1' HUP INT TERM
 fi
 
 # Where libraries live on a Debian system. Meson asks dpkg-architecture, which a small system does not have, and
@@ -52,7 +61,9 @@ set -- --prefix "$prefix"
 if [ -f /etc/debian_version ] && [ -n "$(cc -print-multiarch 2>/dev/null)" ]; then
     set -- "$@" --libdir "lib/$(cc -print-multiarch)"
 fi
-if [ -f build/release/build.ninja ]; then
+# Meson reads these only when it sets a folder up.
+surroundings="$PWD|${CC:-}|${CPPFLAGS:-}|${CFLAGS:-}|${LDFLAGS:-}"
+if [ -f build/release/build.ninja ] && [ "$(cat build/release.set-up 2>/dev/null)" = "$surroundings" ]; then
     set -- configure build/release "$@"
 else
     rm -rf build/release
@@ -62,6 +73,7 @@ if ! meson "$@" >build/release.log 2>&1; then
     cat build/release.log >&2
     exit 1
 fi
+printf '%s\n' "$surroundings" >build/release.set-up
 ninja -C build/release
 
 set -- meson install -C build/release --no-rebuild --quiet ${destdir:+--destdir "$destdir"}
@@ -81,14 +93,14 @@ echo
 echo "Engset is installed below $prefix. Next:"
 pc=$(sed -n 's|/engset\.pc$||p' build/release/meson-logs/install-log.txt)
 if [ "$(pkg-config --variable=pcfiledir engset 2>/dev/null)" != "$pc" ]; then
-    echo "    export PKG_CONFIG_PATH=$pc"
+    echo "    export PKG_CONFIG_PATH=\"$pc\""
 fi
 if ! /sbin/ldconfig -p 2>/dev/null | grep -qF "=> ${pc%/*}/libengset.so"; then
-    echo "    export LD_LIBRARY_PATH=${pc%/*}"
+    echo "    export LD_LIBRARY_PATH=\"${pc%/*}\""
 fi
 case :$PATH: in
     *:"$prefix/bin":*) ;;
-    *) echo "    export PATH=$prefix/bin:\$PATH" ;;
+    *) echo "    export PATH=\"$prefix/bin:\$PATH\"" ;;
 esac
 # shellcheck disable=SC2016 # this is what the reader types
 echo '    cc hello.c $(pkg-config --cflags --libs engset) -o hello'

@@ -76,6 +76,26 @@ def test_the_message_of_meson_is_shown(root: pathlib.Path, temp: pathlib.Path) -
     return '' if status and 'a program is missing' in said else said
 
 
+def test_a_folder_of_libraries_that_is_closed_needs_sudo(root: pathlib.Path, temp: pathlib.Path) -> str:
+    prepare(root, temp)
+    (temp / 'open').mkdir()
+    (temp / 'open').chmod(0o777)
+    (temp / 'open/lib64').mkdir(0o555)
+    status, said = install(temp, 'PREFIX=open')
+    return '' if status and 'there is no sudo' in said else said
+
+
+def test_other_flags_set_the_build_up_again(root: pathlib.Path, temp: pathlib.Path) -> str:
+    prepare(root, temp)
+    install(temp, 'PREFIX=here')
+    (temp / 'build/release/old').touch()
+    status, said = install(temp, "PREFIX=o'clock")
+    if status or not (temp / 'build/release/old').exists() or 'warning' not in said:
+        return said
+    status, said = install(temp, 'PREFIX=here', 'CFLAGS=-g3')
+    return said if status or (temp / 'build/release/old').exists() else ''
+
+
 def test_root_leaves_no_file_of_its_own_in_a_tree_of_a_user(root: pathlib.Path, temp: pathlib.Path) -> str:
     if os.getuid() != 0:
         print('left out: `sudo make install`, which only root can try')
