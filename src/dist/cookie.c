@@ -1,6 +1,7 @@
 /* cookie.c - reads the cookie file, and makes it. */
 #include "dist/cookie.h"
 
+#include <engset/logger.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -9,6 +10,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include "base/secret_file.h"
 #include "dist/self.h"
 
 /* Writes a new cookie to `fd`, and closes that. */
@@ -52,39 +54,90 @@ static es_err check(const char *path, int fd)
     struct stat about;
     if (fstat(fd, &about) != 0)
         return es_fail(ES_EOS, "join: %s: %s", path, strerror(errno));
-    if (about.st_uid != geteuid())
-        return es_fail(ES_EAUTH, "join: %s belongs to another user: chown %u %s", path, geteuid(), path);
-    if (about.st_mode & 077)
-        return es_fail(ES_EAUTH, "join: others can read %s: chmod 400 %s", path, path);
+    if (!esi_secret_file_is_safe(&about))
+        return es_fail(
+            ES_EAUTH, "join: others can read %s: chmod 400 %s (in Kubernetes: defaultMode 0400, and fsGroup)",
+            path, path);
+    return ES_OK;
+}
+
+/* Writes the path of the cookie file below the folder that `variable` names. False: it names none. */
+static bool cookie_path_below(const char *variable, const char *below, char out[PATH_MAX])
+{
+    const char *folder = getenv(variable);
+    return folder && snprintf(out, PATH_MAX, "%s%s/.erlang.cookie", folder, below) < PATH_MAX;
+}
+
+/* Looks for the file in Erlang's order, and makes it if there is none. */
+static es_err cookie_find(char out[PATH_MAX])
+{
+    const char *xdg = getenv("XDG_CONFIG_HOME");
+    if (cookie_path_below("HOME", "", out) && access(out, F_OK) == 0)
+        return ES_OK;
+    const bool has_config = xdg && *xdg ? cookie_path_below("XDG_CONFIG_HOME", "/erlang", out)
+                                        : cookie_path_below("HOME", "/.config/erlang", out);
+    if (has_config && access(out, F_OK) == 0)
+        return ES_OK;
+    if (!has_config && !getenv("HOME"))
+        return es_fail(ES_EOS, "join: HOME is not set, so there is no .erlang.cookie");
+    if (getenv("HOME") && !cookie_path_below("HOME", "", out))
+        return es_fail(ES_EOS, "join: HOME is too long, so there is no .erlang.cookie");
+    return make(out);
+}
+
+/* Erlang takes the printable characters of ASCII at the start of the file, and allows only blanks and ends of
+ * lines after them. Returns how it differs from this node, which takes `length` of the `size` bytes; NULL: it
+ * does not. */
+static const char *cookie_difference(const char *text, size_t size, size_t length)
+{
+    size_t printable = 0, end;
+    while (printable < size && text[printable] >= ' ' && text[printable] <= '~')
+        printable++;
+    for (end = printable; end < size && text[end] && strchr(" \r\n", text[end]);)
+        end++;
+    if (end == size)
+        return printable == length
+                   ? NULL
+                   : "has a blank after the cookie, which counts for Erlang and not for this node: remove it";
+    if (size >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0)
+        return "begins with a byte order mark, so Erlang refuses it: save it as ASCII, on all nodes";
+    if (end > printable && end < length)
+        return "has a second line, so Erlang refuses it: keep only the first, on all nodes";
+    return "has a character that Erlang refuses: use only printable ASCII, on all nodes";
+}
+
+/* `text` has the `size` bytes of the file, and becomes the cookie. */
+static es_err cookie_trim(const char *path, char text[ESI_COOKIE_MOST + 1], size_t size)
+{
+    size_t length = size;
+    while (length > 0 && strchr(" \t\r\n", text[length - 1]))
+        length--;
+    if (length == 0) /* for Erlang blanks alone are a cookie */
+        while (length < size && text[length] == ' ')
+            length++;
+    if (length == 0 || length > ESI_COOKIE_MOST)
+        return es_fail(ES_EINVAL, "join: %s has no cookie of 1 to %d characters", path, ESI_COOKIE_MOST);
+    const char *difference = cookie_difference(text, size, length);
+    if (difference)
+        es_log(ES_LOG_WARNING, "join: %s %s", path, difference);
+    text[length] = '\0';
     return ES_OK;
 }
 
 es_err esi_cookie_read(const char *path, char out[ESI_COOKIE_MOST + 1])
 {
     char own[PATH_MAX];
-    if (!path) {
-        const char *home = getenv("HOME");
-        if (!home || snprintf(own, sizeof own, "%s/.erlang.cookie", home) >= (int)sizeof own)
-            return es_fail(ES_EOS, "join: HOME is not set, so there is no .erlang.cookie");
-        path = own;
-        es_err error = access(path, F_OK) == 0 ? ES_OK : make(path);
-        if (error != ES_OK)
-            return error;
-    }
-    int fd = open(path, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
-    if (fd < 0)
-        return es_fail(ES_EOS, "join: %s: %s", path, strerror(errno));
-    es_err error = check(path, fd);
-    ssize_t length = error == ES_OK ? read(fd, out, ESI_COOKIE_MOST + 1) : 0;
-    (void)close(fd); /* the file was only read */
+    es_err error = path ? ES_OK : cookie_find(own);
     if (error != ES_OK)
         return error;
-    while (length > 0 && strchr(" \t\r\n", out[length - 1]))
-        length--;
-    if (length <= 0 || length > ESI_COOKIE_MOST)
-        return es_fail(ES_EINVAL, "join: %s has no cookie of 1 to %d characters", path, ESI_COOKIE_MOST);
-    out[length] = '\0';
-    return ES_OK;
+    path = path ? path : own;
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return es_fail(ES_EOS, "join: %s: %s", path, strerror(errno));
+    error = check(path, fd);
+    const ssize_t size = error == ES_OK ? read(fd, out, ESI_COOKIE_MOST + 1) : 0;
+    (void)close(fd); /* the file was only read */
+    return error == ES_OK ? cookie_trim(path, out, size > 0 ? (size_t)size : 0) : error;
 }
 
 bool esi_cookie_is_weak(const char *cookie)

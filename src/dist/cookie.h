@@ -6,10 +6,10 @@
 
 enum { ESI_COOKIE_MOST = 255 };
 
-/* Reads the cookie from `path`; NULL: .erlang.cookie in the home directory, which is made if it does not
- * exist, with 256 random bits. White space at the end does not count.
- *   ES_EAUTH   others can read the file, or it belongs to another user; es_last_detail() has the command that repairs
- *              it
+/* Reads the cookie from `path`; NULL: .erlang.cookie in the home directory, or in Erlang's folder of
+ * settings. If neither exists, the first is made, with 256 random bits. White space at the end does not
+ * count. Logs a warning if Erlang would read the file otherwise, or refuse it.
+ *   ES_EAUTH   others can read the file; es_last_detail() has the command that repairs it
  *   ES_EINVAL  it is empty, or too long
  *   ES_EOS     it cannot be read or made */
 ES_CHECKED es_err esi_cookie_read(const char *path, char out[ESI_COOKIE_MOST + 1]);

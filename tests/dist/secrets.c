@@ -61,15 +61,16 @@ CASE(no_node_reads_a_cookie_that_is_not_written_yet, 1, "")
 CASE(a_cookie_that_others_can_read_is_refused, 1, "SEC-02")
 {
     char cookie[ESI_COOKIE_MOST + 1], other[80];
-    put_cookie("secret\n", 0440);
+    put_cookie("secret\n", 0404);
     assert_int_equal(esi_cookie_read(NULL, cookie), ES_EAUTH);
     assert_has(es_last_detail(), "chmod 400 /tmp/engset-home-");
     put_cookie("secret\n", 0400);
     assert_int_equal(esi_cookie_read(NULL, cookie), ES_OK);
     assert_string_equal(cookie, "secret");
-    snprintf(other, sizeof other, "%s/other", home); /* somebody else's file, by a link */
+    snprintf(other, sizeof other, "%s/other", home); /* the rights behind a link count */
     assert_int_equal(rename(cookie_path, other) + symlink(other, cookie_path), 0);
-    assert_int_not_equal(esi_cookie_read(NULL, cookie), ES_OK);
+    assert_int_equal(chmod(other, 0404), 0);
+    assert_int_equal(esi_cookie_read(NULL, cookie), ES_EAUTH);
     unlink(other);
     unlink(cookie_path);
 }
@@ -245,7 +246,7 @@ CASE(a_dump_has_no_cookie, 1, "SEC-14")
 
 static int make_folders(void **state)
 {
-    if (!mkdtemp(home) || setenv("HOME", home, 1))
+    if (!mkdtemp(home) || setenv("HOME", home, 1) || unsetenv("XDG_CONFIG_HOME"))
         return -1;
     snprintf(cookie_path, sizeof cookie_path, "%s/.erlang.cookie", home);
     be_quiet();

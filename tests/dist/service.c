@@ -29,8 +29,9 @@ CASE(each_right_of_others_makes_a_cookie_file_unsafe, 1, "")
 {
     char cookie[ESI_COOKIE_MOST + 1];
     const int before = descriptors_open();
+    const int first_safe = geteuid() == 0 ? 5 : 6; /* our group may read a file of root */
     for (int bit = 0; bit < 8; bit++)
-        assert_int_equal(cookie_in("secret", 0400 | 1 << bit, cookie), bit < 6 ? ES_EAUTH : ES_OK);
+        assert_int_equal(cookie_in("secret", 0400 | 1 << bit, cookie), bit < first_safe ? ES_EAUTH : ES_OK);
     assert_int_equal(descriptors_open(), before);
 }
 
@@ -311,6 +312,7 @@ static int remove_home(void **state)
 
 int main(void)
 {
+    unsetenv("XDG_CONFIG_HOME");
     be_quiet();
     choose_mapper_port();
     const struct CMUnitTest tests[] = {
