@@ -20,8 +20,8 @@ ES_BEGIN_DECLS
 
 /* How a node joins. A field that is 0 has its default. */
 typedef struct es_join_options {
-    /* The file with the cookie. NULL: .erlang.cookie in the home directory; if it does not exist, it is made
-     * with a random cookie. */
+    /* The file with the cookie. NULL: .erlang.cookie in the home directory, or else in ~/.config/erlang
+     * ($XDG_CONFIG_HOME/erlang); if neither exists, the first is made with a random cookie. */
     const char *cookie_file;
     const char *cookie;  /* the cookie itself, for tests: it is visible in the program */
     int port;            /* where this node listens; 0: any free port */
@@ -80,9 +80,8 @@ typedef struct es_join_options {
  * es_last_detail() says more. Any thread. Source: net_kernel:start/2. */
 ES_API es_err es_node_join(const char *name, const es_join_options *options);
 
-/* Replaces a connection to another node by an encrypted one, and returns its descriptor; < 0: an es_err.
- * `host` is that of the other node; NULL: that node has connected. Process only. */
-typedef int64_t (*esi_encrypt)(int fd, const char *host, int64_t deadline_ns);
+/* How libengset-tls encrypts the connections of a node: src/dist/encryption.h. */
+typedef const struct esi_encryption *esi_encrypt;
 
 /* For es_tls_node_join() (engset/tls.h). */
 ES_API es_err esi_join_encrypted(const char *name, const es_join_options *options, esi_encrypt encrypt);

@@ -58,7 +58,7 @@ typedef struct es_tls_options {
  * greater than 0 that identifies it. Any process may use the number, and messages may contain it. The context
  * is closed when this process ends, or by es_tls_context_close(); connections that were made with it
  * continue. `options` may be NULL for a client. Make one context for many connections: reading the
- * authorities takes milliseconds.
+ * authorities takes milliseconds. The log warns of a key that other users can read.
  *   ES_EINVAL    a server without a certificate; invalid options
  *   ES_EOS       a file cannot be read or is invalid: es_last_detail() names it
  *   ES_ENOMEM
@@ -153,11 +153,18 @@ ES_API es_err es_tls_close(es_tls **tls, int64_t deadline_ns);
 
 /* ------------------------ clusters */
 
-/* As es_node_join(), with encrypted connections: other nodes must have a certificate of the same authority,
- * which names the host of their node. Uses of `tls`: ca_file and certificate_file, which are needed, key_file
- * and min_version; each connection reads the files again. `engset certs` makes them, and what Erlang nodes
- * need for -proto_dist inet_tls. ES_EINVAL: a file is not given. Source: "Using TLS for Erlang Distribution".
- * */
+/* As es_node_join(), with encrypted connections: other nodes, whether they call or are called, must have a
+ * certificate of the same authority, which names the host of their node. Uses of `tls`: ca_file and
+ * certificate_file, which are needed, key_file, key_password and min_version; each connection reads the files
+ * again. `engset certs` makes them, and what Erlang nodes need for -proto_dist inet_tls.
+ *
+ * The node checks the files at the join and once a day. The log warns from 30 days before its certificate, or
+ * that of its authority, expires.
+ *   ES_EINVAL  a file is not given
+ *   ES_EOS     a file cannot be read or is invalid: es_last_detail() names it
+ *   ES_EAUTH   other users can read the key. A file of root that only a group of this program reads is safe
+ *
+ * Source: "Using TLS for Erlang Distribution". */
 ES_API es_err es_tls_node_join(const char *name, const es_join_options *options, const es_tls_options *tls);
 
 /* ------------------------ information */

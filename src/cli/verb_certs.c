@@ -125,7 +125,8 @@ static bool write_extensions(const char *path, const char *host)
     return write_file(path, text);
 }
 
-/* What Erlang reads. The paths are absolute, since it may start in another folder. */
+/* What Erlang reads. The paths are absolute, since it may start in another folder. Without `versions`, OTP 25
+ * connects nodes only by TLS 1.2. */
 static bool write_erlang_options(const char *path, const char *authority, const char *certificate,
                                  const char *key)
 {
@@ -135,9 +136,10 @@ static bool write_erlang_options(const char *path, const char *authority, const 
     snprintf(text, sizeof text,
              "%%%% for erl -proto_dist inet_tls -ssl_dist_optfile FILE\n"
              "[{server, [{certfile, \"%s\"}, {keyfile, \"%s\"}, {cacertfile, \"%s\"},\n"
-             "           {verify, verify_peer}, {fail_if_no_peer_cert, true}]},\n"
+             "           {verify, verify_peer}, {fail_if_no_peer_cert, true}, {versions, ['tlsv1.3', "
+             "'tlsv1.2']}]},\n"
              " {client, [{certfile, \"%s\"}, {keyfile, \"%s\"}, {cacertfile, \"%s\"},\n"
-             "           {verify, verify_peer}]}].\n",
+             "           {verify, verify_peer}, {versions, ['tlsv1.3', 'tlsv1.2']}]}].\n",
              real[1], real[2], real[0], real[1], real[2], real[0]);
     return write_file(path, text);
 }

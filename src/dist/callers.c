@@ -1,8 +1,9 @@
-/* callers.c - a list of names and processes, under a lock. */
+/* callers.c - lists of names and processes, under a lock. */
 #include "dist/callers.h"
 
 #include <engset/process.h>
 #include <pthread.h>
+#include <string.h>
 #include "base/alloc.h"
 #include "base/uninterrupted.h"
 #include "proc/process/process.h"
@@ -13,6 +14,8 @@ static struct caller {
     es_pid process;
 } * callers;
 static size_t count, room;
+static es_pid pending[ESI_PENDING_MAX]; /* the oldest first */
+static size_t pending_count;
 
 static uint64_t digest_of(const char *name)
 {
@@ -71,9 +74,45 @@ es_pid esi_caller_find(const char *name)
     return process;
 }
 
+/* Under the lock. */
+static void pending_remove_at(size_t index)
+{
+    memmove(&pending[index], &pending[index + 1], (--pending_count - index) * sizeof *pending);
+}
+
+es_pid esi_pending_add(es_pid process)
+{
+    es_pid oldest = ES_NO_PID;
+    uint32_t before = esi_uninterrupted_lock(&lock);
+    for (size_t i = pending_count; i-- > 0;)
+        if (esi_process_has_ended(pending[i].id))
+            pending_remove_at(i);
+    if (pending_count == ESI_PENDING_MAX) {
+        oldest = pending[0];
+        pending_remove_at(0);
+    }
+    pending[pending_count++] = process;
+    esi_uninterrupted_unlock(&lock, before);
+    return oldest;
+}
+
+bool esi_pending_remove(void)
+{
+    const es_pid self = es_self();
+    size_t index = 0;
+    uint32_t before = esi_uninterrupted_lock(&lock);
+    while (index < pending_count && pending[index].id != self.id)
+        index++;
+    const bool is_found = index < pending_count;
+    if (is_found)
+        pending_remove_at(index);
+    esi_uninterrupted_unlock(&lock, before);
+    return is_found;
+}
+
 void esi_callers_clear(void)
 {
     esi_free(callers);
     callers = NULL;
-    count = room = 0;
+    count = room = pending_count = 0;
 }

@@ -18,6 +18,16 @@ void esi_caller_remove(void);
  * not. */
 es_pid esi_caller_find(const char *name);
 
+enum { ESI_PENDING_MAX = 256 };
+
+/* Notes that `process` serves a caller that has not proved the cookie. It counts until it calls
+ * esi_pending_remove(), or ends. If there are too many, the oldest is removed and returned, and the caller
+ * ends it; otherwise ES_NO_PID. */
+es_pid esi_pending_add(es_pid process);
+
+/* False: the calling process was removed as the oldest. */
+bool esi_pending_remove(void);
+
 /* Frees the list. No process exists. */
 void esi_callers_clear(void);
 

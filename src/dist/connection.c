@@ -6,6 +6,7 @@
 #include <engset/logger.h>
 #include <engset/match.h>
 #include <engset/receive.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -36,6 +37,8 @@ struct connection {
     uint32_t creation; /* of the other node */
     uint64_t flags;    /* those that both nodes have sent in the handshake */
     struct esi_handshake handshake;
+    es_term certificate; /* of a node that calls with encryption, during the handshake */
+    char refusal[256];   /* what is wrong with it */
 };
 
 /* The deadline of the next step. */
@@ -72,11 +75,26 @@ static bool send_out(struct connection *c)
     return is_sent;
 }
 
+/* Does the certificate of the calling node name its host? A node that asks for a name gives only a host. */
+static bool is_certified(struct connection *c)
+{
+    const char *name = c->handshake.peer_name, *at = strchr(name, '@');
+    if (esi_self()->encrypt->check_host(c->certificate, at ? at + 1 : name) == ES_OK)
+        return true;
+    (void)snprintf(c->refusal, sizeof c->refusal, "%s", es_last_detail());
+    return false;
+}
+
 /* Decides what this node says to the name of a calling one. */
 static void admit(struct connection *c)
 {
     struct esi_handshake *h = &c->handshake;
     enum esi_handshake_status status = ESI_HANDSHAKE_NOT_ALLOWED;
+    if (esi_self()->encrypt && !is_certified(c)) {
+        esi_handshake_admit(h, status);
+        h->why = c->refusal;
+        return;
+    }
     if (h->wants_name && !esi_dynamic_name_choose(h->peer_name)) {
         esi_handshake_admit(h, status);
         h->why = "it asks for a name, and none is free";
@@ -198,7 +216,8 @@ static int64_t reach(const char *node)
     if (error != ES_OK)
         return error;
     int64_t fd = reach_any(&addresses, name);
-    return fd >= 0 && esi_self()->encrypt ? esi_self()->encrypt((int)fd, host, step_deadline()) : fd;
+    return fd >= 0 && esi_self()->encrypt ? esi_self()->encrypt->encrypt((int)fd, host, step_deadline(), NULL)
+                                          : fd;
 }
 
 /* Has the other node called meanwhile? Then its connection is used, and what waits in this process's mailbox
@@ -336,9 +355,27 @@ static void use(struct connection *c)
         esi_route_drop(c->node, es_self());
 }
 
+/* Replaces `c->fd` by an encrypted connection. A caller that sends nothing gets no state of TLS. */
+static bool accept_encrypted(struct connection *c, esi_encrypt encryption)
+{
+    const int64_t deadline_ns = step_deadline();
+    int64_t result = es_wait_fd(c->fd, POLLIN, deadline_ns);
+    if (result == ES_ETIMEOUT)
+        es_fail(ES_ETIMEOUT, "the caller sends nothing");
+    if (result >= 0)
+        result = encryption->encrypt(c->fd, NULL, deadline_ns, &c->certificate);
+    if (result < 0) {
+        (void)snprintf(c->refusal, sizeof c->refusal, "%s", es_last_detail());
+        es_log(ES_LOG_WARNING, "refused a connection: %s", c->refusal);
+        return false;
+    }
+    c->fd = (int)result;
+    return true;
+}
+
 static void called(es_term unused)
 {
-    struct connection c = {0};
+    struct connection c = {.certificate = es_none()};
     (void)unused;
     es_receive {
         es_case(ES_TUPLE(go, &c.fd)) {
@@ -346,17 +383,12 @@ static void called(es_term unused)
         es_after(SETUP_MS)
             return;
     }
-    if (esi_self()->encrypt) {
-        int64_t fd = esi_self()->encrypt(c.fd, NULL, step_deadline());
-        if (fd < 0) {
-            char detail[256];
-            snprintf(detail, sizeof detail, "%s", es_last_detail());
-            es_log(ES_LOG_WARNING, "refused a connection: %s", detail);
-            return;
-        }
-        c.fd = (int)fd;
-    }
+    if (esi_self()->encrypt && !accept_encrypted(&c, esi_self()->encrypt))
+        return;
     const char *why = shake_hands(&c, NULL);
+    es_drop(c.certificate);
+    if (!esi_pending_remove())
+        return;
     if (!why && es_atom_make(c.handshake.peer_name, strlen(c.handshake.peer_name), &c.node) != ES_OK)
         why = "the table of atoms is full";
     if (!why && esi_quota_is_spent(c.node))
@@ -372,8 +404,16 @@ static void called(es_term unused)
 void esi_connection_accept(int fd)
 {
     es_pid pid = es_spawn_opt(ES_WITH(.message_limit = ESI_CARRIER_ROOM), called, es_am_ok);
-    if (es_pid_is_none(pid) || es_fd_give(fd, pid) != ES_OK)
+    if (es_pid_is_none(pid) || es_fd_give(fd, pid) != ES_OK) {
         es_close(fd);
-    else if (es_send(pid, ES_TUPLE(go, fd)) != ES_OK)
+        return;
+    }
+    const es_pid oldest = esi_pending_add(pid);
+    if (!es_pid_is_none(oldest)) {
+        es_send_exit(oldest, es_am_kill);
+        es_log(ES_LOG_WARNING, "closed the oldest of %d connections that have not proved the cookie",
+               ESI_PENDING_MAX);
+    }
+    if (es_send(pid, ES_TUPLE(go, fd)) != ES_OK)
         es_send_exit(pid, es_am_kill); /* the other node will call again */
 }

@@ -298,7 +298,23 @@ static es_err join_as(es_term wish)
     esi_self()->encrypt =
         (esi_encrypt)(uintptr_t)encrypt; /* from this program: no other node could send it */
     esi_far_only_messages = esi_self()->only_messages;
-    return become_member(name, listen_address, (uint16_t)port);
+    const es_err error = encrypt ? esi_self()->encrypt->begin(strchr(name, '@') + 1) : ES_OK;
+    return error == ES_OK ? become_member(name, listen_address, (uint16_t)port) : error;
+}
+
+static void checks_files(es_term unused)
+{
+    const esi_encrypt encryption = esi_self()->encrypt;
+    (void)unused;
+    if (encryption)
+        encryption->check_files();
+}
+
+/* Returns the timer for the next check of the certificates. */
+static es_ref files_timer_start(void)
+{
+    enum { DAY_MS = 24 * 60 * 60 * 1000 };
+    return esi_self()->encrypt ? es_start_timer(DAY_MS, es_self(), es_am_ok) : (es_ref){0};
 }
 
 static bool is_here(es_term from)
@@ -316,6 +332,7 @@ static void net_kernel(es_term unused)
     int64_t deadline_ns;
     es_err error = es_own(&registrar, membership_ended);
     bool is_whole = true;
+    es_ref files_timer = {0};
     (void)unused;
     while (error == ES_OK)
         es_receive {
@@ -335,6 +352,8 @@ static void net_kernel(es_term unused)
                 if (!esi_is_member) { /* later ones come from other nodes, whoever the caller seems to be */
                     error = join_as(wish);
                     if (error == ES_OK)
+                        files_timer = files_timer_start();
+                    if (error == ES_OK)
                         ESI_RETRY(es_reply_to(from, es_am_ok));
                 }
             }
@@ -345,6 +364,10 @@ static void net_kernel(es_term unused)
                     unregister(deadline_ns);
                     es_exit(ES_TUPLE(es_am_shutdown, (int)end_connections(deadline_ns))); /* the answer */
                 }
+            }
+            es_case(ES_TUPLE(es_am_timeout, files_timer, ES_ANY)) {
+                es_spawn(checks_files, es_am_ok); /* files may be slow */
+                files_timer = files_timer_start();
             }
             es_case(ES_ANY) {
             }

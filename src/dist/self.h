@@ -6,6 +6,7 @@
 #include <engset/cluster.h>
 #include "dist/address.h"
 #include "dist/cookie.h"
+#include "dist/encryption.h"
 #include "dist/handshake.h"
 
 /* Each membership has its own struct esi_self, so that a handshake that began in the one before can still

@@ -10,6 +10,8 @@
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
+#include "dist/encryption.h"
+#include "tls/certificate.h"
 #include "tls/connection.h"
 
 ES_ATOMS(go, made, failed);
@@ -17,10 +19,25 @@ ES_ATOMS(go, made, failed);
 enum { BYTES = 65536, WRITE_MS = 60000, NS_PER_MS = 1000000, PATH = 1024 };
 
 /* What es_tls_node_join() got. Each connection reads the files again, so that new certificates are used. */
-static struct {
-    char ca_file[PATH], certificate_file[PATH], key_file[PATH];
-    es_tls_options options;
-} settings;
+struct settings {
+    char ca_file[PATH], certificate_file[PATH], key_file[PATH], key_password[PATH];
+    bool has_key_file, has_key_password;
+    es_tls_version min_version;
+};
+
+/* A call of es_tls_node_join() writes `wanted`. A node that has joined already keeps its `settings`. */
+static struct settings wanted, settings;
+static char own_host[ESI_TLS_HOST];
+
+static es_tls_options settings_options(void)
+{
+    return (es_tls_options){.ca_file = settings.ca_file,
+                            .certificate_file = settings.certificate_file,
+                            .key_file = settings.has_key_file ? settings.key_file : NULL,
+                            .key_password = settings.has_key_password ? settings.key_password : NULL,
+                            .verify = ES_TLS_VERIFY_PEER,
+                            .min_version = settings.min_version};
+}
 
 struct tunnel {
     es_tls *tls;
@@ -86,8 +103,8 @@ static void pump(struct tunnel *t)
 /* Makes the TLS connection. `host` is "" for the server. */
 static es_err shake_hands(int fd, const char *host, int64_t deadline_ns, es_tls **tls)
 {
-    int64_t context =
-        *host ? es_tls_client_context(&settings.options) : es_tls_server_context(&settings.options);
+    const es_tls_options options = settings_options();
+    int64_t context = *host ? es_tls_client_context(&options) : es_tls_server_context(&options);
     if (context < 0)
         return (es_err)context;
     return *host ? es_tls_connect(fd, host, context, deadline_ns, tls)
@@ -119,6 +136,7 @@ static void tunnel(es_term about)
     es_bin name;
     es_pid caller;
     int64_t deadline_ns;
+    es_term certificate = es_none();
     int fd = -1, other = -1;
     if (!es_match(about, ES_TUPLE(&caller, &name, &deadline_ns)) || name.size >= sizeof host)
         return;
@@ -131,6 +149,8 @@ static void tunnel(es_term about)
     }
     es_err error = shake_hands(fd, host, deadline_ns, &t.tls);
     if (error == ES_OK)
+        error = esi_tls_certificate_of_peer(t.tls, &certificate);
+    if (error == ES_OK)
         error = make_pair(&t, &other);
     if (error == ES_OK)
         error = es_fd_give(other, caller);
@@ -138,54 +158,108 @@ static void tunnel(es_term about)
         es_send(caller, ES_TUPLE(failed, es_self(), (int)error, es_last_detail()));
         return;
     }
-    if (es_send(caller, ES_TUPLE(made, es_self(), other)) == ES_OK)
+    error = es_send(caller, ES_TUPLE(made, es_self(), other, certificate));
+    es_drop(certificate);
+    if (error == ES_OK)
         pump(&t);
     (void)esi_tls_flush(t.tls,
                         write_deadline()); /* the last signals; without a connection it fails at once */
     es_tls_close(&t.tls, es_now_ns() + (int64_t)NS_PER_MS * 100);
 }
 
-/* Returns the descriptor that stands for `fd`; < 0: an es_err. */
-static int64_t encrypt(int fd, const char *host, int64_t deadline_ns)
+/* After the handshake the tunnel outlives the process of the connection, to send its last signals. */
+static void tunnel_unlink(es_pid pid)
+{
+    (void)es_unlink(pid); /* without memory the last signals may be lost */
+    es_receive {
+        es_case(ES_TUPLE(es_am_EXIT, pid, ES_ANY)) {
+        }
+        es_after(0) {
+        }
+    }
+}
+
+/* During the handshake the tunnel is linked: when the node gives up a caller, its state of TLS goes too. */
+static int64_t encrypt(int fd, const char *host, int64_t deadline_ns, es_term *certificate)
 {
     es_ref ref;
     es_bin why = {0};
+    es_term shown;
     int64_t result = ES_ENOMEM;
     int code = 0;
-    es_pid pid = es_spawn_monitor(&ref, tunnel, ES_TUPLE(es_self(), host ? host : "", deadline_ns));
-    if (es_pid_is_none(pid) || es_fd_give(fd, pid) != ES_OK || es_send(pid, ES_TUPLE(go, fd)) != ES_OK) {
-        if (!es_pid_is_none(pid))
-            es_send_exit(pid, es_am_kill);
-        return es_fail(ES_ENOMEM, "tls: no memory for a tunnel");
-    }
-    es_receive {
-        es_case(ES_TUPLE(made, pid, &code))
-            result = code;
-        es_case(ES_TUPLE(failed, pid, &code, &why))
-            result = es_fail((es_err)code, "%.*s", (int)why.size, (const char *)why.data);
-        es_case(ES_TUPLE(es_am_DOWN, ref, ES_ANY, ES_ANY, ES_ANY))
-            result = es_fail(ES_ECLOSED, "tls: the connection has ended");
-    }
+    char detail[256] =
+        "tls: no memory for a tunnel"; /* es_last_detail() may change while this process waits */
+    es_pid pid = es_spawn_opt(ES_WITH(.link = true, .monitor = &ref), tunnel,
+                              ES_TUPLE(es_self(), host ? host : "", deadline_ns));
+    if (es_pid_is_none(pid))
+        return es_fail(ES_ENOMEM, "%s", detail);
+    const bool has_begun = es_fd_give(fd, pid) == ES_OK && es_send(pid, ES_TUPLE(go, fd)) == ES_OK;
+    if (has_begun)
+        es_receive {
+            es_case(ES_TUPLE(made, pid, &code, &shown)) {
+                result = code;
+                if (certificate)
+                    *certificate = es_keep(shown);
+            }
+            es_case(ES_TUPLE(failed, pid, &code, &why)) {
+                result = code;
+                (void)snprintf(detail, sizeof detail, "%.*s", (int)why.size, (const char *)why.data);
+            }
+            es_case(ES_TUPLE(es_am_DOWN, ref, ES_ANY, ES_ANY, ES_ANY)) {
+                result = ES_ECLOSED;
+                (void)snprintf(detail, sizeof detail, "tls: the connection has ended");
+            }
+        }
+    tunnel_unlink(pid);
     es_demonitor(ref, ES_DEMONITOR_FLUSH);
-    return result;
+    if (!has_begun)
+        es_send_exit(pid, es_am_kill);
+    return result < 0 ? es_fail((es_err)result, "%s", detail) : result;
 }
 
-/* False: the path is too long. */
-static bool keep_path(char out[PATH], const char *path, const char **option)
+static es_err cluster_begin(const char *host)
 {
-    *option = path ? out : NULL;
-    return !path || snprintf(out, PATH, "%s", path) < PATH;
+    settings = wanted;
+    (void)snprintf(own_host, sizeof own_host, "%s", host); /* a node's name is not longer */
+    const es_tls_options options = settings_options();
+    return esi_tls_certificate_check_files(&options, own_host);
+}
+
+static void cluster_check_files(void)
+{
+    char detail[256];
+    const es_tls_options options = settings_options();
+    if (esi_tls_certificate_check_files(&options, own_host) == ES_OK)
+        return;
+    (void)snprintf(detail, sizeof detail, "%s", es_last_detail());
+    es_log(ES_LOG_ERROR, "tls: this node could not join again with its files: %s", detail);
+}
+
+/* False: the text is too long. */
+static bool keep_text(char out[PATH], const char *text)
+{
+    return snprintf(out, PATH, "%s", text ? text : "") < PATH;
 }
 
 es_err es_tls_node_join(const char *name, const es_join_options *options, const es_tls_options *tls)
 {
+    static const struct esi_encryption hooks = {.begin = cluster_begin,
+                                                .check_files = cluster_check_files,
+                                                .encrypt = encrypt,
+                                                .check_host = esi_tls_certificate_check_host};
     if (!tls || !tls->certificate_file || !tls->ca_file)
         return es_fail(ES_EINVAL,
                        "tls_node_join: .certificate_file and .ca_file are needed: `engset certs` makes them");
-    settings.options = (es_tls_options){.verify = ES_TLS_VERIFY_PEER, .min_version = tls->min_version};
-    if (!keep_path(settings.ca_file, tls->ca_file, &settings.options.ca_file) ||
-        !keep_path(settings.certificate_file, tls->certificate_file, &settings.options.certificate_file) ||
-        !keep_path(settings.key_file, tls->key_file, &settings.options.key_file))
-        return es_fail(ES_EINVAL, "tls_node_join: a path is longer than 1,023 bytes");
-    return esi_join_encrypted(name, options, encrypt);
+    if (!keep_text(wanted.ca_file, tls->ca_file) ||
+        !keep_text(wanted.certificate_file, tls->certificate_file) ||
+        !keep_text(wanted.key_file, tls->key_file) || !keep_text(wanted.key_password, tls->key_password))
+        return es_fail(ES_EINVAL, "tls_node_join: a path or the password is longer than 1,023 bytes");
+    wanted.has_key_file = tls->key_file != NULL;
+    wanted.has_key_password = tls->key_password != NULL;
+    wanted.min_version = tls->min_version;
+    if (tls->ca_directory || tls->alpn || tls->verify == ES_TLS_VERIFY_NONE)
+        es_log(ES_LOG_WARNING,
+               "tls_node_join: .ca_directory, .alpn and .verify have no effect: a node checks "
+               "each other one by .ca_file");
+    return esi_join_encrypted(name, options, &hooks);
 }

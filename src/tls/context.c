@@ -15,6 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
+#include "base/secret_file.h"
 #include "tls/connection.h"
 #include "tls/pem.h"
 #include "tls/why.h"
@@ -401,12 +402,22 @@ static struct box *open_box(const char *call, const es_tls_options *options, boo
     return NULL;
 }
 
+const char *esi_tls_unsafe_key(const es_tls_options *options)
+{
+    struct stat file;
+    const char *key = options->key_file ? options->key_file : options->certificate_file;
+    return options->certificate_file && stat(key, &file) == 0 && !esi_secret_file_is_safe(&file) ? key : NULL;
+}
+
 static int64_t open_context(const char *call, const es_tls_options *options, bool is_server)
 {
     es_err error;
     struct box *box = open_box(call, options, is_server, &error);
     if (!box)
         return error;
+    const char *key = options ? esi_tls_unsafe_key(options) : NULL;
+    if (key)
+        es_log(ES_LOG_WARNING, "%s: others can read the key %s: chmod 400 %s", call, key, key);
     box->context->owner = es_self();
     error = es_uninterrupted(ESI_TLS_STACK, step_publish, box);
     if (error == ES_OK)

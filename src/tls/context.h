@@ -28,6 +28,9 @@ struct esi_tls_context *esi_tls_context_ref(int64_t number);
  * destructor. */
 void esi_tls_context_unref(struct esi_tls_context *context);
 
+/* Returns the path of the private key of `options` if other users can read it; otherwise NULL. */
+const char *esi_tls_unsafe_key(const es_tls_options *options);
+
 /* Makes sure that the system's context, ES_TLS_SYSTEM, exists. Waits while another process reads it. Sets the
  * text of an error. Do not call it in a step. */
 es_err esi_tls_context_need_system(const char *call);

@@ -75,7 +75,7 @@ static bool is_of_the_authority(long reason)
     }
 }
 
-static void say_certificate(long reason, X509 *certificate, const char *host, char *text, size_t size)
+void esi_tls_print_fault(long reason, X509 *certificate, const char *host, char *text, size_t size)
 {
     char words[78]; /* together with as much of the host, this fills the caller's buffer */
     if (reason == X509_V_ERR_CERT_HAS_EXPIRED) {
@@ -102,8 +102,8 @@ int esi_tls_verify(int is_good, X509_STORE_CTX *chain)
     SSL *ssl = X509_STORE_CTX_get_ex_data(chain, SSL_get_ex_data_X509_STORE_CTX_idx());
     es_tls *tls = ssl ? SSL_get_app_data(ssl) : NULL;
     if (!is_good && tls)
-        say_certificate(X509_STORE_CTX_get_error(chain), X509_STORE_CTX_get_current_cert(chain), tls->host,
-                        tls->why, sizeof tls->why);
+        esi_tls_print_fault(X509_STORE_CTX_get_error(chain), X509_STORE_CTX_get_current_cert(chain),
+                            tls->host, tls->why, sizeof tls->why);
     return is_good;
 }
 

@@ -15,6 +15,9 @@ es_err esi_tls_why(es_tls *tls);
 /* A callback for SSL_CTX_set_verify(). Accepts OpenSSL's decision, and writes to tls->why what is wrong. */
 int esi_tls_verify(int is_good, X509_STORE_CTX *chain);
 
+/* Writes what is wrong with a certificate. `reason` is one of X509_V_ERR_*. Call it in a step. */
+void esi_tls_print_fault(long reason, X509 *certificate, const char *host, char *text, size_t size);
+
 /* Writes a name as "CN=example.org,O=...", cut to `size`. A NULL name gives "". Call it in a step. */
 void esi_tls_print_name(X509_NAME *name, char *text, size_t size);
 

@@ -262,8 +262,9 @@ class Certificates(InFolder):
         self.assertGreater(self.days_of(self.shown('certs/ca.pem')), 825)
         files = (f'{{certfile,"{self.folder}/certs/c@::1.pem"}},{{keyfile,"{self.folder}/certs/c@::1.key"}},'
                  f'{{cacertfile,"{self.folder}/certs/ca.pem"}},{{verify,verify_peer}}')
+        versions = "{versions,['tlsv1.3','tlsv1.2']}"
         self.assertEqual(''.join((self.folder / 'certs/c@::1.ssl_dist.conf').read_text().split('\n', 1)[1].split()),
-                         ''.join(f'[{{server,[{files},{{fail_if_no_peer_cert,true}}]}},{{client,[{files}]}}].'.split()))
+                         ''.join(f'[{{server,[{files},{{fail_if_no_peer_cert,true}},{versions}]}},{{client,[{files},{versions}]}}].'.split()))
 
     def test_an_authority_whose_key_is_elsewhere_is_not_replaced(self) -> None:
         for there, missing in ('ca.pem', 'ca.key'), ('ca.key', 'ca.pem'):
@@ -289,7 +290,9 @@ class Certificates(InFolder):
                 if 'OpenSSL' in line:
                     self.skipTest('this build has no OpenSSL')
                 self.assertIn('"a?b?" is no version', self.engset(1, 'load', 'app', 'a\x1bb\x7f', '--name', 'me', '--certs', 'certs')[1])
-                self.assertIn('cannot be reached', self.engset(1, 'status', 'app', '--name', 'other', '--certs', 'certs')[1])
+                self.assertIn('certs/other@127.0.0.1.pem: No such file',
+                              self.engset(1, 'status', 'app', '--name', 'other', '--certs', 'certs')[1])
+                self.assertIn('runs version 1', self.engset(0, 'status', 'app', '--certs', 'certs')[0])
             finally:
                 node.kill()
 

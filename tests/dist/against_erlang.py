@@ -112,11 +112,13 @@ def test(mapper: str, tests: str, sources: list[Path], program: list[str], root:
         encrypted: list[str] = []
         if mapper.startswith("tls:"):
             for name in ("certs", "others"):
-                subprocess.run([mapper[4:], "certs", "--folder", f"{folder}/{name}", "c1@127.0.0.1", "e1@127.0.0.1"], check=True)
+                subprocess.run([mapper[4:], "certs", "--folder", f"{folder}/{name}", "c1@127.0.0.1", "e1@127.0.0.1", "e2@127.0.0.2"],
+                               check=True)
                 for options in Path(folder, name).glob("*.conf"):
                     options.write_text(options.read_text().replace(folder, inside))
             encrypted = ["-proto_dist", "inet_tls", "-ssl_dist_optfile", f"{inside}/certs/e1@127.0.0.1.ssl_dist.conf"]
-            env |= {"OTHER_OPTIONS": f"{inside}/others/e1@127.0.0.1.ssl_dist.conf"}
+            env |= {"OTHER_OPTIONS": f"{inside}/others/e1@127.0.0.1.ssl_dist.conf",
+                    "OTHER_HOST_OPTIONS": f"{inside}/certs/e2@127.0.0.2.ssl_dist.conf"}
             program = [*program, f"{folder}/certs"]
             mapper = "epmd"
         try:

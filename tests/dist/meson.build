@@ -1,6 +1,7 @@
 module_tests = ['discover', 'exported', 'flood', 'flow', 'global', 'handshake', 'io', 'isolated', 'memory', 'odd', 'peer', 'secrets']
 module_tests += ['bytes', 'groups', 'isolated_signals', 'meeting', 'member', 'names', 'service', 'signals', 'tables', 'tools']
 module_tests += ['addresses', 'admission', 'served']
+module_tests += ['cookie_file', 'security']
 module_thread_tests = ['flow', 'peer']
 
 static_link = executable('static_link', 'static_link.c', link_with: libengset.get_static_lib(), dependencies: threads,

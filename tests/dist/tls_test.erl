@@ -8,7 +8,9 @@ tests() ->
      {much_data, "", fun much_data/1},
      {other_side_connects, "", fun other_side_connects/1},
      {plain_node_is_refused, "SEC-09", fun plain_node_is_refused/1},
-     {other_authority_is_refused, "SEC-09", fun other_authority_is_refused/1}].
+     {other_authority_is_refused, "SEC-09", fun other_authority_is_refused/1},
+     {other_host_is_refused, "", fun other_host_is_refused/1},
+     {only_tls_1_3_meets_erlang, "", fun only_tls_1_3_meets_erlang/1}].
 
 ping(N) ->
     pong = net_adm:ping(N),
@@ -31,12 +33,24 @@ other_side_connects(N) ->
     receive {nodedown, N} -> ok end, % until then a signal makes no new connection
     pong = net_adm:ping(N).
 
-%% Both nodes below end by themselves.
+%% The nodes below end by themselves.
 plain_node_is_refused(N) ->
     true = is_refused(started("plain", [], N)).
 
 other_authority_is_refused(N) ->
     true = is_refused(started("other", ["-proto_dist", "inet_tls", "-ssl_dist_optfile", os:getenv("OTHER_OPTIONS")], N)).
+
+other_host_is_refused(N) ->
+    true = is_refused(started("far", ["-proto_dist", "inet_tls", "-ssl_dist_optfile", os:getenv("OTHER_HOST_OPTIONS")], N)).
+
+%% The Engset node joins again and calls this one. Then this one calls it.
+only_tls_1_3_meets_erlang(N) ->
+    {tls_node, N} ! {only_tls_1_3, self()},
+    receive joined -> ok after 60000 -> exit(not_called) end,
+    monitor_node(N, true),
+    true = erlang:disconnect_node(N),
+    receive {nodedown, N} -> ok end,
+    pong = net_adm:ping(N).
 
 is_refused(Text) ->
     string:find(Text, "pang") =/= nomatch.

@@ -37,7 +37,8 @@ CANNOT_FAIL: dict[str, str] = {
         BIO_free BIO_meth_set_ctrl BIO_meth_set_destroy BIO_meth_set_read_ex BIO_meth_set_write_ex BIO_set_data BIO_set_init ERR_clear_error
         GENERAL_NAMES_free SSL_CTX_free SSL_CTX_set_alpn_select_cb SSL_CTX_set_client_CA_list SSL_CTX_set_default_passwd_cb
         SSL_CTX_set_default_passwd_cb_userdata SSL_CTX_set_mode SSL_CTX_set_num_tickets SSL_CTX_set_options SSL_CTX_set_session_cache_mode
-        SSL_CTX_set_verify SSL_free SSL_get0_alpn_selected SSL_set_accept_state SSL_set_bio SSL_set_connect_state SSL_set_hostflags X509_free''',
+        SSL_CTX_set_verify SSL_free SSL_get0_alpn_selected SSL_set_accept_state SSL_set_bio SSL_set_connect_state SSL_set_hostflags X509_free
+        X509_STORE_CTX_free''',
 }
 # Called by names that no symbol has: macros, and what a compiler replaces by something shorter.
 HIDDEN = set('''printf fprintf fputs fputc putc fwrite SSL_CTX_set_min_proto_version SSL_CTX_set_max_proto_version SSL_CTX_set_mode

@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 /* The files: ca.pem, other_ca.pem (authorities); NAME.pem with NAME.key for each of `identities` below. */
@@ -71,6 +72,7 @@ static inline void write_pem(const char *name, const struct authority *a, const 
     fclose(file);
     snprintf(path, sizeof path, "%s/%s.key", folder, name);
     file = fopen(path, "w");
+    fchmod(fileno(file), 0600);
     PEM_write_PrivateKey(file, a->key, password ? EVP_aes_128_cbc() : NULL, NULL, 0, NULL,
                          (void *)(uintptr_t)password);
     fclose(file);

@@ -24,8 +24,8 @@ static es_err node_join(const char *name, const es_join_options *options)
 #ifdef ESI_HAS_TLS
     char authority[PATH_MAX], certificate[PATH_MAX], key[PATH_MAX];
     snprintf(authority, sizeof authority, "%s/ca.pem", wish.certs);
-    snprintf(certificate, sizeof certificate, "%s/%s.pem", wish.certs, wish.name);
-    snprintf(key, sizeof key, "%s/%s.key", wish.certs, wish.name);
+    snprintf(certificate, sizeof certificate, "%s/%s.pem", wish.certs, wish.certified);
+    snprintf(key, sizeof key, "%s/%s.key", wish.certs, wish.certified);
     return es_tls_node_join(
         name, options,
         &(es_tls_options){.ca_file = authority, .certificate_file = certificate, .key_file = key});

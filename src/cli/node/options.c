@@ -90,7 +90,8 @@ static const struct {
 } options[OPTIONS] = {
     [NAME] = {"--name", "NAME", ALL, "the name of this node (run: the folder's; otherwise engset_PID)"},
     [COOKIE_FILE] = {"--cookie-file", "FILE", ALL, "the cluster's cookie (~/.erlang.cookie)"},
-    [CERTS] = {"--certs", "FOLDER", ALL, "encrypts, with the files that engset certs has made for NAME"},
+    [CERTS] = {"--certs", "FOLDER", ALL,
+               "encrypts, with the files of engset certs for NAME, or else for NODE"},
     [CLEARTEXT] = {"--insecure-cleartext", NULL, ALL, "lets other hosts connect without encryption"},
     [LISTEN] = {"--listen", "ADDRESS", ALL, "where this node listens (at the addresses of its host's name)"},
     [PORT] = {"--port", "N", ALL & ~OF(RUN), "where NODE listens, if it has no port mapper"},
@@ -304,6 +305,8 @@ void esi_wish_read(int argc, char **argv, struct esi_wish *w)
         static char peer[ESI_NODE_TEXT];
         w->admitted = whole_name(operands[1], peer);
     }
+    /* A command without --name has the host of its node, so that node's certificate is valid for it. */
+    w->certified = *w->name || w->is_run ? w->name : w->node;
     if (!*w->name)
         choose_name(w);
 }

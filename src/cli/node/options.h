@@ -15,6 +15,7 @@ struct esi_wish {
     es_release_command command; /* of the others */
     es_join_options join;
     const char *certs;
+    const char *certified;                         /* the node whose files in `certs` are used */
     char name[ESI_NODE_TEXT], node[ESI_NODE_TEXT]; /* of this node, and of the other one */
     const char *operators[ESI_LIST_MOST + 1];
     int steps[ESI_LIST_MOST + 1];
