@@ -56,9 +56,23 @@ typedef struct es_spawn_options {
 } es_spawn_options;
 
 typedef struct esi_argument {
-    int kind; /* 0 none, 1 pointer, 2 term or literal (copied into the new process) */
+    int kind; /* 0 none, 1 pointer, 2 term or literal (copied into the new process); plus ESI_KIND_MARKED */
     uint64_t word;
 } esi_argument;
+
+/* The library marks the processes that it spawns: an isolated child may not send to them. */
+#define ESI_KIND_MARKED        256
+#define ESI_UNMARKED(argument) argument
+#if defined(ESI_RUNTIME) || defined(ESI_TLS_LIBRARY)
+#define ESI_ORIGIN esi_marked
+static inline __attribute__((always_inline, unused)) esi_argument esi_marked(esi_argument argument)
+{
+    argument.kind |= ESI_KIND_MARKED;
+    return argument;
+}
+#else
+#define ESI_ORIGIN ESI_UNMARKED
+#endif
 
 ES_API es_pid esi_spawn(const es_spawn_options *options, void (*function)(void), esi_argument argument);
 ES_API ES_NORETURN void esi_become(void (*function)(void), esi_argument argument);
@@ -92,14 +106,16 @@ ES_API ES_NORETURN void esi_become(void (*function)(void), esi_argument argument
 #define es_spawn_opt(options, ...) ESI_SPAWN((options), __VA_ARGS__)
 #define ES_WITH(...)               (&(const es_spawn_options){__VA_ARGS__})
 
-#define ESI_SPAWN(options, ...) ESI_SPAWN_PICK(__VA_ARGS__, ESI_SPAWN2, ESI_SPAWN1, ~)(options, __VA_ARGS__)
+#define ESI_SPAWN(options, ...) ESI_SPAWN_AS(ESI_ORIGIN, options, __VA_ARGS__)
+#define ESI_SPAWN_AS(origin, options, ...) \
+    ESI_SPAWN_PICK(__VA_ARGS__, ESI_SPAWN2, ESI_SPAWN1, ~)(origin, options, __VA_ARGS__)
 
 #define ESI_SPAWN_PICK(a, b, c, ...) c
-#define ESI_SPAWN1(options, f) \
-    esi_spawn((options), ((void)sizeof((f)(), 0), (void (*)(void))(f)), (esi_argument){0, 0})
-#define ESI_SPAWN2(options, f, x)                                                                        \
+#define ESI_SPAWN1(origin, options, f) \
+    esi_spawn((options), ((void)sizeof((f)(), 0), (void (*)(void))(f)), origin(((esi_argument){0, 0})))
+#define ESI_SPAWN2(origin, options, f, x)                                                                \
     esi_spawn((options), ((void)sizeof((f)(ESI_IF_VALUE((x), es_none(), (x))), 0), (void (*)(void))(f)), \
-              ESI_ARGUMENT(x))
+              origin((ESI_ARGUMENT(x))))
 /* Accepts what ES_T() accepts, but passes pointers as they are. The branches choose a function, and `x`
  * stands after them: gcc reserves a place in the frame for every literal in the source, also for those in
  * branches that are not taken. ESI_IF_VALUE() only checks the parameter type of `f`. */

@@ -44,8 +44,8 @@ static void task_main(es_term what)
 
 static es_pid task_start(work *function, es_literal back, es_term args, bool is_linked, es_ref *monitor)
 {
-    return es_spawn_opt(ES_WITH(.link = is_linked, .monitor = monitor), task_main,
-                        ES_TUPLE((uint64_t)(uintptr_t)function, back, args));
+    return esi_spawn_unmarked(ES_WITH(.link = is_linked, .monitor = monitor), task_main,
+                              ES_TUPLE((uint64_t)(uintptr_t)function, back, args));
 }
 
 /* ------------------------------------------------------------ one task */

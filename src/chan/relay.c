@@ -304,7 +304,7 @@ static void *connect_far(const struct es_contract *contract, es_term to, es_term
     es_term answer = es_none();
     es_ref ref = es_make_ref();
     esi_talk_new(contract, &client, &server);
-    es_pid relay = es_spawn(relay_main, server);
+    es_pid relay = esi_spawn_unmarked(NULL, relay_main, server);
     es_err error = es_last_error();
     if (!es_pid_is_none(relay))
         error = es_try_call(to, ES_TUPLE(converse, relay, ref, contract->name, levels), timeout_ms, &answer);
@@ -338,7 +338,7 @@ static void *accept_far(const struct es_contract *contract, es_term from, es_pid
     void *client, *server;
     esi_talk_new(contract, &client, &server);
     esi_talk_agree(server, (uint16_t)count, true);
-    es_pid relay = es_spawn(relay_main, client);
+    es_pid relay = esi_spawn_unmarked(NULL, relay_main, client);
     if (es_pid_is_none(relay)) {
         es_reply_to(from, ES_TUPLE(es_am_error, es_am_system_limit));
         esi_talk_close(server);

@@ -6,6 +6,7 @@
 #include "base/map.h"
 #include "behaviour/retry.h"
 #include "proc/call/call.h"
+#include "proc/process/process.h"
 
 ES_ATOM(proxy_tag, "$proxy");
 ES_ATOM(tick, "$proxy_tick");
@@ -232,7 +233,7 @@ static void proxy_main(es_term about)
 
 es_pid esi_proxy_spawn(es_atom name, const es_release_proxy *how)
 {
-    return es_spawn(proxy_main, ES_TUPLE(name, how->key, how->at_random, how->idle_ms));
+    return esi_spawn_unmarked(NULL, proxy_main, ES_TUPLE(name, how->key, how->at_random, how->idle_ms));
 }
 
 void esi_proxy_tell(es_pid proxy, enum esi_proxy_wish wish, enum esi_side side, es_pid pid)

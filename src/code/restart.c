@@ -170,7 +170,7 @@ bool esi_restart_drains(void)
                          is_late ? "its time to drain is over" : "it has drained");
         drain.is_over = kill(getpid(), SIGTERM) == 0;
     } else if (es_pid_is_none(drain.process)) {
-        drain.process = es_spawn(drain_main);
+        drain.process = esi_spawn_unmarked(NULL, drain_main);
     }
     return true;
 }
@@ -251,7 +251,7 @@ es_err esi_restart(const struct esi_order *order)
     }
     drain.has_begun = true;
     drain.session = es_whereis(engset_release_command);
-    drain.process = es_spawn(drain_main);
+    drain.process = esi_spawn_unmarked(NULL, drain_main);
     drain.deadline_ns =
         es_now_ns() + (order->command.timeout_ms ? order->command.timeout_ms : DRAIN_MS) * NS_PER_MS;
     esi_release.crashes_fd = -1; /* the files are the successor's */

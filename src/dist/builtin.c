@@ -16,6 +16,7 @@
 #include "dist/tools/facts.h"
 #include "dist/tools/tree.h"
 #include "dist/wanted.h"
+#include "proc/process/process.h"
 #include "term/atom.h"
 
 ES_ATOMS(registered_name, initial_call, status, message_queue_len, links, trap_exit, group_leader,
@@ -176,7 +177,7 @@ static es_term spawn_here(es_term arguments)
     es_term more;
     if (!es_match(arguments, ES_LIST(&module, &function, &more)))
         es_exit(es_am_badarg);
-    es_pid pid = es_spawn(esi_export_main, ES_TUPLE(module, function, more));
+    es_pid pid = esi_spawn_unmarked(NULL, esi_export_main, ES_TUPLE(module, function, more));
     if (es_pid_is_none(pid))
         es_exit(es_am_system_limit);
     return es_keep(pid);

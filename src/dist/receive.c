@@ -302,13 +302,19 @@ static const char *send_for_child(struct esi_peer *peer, es_term to, struct payl
 {
     es_term message = es_none();
     const es_pid child = {peer->child->here, 0, 0};
+    es_pid receiver;
+    es_ref alias;
     const char *fault = read_payload(peer, payload, &message);
-    if (!fault && esi_isolated_may_send(child, to, message))
-        pass_on(to, message);
-    else if (!fault)
+    if (fault)
+        return fault;
+    if (!esi_isolated_may_send(child, to, message, &receiver))
         report_child(peer, "has sent a message that an isolated child may not send");
+    else if (es_get_ref(to, &alias))
+        pass_on(to, message);
+    else if (!es_pid_is_none(receiver))
+        (void)!es_send(receiver, message);
     es_drop(message);
-    return fault;
+    return NULL;
 }
 
 /* A child may not end processes of the node. They can link to it, and it can monitor them. */

@@ -12,6 +12,7 @@
 #include "dist/rex.h"
 #include "dist/restricted.h"
 #include "proc/node/hooks.h"
+#include "proc/process/process.h"
 #include "term/atom.h"
 #include "term/compare.h"
 
@@ -51,7 +52,7 @@ static void start(struct job **jobs, es_term from, es_term request)
     struct job *job = es_alloc(sizeof *job);
     *job = (struct job){.next = *jobs, .from = es_keep(from)};
     es_literal what = ES_TUPLE(erpc, execute_call, ES_LIST(answer, module, function, arguments));
-    if (es_pid_is_none(es_spawn_monitor(&job->monitor, runs, ES_TUPLE(what, leader)))) {
+    if (es_pid_is_none(esi_spawn_unmarked(ES_WITH(.monitor = &job->monitor), runs, ES_TUPLE(what, leader)))) {
         ESI_RETRY(es_reply_to(from, ES_TUPLE(badrpc, es_am_system_limit)));
         es_drop(job->from);
         es_free(job);
@@ -109,7 +110,7 @@ void esi_rex_main(es_term unused)
                 finish(&jobs, monitor, reason);
             es_case_when(ES_TUPLE(es_am_gen_cast, ES_TUPLE(cast, &module, &function, &arguments, &leader)),
                          !esi_far_only_messages)
-                es_spawn(runs, ES_TUPLE(ES_TUPLE(module, function, arguments), leader));
+                esi_spawn_unmarked(NULL, runs, ES_TUPLE(ES_TUPLE(module, function, arguments), leader));
             es_case(ES_TUPLE(&asker, ES_TUPLE(sbcast, &name, &message))) {
                 if (pass_on(asker, name, ES_T(message)))
                     ESI_RETRY(es_send(asker, ES_TUPLE(rex, esi_node_name(), esi_node_name())));

@@ -12,6 +12,7 @@
 #include "dist/protocol.h"
 #include "dist/write.h"
 #include "proc/node/hooks.h"
+#include "proc/process/process.h"
 #include "term/atom.h"
 
 ES_ATOMS(signal_, go, badopt, priority, fullsweep_after, min_heap_size, min_bin_vheap_size, max_heap_size,
@@ -80,7 +81,7 @@ const char *esi_spawn_requested(struct esi_peer *peer, es_term control, es_term 
         return answer(peer, ref, from, 0, ES_T(notsup));
     if (flags < 0)
         return answer(peer, ref, from, 0, ES_T(badopt));
-    es_pid pid = es_spawn(spawned, ES_TUPLE(ES_TUPLE(module, function, arguments), leader));
+    es_pid pid = esi_spawn_unmarked(NULL, spawned, ES_TUPLE(ES_TUPLE(module, function, arguments), leader));
     if (es_pid_is_none(pid))
         return answer(peer, ref, from, 0, ES_T(es_am_system_limit));
     es_err error = flags & IS_LINKED ? esi_attach_link(peer->carrier, from, pid.id) : ES_OK;

@@ -12,6 +12,7 @@
 #include "dist/export.h"
 #include "dist/protocol.h"
 #include "dist/write.h"
+#include "proc/process/process.h"
 #include "term/atom.h"
 #include "term/compare.h"
 
@@ -44,7 +45,8 @@ es_err esi_spawn_link_at(es_atom node, es_atom module, es_atom function, es_term
     if (es_pid_is_none(es_self()))
         return es_fail(ES_ENOPROC, "spawn_link_at: the caller is not a process");
     if (esi_node_is_here(node)) {
-        *out = es_spawn_link(esi_export_main, ES_TUPLE(module, function, arguments));
+        *out =
+            esi_spawn_unmarked(ES_WITH(.link = true), esi_export_main, ES_TUPLE(module, function, arguments));
         return es_pid_is_none(*out) ? es_last_error() : ES_OK;
     }
     es_pid carrier = esi_connection_to(node);

@@ -160,6 +160,7 @@ static void handler_main(struct esi_log_handler *handler)
     bool is_over = false;
     /* the handler does not end with the application that added it */
     es_set_group_leader(es_self(), es_self());
+    esi_start_marks(false); /* what the callback starts is the program's */
     es_err error = es_own(handler, leave_log);
     if (error != ES_OK) {
         leave_log(handler);

@@ -10,6 +10,7 @@
 #include "behaviour/retry.h"
 #include "proc/node/hooks.h"
 #include "proc/node/node.h"
+#include "proc/process/process.h"
 
 ES_ATOMS(already_loaded, env, set_env, runs, stop_all, start_up, of, not_running, give_up, node_ends,
          start_failed, renew);
@@ -492,7 +493,7 @@ void esi_program_main(void *argument)
     es_ref watch = es_monitor(controller);
     ESI_RETRY(es_cast(controller, ES_TUPLE(start_up, es_self())));
     read_arguments(program->args);
-    es_pid starter = es_spawn_monitor(&start, application_start_program, program);
+    es_pid starter = esi_spawn_unmarked(ES_WITH(.monitor = &start), application_start_program, program);
     if (es_pid_is_none(starter))
         application_leave(program->application->name);
     int64_t status = application_wait_for_the_end(watch, start);

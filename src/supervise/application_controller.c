@@ -28,6 +28,7 @@
 #include "link/timer.h"
 #include "proc/call/call.h"
 #include "proc/process/memory.h"
+#include "proc/process/process.h"
 #include "proc/process/table.h"
 #include "proc/schedule/enter.h"
 #include "supervise/application.h"
@@ -661,9 +662,10 @@ es_pid esi_application_controller(void)
 {
     es_pid pid = es_whereis(application_controller);
     while (es_pid_is_none(pid)) {
-        bool before = esi_reserve_use(true);
+        bool before = esi_reserve_use(true), did_mark = esi_start_marks(true);
         es_err error =
             es_try_start(ES_WITH(.name = "application_controller"), &esi_controller_server, 0, &pid, NULL);
+        esi_start_marks(did_mark);
         esi_reserve_use(before);
         if (error == ES_ETAKEN)
             pid = es_whereis(application_controller);

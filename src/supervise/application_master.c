@@ -16,6 +16,7 @@
 #include "behaviour/say.h"
 #include "link/monitor.h"
 #include "proc/process/memory.h"
+#include "proc/process/process.h"
 #include "proc/process/table.h"
 #include "supervise/application.h"
 
@@ -117,7 +118,7 @@ static void prepare_stop(const struct master *m)
     if (!application_of(m->name)->prep_stop)
         return;
     esi_reserve_use(true);
-    es_pid pid = es_spawn_monitor(&monitor, master_prepare, m->name);
+    es_pid pid = esi_spawn_unmarked(ES_WITH(.monitor = &monitor), master_prepare, m->name);
     esi_reserve_use(false);
     if (es_pid_is_none(pid)) {
         application_of(m->name)->prep_stop();
@@ -224,8 +225,8 @@ static void go_through_phases(struct master *m)
     if (!application_of(m->name)->phase_count)
         return;
     esi_reserve_use(true);
-    m->phases = es_spawn_opt(ES_WITH(.link = true, .monitor = &m->phases_watch), phases_main,
-                             ES_TUPLE(m->name, es_self()));
+    m->phases = esi_spawn_unmarked(ES_WITH(.link = true, .monitor = &m->phases_watch), phases_main,
+                                   ES_TUPLE(m->name, es_self()));
     esi_reserve_use(false);
     enum event event = PHASES_FAILED;
     if (!es_pid_is_none(m->phases))
@@ -249,6 +250,7 @@ void esi_application_master(es_term args)
     es_trap_exit(true);
     es_label("application %.16s", es_atom_text(m.name));
     es_set_group_leader(es_self(), es_self());
+    esi_start_marks(false); /* the tree is the program's */
     m.controller_watch = es_monitor(m.controller);
     m.top = start_top(application_of(m.name));
     ESI_RETRY(es_cast(m.controller, ES_TUPLE(top_is_up, m.name)));

@@ -6,7 +6,7 @@ if openssl.found()
     files('buffer.c', 'certificate.c', 'cluster.c', 'connection.c', 'context.c', 'info.c', 'pem.c', 'reach.c', 'transfer.c',
       'why.c'),
     include_directories: [public_include, source_include],
-    c_args: consumer_cflags,
+    c_args: consumer_cflags + ['-DESI_TLS_LIBRARY'], # engset/spawn.h: its processes are marked
     dependencies: [openssl, threads],
     link_with: libengset.get_shared_lib(),
     link_args: ['-Wl,--version-script=' + tls_version_script, '-Wl,-z,relro', '-Wl,-z,now'],

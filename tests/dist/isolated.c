@@ -314,8 +314,7 @@ REAL_STORY(an_isolated_child_cannot_end_processes_of_the_node, 1, "")
 
 /* ---- the processes of the runtime ---- */
 
-static const char *const runtime_names[] = {"net_kernel", "rex", "global_name_server", "user",
-                                            "application_controller"};
+static const char *const runtime_names[] = {"net_kernel", "global_registrar", "engset_release", "any_name"};
 enum { RUNTIME_NAMES = sizeof runtime_names / sizeof runtime_names[0] };
 
 static es_answer intrude_upon_runtime(void)
@@ -328,8 +327,8 @@ static es_answer intrude_upon_runtime(void)
     return es_reply(told);
 }
 
-/* Stands for a process of the runtime: this node is in no cluster and runs no application. Tells which
- * message it has got first. */
+/* Stands for a process of the runtime: it has the mark (tests/story/marked.c has the real ones). Tells
+ * which message it has got first. */
 static void passes_on(es_term to)
 {
     es_pid pid;
@@ -340,12 +339,14 @@ static void passes_on(es_term to)
             es_send(pid, first);
 }
 
+#define WITH_MARK(argument) ((esi_argument){2 | ESI_KIND_MARKED, (argument).word})
+
 REAL_STORY(an_isolated_child_does_not_reach_processes_of_the_runtime, 1, "")
 {
     es_pid pids[RUNTIME_NAMES];
     es_start_link(&root, es_nil());
     for (int i = 0; i < RUNTIME_NAMES; i++)
-        pids[i] = es_spawn_opt(ES_WITH(.name = runtime_names[i]), passes_on, es_self());
+        pids[i] = ESI_SPAWN_AS(WITH_MARK, ES_WITH(.name = runtime_names[i]), passes_on, es_self());
     es_ask(worker_name(), intrude, STORY_PATIENCE_MS,
            told); /* the answer comes after what the child has sent before */
     for (int i = 0; i < RUNTIME_NAMES; i++) {

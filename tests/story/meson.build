@@ -72,7 +72,7 @@ module_tests += 'trim'
 module_thread_tests += ['trim', 'channel', 'alt', 'par', 'give', 'contract', 'waits', 'poll_spin']
 
 module_tests += 'thread_exit'
-module_tests += 'fork'
+module_tests += ['fork', 'marked']
 
 # Compiled as distributions do it.
 foreach level : ['2', '3']

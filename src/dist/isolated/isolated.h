@@ -34,8 +34,10 @@ bool esi_isolated_read(int fd, unsigned flags, es_term *out);
 /* The name of the node on such a connection. */
 es_atom esi_isolated_home(void);
 
-/* May the child, for which the process `child` stands, send `message` to `to`, a pid, name or reference? */
-bool esi_isolated_may_send(es_pid child, es_term to, es_term message);
+/* May the child, for which the process `child` stands, send `message` to `to`, a pid, name or reference?
+ * If so, `*receiver` is the process that was checked. Send to it and not to `to`, which may stand for another
+ * process by then. It is ES_NO_PID for a reference, and if there is no such process. */
+bool esi_isolated_may_send(es_pid child, es_term to, es_term message, es_pid *receiver);
 
 /* In the OS process of an isolated child: runs the child and ends the OS process. Elsewhere it returns at
  * once. Before main(). */

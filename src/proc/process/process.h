@@ -58,6 +58,12 @@ enum esi_flag {
 };
 enum { ESI_FLAG_TIMERS_BITS = 15 };
 
+/* The bits of esi_process.origin. es_spawn() in the library's code sets both. */
+enum {
+    ESI_ORIGIN_MARKED = 1, /* the library has started it for its own work: dist/isolated/guard.c */
+    ESI_ORIGIN_MARKS = 2,  /* a process that it starts with es_start() gets both bits */
+};
+
 /* What a process asks of its worker thread when it switches away from its stack. */
 enum esi_request {
     ESI_REQUEST_NONE,
@@ -176,7 +182,8 @@ struct esi_process {
     /* It has a terminate hook: esi_behaviour_hooks.terminate is called once before the process ends by an
      * error of its own. */
     bool has_terminate_hook;
-    uint32_t answers_held; /* answers that its code received and has not dropped: held.h */
+    _Atomic(uint8_t) origin; /* ESI_ORIGIN_…. Published; set before the inbox opens */
+    uint32_t answers_held;   /* answers that its code received and has not dropped: held.h */
 };
 
 #if !ESI_ASAN && !ESI_TSAN
@@ -366,6 +373,13 @@ es_pid esi_spawn_branch(struct esi_process *self, void (*function)(void), esi_ar
  * the runtime. */
 es_pid esi_spawn_serving(struct esi_process *self, const es_spawn_options *options, void (*function)(es_term),
                          es_term args, uint64_t reference);
+
+/* As es_spawn_opt(), for a process that runs the program's code or stands for such a process. */
+#define esi_spawn_unmarked(options, ...) ESI_SPAWN_AS(ESI_UNMARKED, (options), __VA_ARGS__)
+
+/* Sets or clears ESI_ORIGIN_MARKS of the caller, and returns what it was. Process only, outside the
+ * runtime. */
+bool esi_start_marks(bool does_mark);
 
 /* Returns the extra part, which is allocated if it is missing; NULL: no memory. On behalf of `self`. */
 struct esi_process_extra *esi_process_extra(struct esi_process *self);

@@ -207,6 +207,22 @@ bool esi_reserve_use(bool may_use)
     return before;
 }
 
+/* relaxed, here and below: only `self` writes its origin once it runs. */
+static bool marks(struct esi_process *self)
+{
+    return atomic_load_explicit(&self->origin, memory_order_relaxed) & ESI_ORIGIN_MARKS;
+}
+
+bool esi_start_marks(bool does_mark)
+{
+    struct esi_process *self = esi_enter();
+    const bool before = marks(self);
+    if (before != does_mark)
+        atomic_fetch_xor_explicit(&self->origin, ESI_ORIGIN_MARKS, memory_order_relaxed);
+    esi_leave();
+    return before;
+}
+
 static const char no_node[] = ESI_NO_NODE;
 
 /* The high bits of an end are those of no pointer, nor those of a negative number that was cast to one:
@@ -240,6 +256,11 @@ static es_pid spawn(struct esi_process *self, const es_spawn_options *o, void (*
         return spawn_refuse(self, ES_ELIMIT,
                             "as many processes exist as may (es_options.process_limit, ES_PROCESS_LIMIT)");
     init(p, function, 0);
+    /* relaxed: esi_inbox_open() publishes it. */
+    atomic_store_explicit(&p->origin,
+                          argument.kind & ESI_KIND_MARKED ? ESI_ORIGIN_MARKED | ESI_ORIGIN_MARKS : 0,
+                          memory_order_relaxed);
+    argument.kind = (uint8_t)argument.kind;
     if (__builtin_expect(atomic_load_explicit(&esi_watched_code.size, memory_order_relaxed) != 0, 0))
         spawn_note_watched(function, argument);
     es_pid pid = esi_process_pid(p);
@@ -323,7 +344,9 @@ es_pid esi_spawn_serving(struct esi_process *self, const es_spawn_options *optio
     if (options && !are_valid(options, true))
         esi_badarg(self, "start");
     struct born_with with = {.serving = reference};
-    return spawn(self, options, (void (*)(void))function, (esi_argument){2, args.w}, &with);
+    const esi_argument argument = {2, args.w};
+    return spawn(self, options, (void (*)(void))function, marks(self) ? esi_marked(argument) : argument,
+                 &with);
 }
 
 es_pid esi_spawn(const es_spawn_options *options, void (*function)(void), esi_argument argument)
