@@ -31,6 +31,7 @@ module_sources = files(
   'io/user.c',
   'io/write.c',
   'isolated/confine.c',
+  'isolated/filter.c',
   'isolated/guard.c',
   'isolated/inside.c',
   'isolated/link.c',

@@ -74,3 +74,38 @@ foreach rows, suites : {'quick': ['dist', 'erlang'], 'rest': ['dist', 'erlang', 
     args: [files('surroundings.py'), surroundings_node, engset_command, rows],
     depends: engset_node, suite: suites, env: test_env, timeout: 900)
 endforeach
+
+# The sandbox of isolated children.
+confined = executable('test_dist_confined', 'confined.c', include_directories: [source_include, test_support_include],
+  c_args: test_args, link_args: test_link_args, dependencies: [module_dependencies['dist'], cmocka], override_options: unoptimized)
+test('dist/confined', confined, suite: 'dist', env: test_env, timeout: test_timeout)
+test('dist/confined_unit', import('python').find_installation(),
+  args: [files('confined_unit.py', '../../examples/deploy/greeter.service'), confined], suite: 'dist', env: test_env, timeout: test_timeout)
+confined_libraries = [dependency('zlib', required: false), dependency('libpng', required: false), dependency('sqlite3', required: false)]
+if confined_libraries[0].found() and confined_libraries[1].found() and confined_libraries[2].found()
+  test('dist/confined_libraries', executable('test_dist_confined_libraries', 'confined_libraries.c',
+      include_directories: [source_include, test_support_include], dependencies: [engset_dep, cmocka, confined_libraries],
+      override_options: unoptimized),
+    suite: ['dist', 'all'], env: test_env, timeout: test_timeout)
+else
+  test('dist/confined_libraries', find_program('sh'), suite: ['dist', 'all'],
+    args: ['-c', 'echo "skipped: zlib1g-dev, libpng-dev or libsqlite3-dev is not installed"; exit 77'])
+endif
+replaced_libraries = []
+foreach release : ['1', '2', '3']
+  replaced_libraries += shared_module('replaced_' + release, 'replaced_library.c', c_args: ['-DRELEASE=' + release, '-fvisibility=default'],
+    dependencies: engset_dep, override_options: unoptimized)
+endforeach
+test('dist/replaced', executable('test_dist_replaced', 'replaced.c', include_directories: [source_include, test_support_include],
+    dependencies: [engset_dep, cmocka], override_options: unoptimized),
+  args: replaced_libraries, suite: 'dist', env: test_env, timeout: test_timeout)
+refused_programs = {}
+foreach name, link_args : {'unwanted': [], 'wanted': ['-Wl,-u,esi_isolated_is_wanted']}
+  refused_programs += {name: executable('isolated_' + name, 'isolated_refused.c', link_with: libengset.get_static_lib(), link_args: link_args,
+    dependencies: threads, include_directories: public_include, c_args: consumer_cflags, override_options: unoptimized)}
+endforeach
+test('dist/isolated_static', refused_programs['wanted'], args: [''], suite: 'dist', env: test_env)
+test('dist/isolated_static_unwanted', refused_programs['unwanted'], args: ['esi_isolated_is_wanted'], suite: 'dist', env: test_env)
+if get_option('b_sanitize') == 'none' # the sanitizers cannot read their own OS process then
+  test('dist/isolated_set_user_id', refused_programs['wanted'], args: ['set-user-ID', '--set-user-id'], suite: 'dist', env: test_env)
+endif

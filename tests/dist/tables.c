@@ -310,6 +310,7 @@ SHORT_STORY(an_isolated_child_reaches_neither_the_runtime_nor_other_nodes_and_fo
     const es_pid usual = es_spawn_opt(ES_WITH(.name = "echo"), waits);
     EXPECT(may_send(TERM(usual), TERM(hello)) && may_send(TERM(echo), TERM(hello)));
     EXPECT(!may_send(TERM(pid_there()), TERM(hello)));
+    EXPECT(may_send(TERM(ref_there(1)), TERM(hello))); /* the answer to a call of another node */
     EXPECT(!may_send(TERM(ES_TUPLE(echo, peer_name)), TERM(hello)));
     for (int i = 0; i < 3; i++)
         EXPECT(!may_send(TERM(usual), TERM(ES_TUPLE(forged[i], 1, 2))));

@@ -1,25 +1,23 @@
-/* confine.c - takes rights from the OS process of an isolated child: es_isolation.confined.
- *
- * landlock decides which files it can open, and seccomp which system calls it can make. A call that is
- * refused fails with EPERM, so that code which can do without goes on. Both hold for all its later threads,
- * for ever. */
+/* confine.c - takes rights from all threads of the OS process of an isolated child, for ever:
+ * es_isolation.confined. landlock decides here which files it can open, and filter.c which system calls it can
+ * make. */
 #include "dist/isolated/isolated.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/audit.h>
-#include <linux/filter.h>
 #include <linux/landlock.h>
-#include <linux/sched.h>
-#include <linux/seccomp.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
 #include <sys/prctl.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
-/* ---- files ---- */
+/* ---- the rules ---- */
 
-/* All rights of the first version of landlock. */
-#define EACH_ACCESS ((LANDLOCK_ACCESS_FS_MAKE_SYM << 1) - 1)
 #define FILE_ACCESS (LANDLOCK_ACCESS_FS_EXECUTE | LANDLOCK_ACCESS_FS_READ_FILE)
 #define READ_ACCESS (FILE_ACCESS | LANDLOCK_ACCESS_FS_READ_DIR)
 
@@ -30,7 +28,7 @@ static const struct {
     {"/usr", READ_ACCESS},
     {"/lib", READ_ACCESS},
     {"/lib64", READ_ACCESS},
-    {"/etc", READ_ACCESS},
+    {"/etc", LANDLOCK_ACCESS_FS_READ_DIR}, /* its files: rules_allow_public() */
     {"/sys", READ_ACCESS},
     {"/proc/self", READ_ACCESS},
     {"/proc/self/exe", FILE_ACCESS},
@@ -38,125 +36,204 @@ static const struct {
     {"/dev/urandom", FILE_ACCESS},
 };
 
+/* The start of struct landlock_ruleset_attr, which is shorter in older headers: rights on files, rights in the
+ * network, scopes. */
+enum { RIGHT_KINDS = 3 };
+
+/* Returns a set of rules that denies each right that this kernel knows, or -1. The kernel numbers the rights
+ * of a kind from bit 0, and refuses a bit that it does not know. */
+static int rules_open(void)
+{
+    uint64_t denied[RIGHT_KINDS] = {0};
+    for (int kind = 0; kind < RIGHT_KINDS; kind++)
+        for (uint64_t right = 1; right; right <<= 1) {
+            uint64_t one[RIGHT_KINDS] = {0};
+            one[kind] = right;
+            const int rules = (int)syscall(SYS_landlock_create_ruleset, one, sizeof one, 0);
+            if (rules < 0 && errno != EINVAL && errno != E2BIG)
+                return -1;
+            if (rules < 0)
+                break;
+            close(rules);
+            denied[kind] |= right;
+        }
+    return (int)syscall(SYS_landlock_create_ruleset, denied, sizeof denied, 0);
+}
+
+static bool rules_allow(int rules, int fd, uint64_t access)
+{
+    const struct landlock_path_beneath_attr beneath = {.allowed_access = access, .parent_fd = fd};
+    return syscall(SYS_landlock_add_rule, rules, LANDLOCK_RULE_PATH_BENEATH, &beneath, 0) == 0;
+}
+
+enum { DEPTH_MAX = 16 };
+
+/* Allows the files at and below `name` that every user may read. Each file has its own rule, so that a key
+ * which is put there later has none. After an error a file stays unreadable. */
+static void rules_allow_public(int rules, int parent, const char *name, int depth)
+{
+    struct stat about;
+    const int fd = openat(parent, name, O_PATH | O_CLOEXEC | (depth ? O_NOFOLLOW : 0));
+    if (fd < 0)
+        return;
+    const mode_t mode = fstat(fd, &about) == 0 ? about.st_mode : 0;
+    if (S_ISREG(mode) && (mode & S_IROTH))
+        (void)rules_allow(rules, fd, FILE_ACCESS);
+    if (S_ISDIR(mode) && (mode & S_IXOTH) && depth < DEPTH_MAX) {
+        struct dirent **entries = NULL;
+        const int count = scandirat(fd, ".", &entries, NULL, NULL);
+        for (int i = 0; i < count; i++) {
+            const char *entry = entries[i]->d_name;
+            if (entries[i]->d_type != DT_LNK && strcmp(entry, ".") != 0 && strcmp(entry, "..") != 0)
+                rules_allow_public(rules, fd, entry, depth + 1);
+            free(entries[i]);
+        }
+        free(entries);
+    }
+    close(fd);
+}
+
 /* A path that does not exist needs no rule. */
-static bool allow_files(int rules)
+static bool rules_allow_system(int rules)
 {
     bool is_done = true;
-    for (size_t i = 0; i < sizeof allowed / sizeof allowed[0]; i++) {
-        int fd = open(allowed[i].path, O_PATH | O_CLOEXEC);
+    for (size_t i = 0; i < sizeof allowed / sizeof allowed[0] && is_done; i++) {
+        const int fd = open(allowed[i].path, O_PATH | O_CLOEXEC);
         if (fd < 0)
             continue;
-        const struct landlock_path_beneath_attr beneath = {.allowed_access = allowed[i].access,
-                                                           .parent_fd = fd};
-        is_done &= syscall(SYS_landlock_add_rule, rules, LANDLOCK_RULE_PATH_BENEATH, &beneath, 0) == 0;
+        is_done = rules_allow(rules, fd, allowed[i].access);
         close(fd);
     }
+    if (is_done)
+        rules_allow_public(rules, AT_FDCWD, "/etc", 0);
     return is_done;
 }
 
-static bool confine_files(void)
+/* ---- the threads that constructors have started ----
+ *
+ * Before version 8 of landlock a thread can restrict only itself, so each one gets a signal. Threads of
+ * libraries often block all signals. glibc lets none block the signal with which it carries out setuid(), so
+ * this file borrows that one. */
+
+enum { RESTRICT_ALL_THREADS = 1 << 3 /* LANDLOCK_RESTRICT_SELF_TSYNC */ };
+enum { SIGNAL_SETXID = 33, THREADS_MAX = 1024, ANSWER_MS = 10000, STEP_MS = 10 };
+
+/* The argument of rt_sigaction(2). sigaction() refuses that signal. */
+struct kernel_action {
+    void (*handler)(int);
+    unsigned long flags;
+    void (*restorer)(void);
+    uint64_t mask;
+};
+
+static struct {
+    int rules;
+    int answers[2]; /* a pipe; each thread writes whether it is restricted */
+} others;
+
+/* The signal may interrupt a sanitizer, or come to a thread of its own. */
+static __attribute__((no_sanitize("address", "thread"))) void thread_restrict_self(int number)
 {
-    const struct landlock_ruleset_attr attributes = {.handled_access_fs = EACH_ACCESS};
-    int rules = (int)syscall(SYS_landlock_create_ruleset, &attributes, sizeof attributes, 0);
-    if (rules < 0)
+    (void)number;
+    const int error_before = errno;
+    const bool is_done = syscall(SYS_prctl, PR_SET_NO_NEW_PRIVS, 1L, 0L, 0L, 0L) == 0 &&
+                         syscall(SYS_landlock_restrict_self, others.rules, 0) == 0;
+    (void)syscall(SYS_write, others.answers[1], &is_done, sizeof is_done); /* no answer counts as false */
+    errno = error_before;
+}
+
+/* True: the thread is restricted, or has ended. */
+static bool thread_restrict(pid_t thread)
+{
+    bool is_done = false;
+    struct pollfd answer = {.fd = others.answers[0], .events = POLLIN};
+    if (tgkill(getpid(), thread, SIGNAL_SETXID) != 0)
+        return errno == ESRCH;
+    for (int waited_ms = 0; waited_ms < ANSWER_MS; waited_ms += STEP_MS) {
+        const bool has_ended = tgkill(getpid(), thread, 0) != 0; /* first: it may answer and then end */
+        if (poll(&answer, 1, has_ended ? 0 : STEP_MS) == 1)
+            return read(answer.fd, &is_done, sizeof is_done) == sizeof is_done && is_done;
+        if (has_ended)
+            return true;
+    }
+    return false;
+}
+
+/* Restricts each thread that is not among the `*count` of `known`, and adds it. */
+static bool threads_restrict_new(pid_t known[THREADS_MAX], int *count, bool can_signal)
+{
+    struct dirent **entries = NULL;
+    const int found = scandir("/proc/self/task", &entries, NULL, NULL);
+    bool is_done = found > 0;
+    for (int i = 0; i < found; i++) {
+        const pid_t thread = (pid_t)strtol(entries[i]->d_name, NULL, 10);
+        int at = 0;
+        while (at < *count && known[at] != thread)
+            at++;
+        if (is_done && thread && at == *count) {
+            is_done = can_signal && *count < THREADS_MAX && thread_restrict(thread);
+            if (is_done)
+                known[(*count)++] = thread;
+        }
+        free(entries[i]);
+    }
+    free(entries);
+    return is_done;
+}
+
+static bool threads_restrict_others(int rules)
+{
+    pid_t known[THREADS_MAX] = {gettid()};
+    struct kernel_action before = {0};
+    others.rules = rules;
+    if (syscall(SYS_rt_sigaction, SIGNAL_SETXID, NULL, &before, sizeof before.mask) != 0 ||
+        pipe2(others.answers, O_CLOEXEC) != 0)
         return false;
-    bool is_done = allow_files(rules) && syscall(SYS_landlock_restrict_self, rules, 0) == 0;
+    /* glibc sets its action, with the flags and the restorer that a handler needs, for the first thread. */
+    struct kernel_action action = before;
+    action.handler = thread_restrict_self;
+    const bool can_signal = before.handler != SIG_DFL && before.handler != SIG_IGN &&
+                            syscall(SYS_rt_sigaction, SIGNAL_SETXID, &action, NULL, sizeof action.mask) == 0;
+    bool is_done = true;
+    /* A thread may start another one before it is restricted. */
+    for (int count = 1, count_before = 0; is_done && count != count_before;) {
+        count_before = count;
+        is_done = threads_restrict_new(known, &count, can_signal);
+    }
+    if (!is_done)
+        return false; /* a signal may still come, and needs the handler and the pipe */
+    close(others.answers[0]);
+    close(others.answers[1]);
+    return syscall(SYS_rt_sigaction, SIGNAL_SETXID, &before, NULL, sizeof before.mask) == 0;
+}
+
+/* ---- all of it ---- */
+
+static const char no_landlock[] =
+    "landlock is refused: a confined child needs Linux 5.13 with landlock enabled, "
+    "and a filter of system calls must allow landlock_*";
+
+static const char *rules_enforce(int rules)
+{
+    if (!rules_allow_system(rules) || prctl(PR_SET_NO_NEW_PRIVS, 1L, 0L, 0L, 0L) != 0)
+        return no_landlock;
+    if (syscall(SYS_landlock_restrict_self, rules, RESTRICT_ALL_THREADS) == 0)
+        return NULL;
+    if (!threads_restrict_others(rules))
+        return "a thread that a constructor has started cannot be confined: start it in the child's init";
+    return syscall(SYS_landlock_restrict_self, rules, 0) == 0 ? NULL : no_landlock;
+}
+
+const char *esi_isolated_confine(void)
+{
+    const int rules = rules_open();
+    if (rules < 0)
+        return no_landlock;
+    const char *error = rules_enforce(rules);
     close(rules);
-    return is_done;
-}
-
-/* ---- system calls ---- */
-
-#ifdef __x86_64__
-#define ARCHITECTURE AUDIT_ARCH_X86_64
-#else
-#define ARCHITECTURE AUDIT_ARCH_AARCH64
-#endif
-
-enum { OTHER_TABLE = 0x40000000 /* x86-64: calls with 32-bit pointers, under other numbers */ };
-
-static const unsigned refused[] = {
-#ifdef SYS_fork
-    SYS_fork, SYS_vfork,
-#endif
-    /* programs and other OS processes */
-    SYS_execve, SYS_execveat, SYS_ptrace, SYS_process_vm_readv, SYS_process_vm_writev, SYS_pidfd_open,
-    SYS_pidfd_getfd, SYS_pidfd_send_signal, SYS_tkill, SYS_rt_sigqueueinfo,
-    /* sockets */
-    SYS_socket, SYS_connect, SYS_bind, SYS_listen, SYS_accept, SYS_accept4,
-    /* the machine */
-    SYS_mount, SYS_umount2, SYS_pivot_root, SYS_chroot, SYS_setns, SYS_unshare, SYS_bpf, SYS_perf_event_open,
-    SYS_add_key, SYS_request_key, SYS_keyctl, SYS_init_module, SYS_finit_module, SYS_delete_module,
-    SYS_kexec_load, SYS_reboot, SYS_swapon, SYS_swapoff, SYS_settimeofday, SYS_clock_settime,
-    SYS_clock_adjtime, SYS_adjtimex};
-
-/* Calls whose first argument decides. */
-static const unsigned of_own_process[] = {SYS_kill, SYS_tgkill, SYS_rt_tgsigqueueinfo};
-
-/* The kernel's other ways to make the calls above. Programs ask whether they exist. */
-static const unsigned missing[] = {SYS_clone3, SYS_io_uring_setup, SYS_io_uring_enter, SYS_io_uring_register};
-
-enum { FILTER_MOST = 256 };
-static struct sock_filter filter[FILTER_MOST];
-static unsigned short filter_length;
-
-static void filter_put(unsigned short code, uint32_t value, uint8_t if_true, uint8_t if_false)
-{
-    filter[filter_length++] = (struct sock_filter){code, if_true, if_false, value};
-}
-
-static void load(size_t offset)
-{
-    filter_put(BPF_LD | BPF_W | BPF_ABS, (uint32_t)offset, 0, 0);
-}
-
-static void filter_refuse(int error)
-{
-    filter_put(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | (uint32_t)error, 0, 0);
-}
-
-/* The next `count` instructions are for the system call `number` alone. */
-static void for_call(unsigned number, uint8_t count)
-{
-    filter_put(BPF_JMP | BPF_JEQ | BPF_K, number, 0, count);
-}
-
-/* The call is refused unless a test of its first argument succeeds. */
-static void for_call_unless(unsigned number, unsigned short test, uint32_t value)
-{
-    for_call(number, 4);
-    load(offsetof(struct seccomp_data, args)); /* its lower half */
-    filter_put(BPF_JMP | test | BPF_K, value, 1, 0);
-    filter_refuse(EPERM);
-    filter_put(BPF_RET | BPF_K, SECCOMP_RET_ALLOW, 0, 0);
-}
-
-static void write_filter(void)
-{
-    load(offsetof(struct seccomp_data, arch));
-    filter_put(BPF_JMP | BPF_JEQ | BPF_K, ARCHITECTURE, 1, 0);
-    filter_put(BPF_RET | BPF_K, SECCOMP_RET_KILL_PROCESS, 0, 0);
-    load(offsetof(struct seccomp_data, nr));
-    filter_put(BPF_JMP | BPF_JGE | BPF_K, OTHER_TABLE, 0, 1);
-    filter_refuse(EPERM);
-    for (size_t i = 0; i < sizeof refused / sizeof refused[0]; i++) {
-        for_call(refused[i], 1);
-        filter_refuse(EPERM);
-    }
-    for (size_t i = 0; i < sizeof missing / sizeof missing[0]; i++) {
-        for_call(missing[i], 1);
-        filter_refuse(ENOSYS);
-    }
-    for_call_unless(SYS_clone, BPF_JSET, CLONE_THREAD);
-    for (size_t i = 0; i < sizeof of_own_process / sizeof of_own_process[0]; i++)
-        for_call_unless(of_own_process[i], BPF_JEQ, (uint32_t)getpid());
-    filter_put(BPF_RET | BPF_K, SECCOMP_RET_ALLOW, 0, 0);
-}
-
-bool esi_isolated_confine(void)
-{
-    write_filter();
-    const struct sock_fprog program = {filter_length, filter};
-    return prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0 && confine_files() &&
-           syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, 0, &program) == 0;
+    if (!error && !esi_isolated_filter())
+        return "seccomp is refused: a confined child needs it for all threads, and a filter of system calls "
+               "must "
+               "allow seccomp";
+    return error;
 }

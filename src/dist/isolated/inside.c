@@ -2,6 +2,7 @@
  * the node how it ends. */
 #include "dist/isolated/isolated.h"
 
+#include <engset/event.h>
 #include <engset/external.h>
 #include <engset/link.h>
 #include <engset/logger.h>
@@ -18,6 +19,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 #include "behaviour/isolated.h"
+#include "behaviour/part.h"
 #include "platform/module_address.h"
 #include "port/descriptor.h"
 #include "proc/node/hooks.h"
@@ -34,7 +36,38 @@ static struct {
     es_ref report;
     const es_behaviour *behaviour;
     es_pid carrier, child;
+    const char *unconfined; /* why it could not be confined; NULL: it is, or need not be */
 } inside;
+
+/* ---- the behaviour ---- */
+
+static bool behaviour_is(const es_behaviour *behaviour, const char *module, es_bin name)
+{
+    char path[ESI_MODULE_NAME_MOST];
+    uint64_t offset;
+    return strlen(behaviour->name) == name.size && memcmp(behaviour->name, name.data, name.size) == 0 &&
+           esi_module_address_of(behaviour, path, &offset) && strcmp(path, module) == 0;
+}
+
+/* The program is the file that the node runs, so an offset into it holds. A library may have been replaced
+ * since the node loaded it: there only the name counts, which is that of a global variable. NULL: there is no
+ * such behaviour. */
+static const es_behaviour *behaviour_find(const char *module, uint64_t offset, es_bin name)
+{
+    if (!module[0])
+        return esi_module_address_find(module, offset);
+    if (behaviour_is(&es_event_manager, module, name))
+        return &es_event_manager;
+    const es_behaviour *found = NULL;
+    const size_t capacity = esi_parts_within(0, UINTPTR_MAX, NULL, 0);
+    struct esi_part **parts = es_alloc((capacity + 1) * sizeof(struct esi_part *));
+    const size_t count = esi_parts_within(0, UINTPTR_MAX, parts, capacity);
+    for (size_t i = 0; i < count && i < capacity; i++)
+        if (parts[i]->kind <= ESI_PART_POOL && behaviour_is(parts[i]->what, module, name))
+            found = parts[i]->what;
+    es_free(parts);
+    return found;
+}
 
 /* ---- the child ---- */
 
@@ -128,10 +161,29 @@ static bool own_connection(void)
     return error == ES_OK;
 }
 
+/* Tells the node why the child does not run. */
+static ES_NORETURN void keeper_refuse(const char *reason)
+{
+    (void)esi_isolated_write(inside.fd, ES_TUPLE(refused, reason), NULL); /* else the node sees the status */
+    es_halt(STATUS);
+}
+
+static ES_NORETURN void keeper_refuse_behaviour(const char *module, es_bin name)
+{
+    char reason[ESI_ISOLATED_REASON_BYTES];
+    const char *slash = strrchr(module, '/');
+    snprintf(
+        reason, sizeof reason,
+        "%.48s has no behaviour %.*s in the child: if the library was replaced, restart the node; if it was "
+        "loaded later, link the program with it",
+        slash ? slash + 1 : module, (int)(name.size < 48 ? name.size : 48), (const char *)name.data);
+    keeper_refuse(reason);
+}
+
 static void isolated_keeper(void *unused)
 {
     es_term what = es_none(), args;
-    es_bin module, name;
+    es_bin module, behaviour, name;
     uint64_t offset;
     es_atom node;
     uint32_t creation;
@@ -140,15 +192,20 @@ static void isolated_keeper(void *unused)
     (void)unused;
     es_trap_exit(true);
     if (!own_connection() || !esi_isolated_read(inside.fd, ES_NEW_ATOMS, &what) ||
-        !es_match(what, ES_TUPLE(ES_TUPLE(&module, &offset), &name, &inside.report, &node, &creation, &args)))
+        !es_match(what, ES_TUPLE(ES_TUPLE(&module, &offset, &behaviour), &name, &inside.report, &node,
+                                 &creation, &args)))
         es_halt(STATUS);
     snprintf(path, sizeof path, "%.*s", (int)module.size, (const char *)module.data);
-    inside.behaviour = esi_module_address_find(path, offset);
+    if (inside.unconfined)
+        keeper_refuse(inside.unconfined);
+    inside.behaviour = behaviour_find(path, offset, behaviour);
+    if (!inside.behaviour)
+        keeper_refuse_behaviour(path, behaviour);
     esi_node_set(node, creation);
     esi_home = esi_isolated_home();
     inside.carrier = esi_isolated_connect(inside.fd, esi_home, 0, ES_NO_PID, ES_NO_PID);
     esi_home_relay = es_spawn(relay_main).id;
-    if (!inside.behaviour || !esi_home_relay)
+    if (!esi_home_relay)
         es_halt(STATUS);
     (void)!es_log_remove_handler("default");
     (void)!es_log_add_handler("node", ES_LOG_DEBUG, log_in_node, NULL);
@@ -190,10 +247,8 @@ void esi_isolated_run(void)
     if (!rights || !take_connection())
         return;                   /* somebody else has set the variable */
     (void)unsetenv(ESI_ISOLATED); /* it cannot fail for a name */
-    if (is_confined && !esi_isolated_confine()) {
-        fprintf(stderr, "isolated: this kernel cannot confine a child (seccomp, landlock)\n");
-        _exit(STATUS);
-    }
+    if (is_confined)
+        inside.unconfined = esi_isolated_confine();
     int status = es_run(isolated_keeper, NULL, &(es_options){.schedulers = isolated_schedulers()});
     (void)fflush(NULL); /* nobody is left to be told */
     _exit(status);

@@ -8,13 +8,15 @@
  * frames of Erlang's distribution protocol goes from there to the OS process of the child, in which inside.c
  * starts the child. The child may be hostile: guard.c says what it may send.
  *
- * The node's side first writes a frame with {{Module, Offset}, Name, Report, Node, Creation, Args}, and the
- * child answers with its pid. Then both sides carry signals. */
+ * The node's side first writes a frame with {{Module, Offset, Behaviour}, Name, Report, Node, Creation, Args}.
+ * The child answers with its pid, and then both sides carry signals. Or it answers {refused, Text} and ends. */
 #ifndef DIST_ISOLATED_ISOLATED_H
 #define DIST_ISOLATED_ISOLATED_H
 
 #include <engset/match.h>
 #include "term/alias.h"
+
+enum { ESI_ISOLATED_REASON_BYTES = 256 }; /* of Text */
 
 /* Terms between outside.c and inside.c: {Report, up, Keeper}, {Report, refused, Answer}, {Report, ended,
  * Reason}, {Report, log, Level, Text}. Report is an alias of outside.c's process. Keeper gets {stop, Reason}.
@@ -43,8 +45,11 @@ bool esi_isolated_may_send(es_pid child, es_term to, es_term message, es_pid *re
  * once. Before main(). */
 void esi_isolated_run(void);
 
-/* Takes rights from the calling OS process: es_isolation.confined. False: the kernel cannot. Before a node
- * runs. */
-bool esi_isolated_confine(void);
+/* Takes rights from all threads of the calling OS process: es_isolation.confined. Returns NULL, or the reason
+ * why it cannot; some rights may be gone then. Before a node runs. */
+const char *esi_isolated_confine(void);
+
+/* Its last step: allows only the system calls of filter.c. False: the kernel refuses. */
+bool esi_isolated_filter(void);
 
 #endif

@@ -44,7 +44,7 @@ enum {
 };
 
 struct outside {
-    const void *behaviour;
+    const es_behaviour *behaviour;
     es_bin name; /* empty: none */
     es_isolation limits;
     es_pid supervisor;
@@ -127,6 +127,12 @@ static es_err start_program(struct outside *o)
     return error;
 }
 
+static ES_NORETURN void not_started(const char *why)
+{
+    es_init_ack(ES_TUPLE(es_am_error, ES_TUPLE(isolated, why)));
+    es_exit(es_am_normal);
+}
+
 /* Tells the OS process what to run, and learns the child's pid. */
 static bool greet(struct outside *o)
 {
@@ -136,9 +142,16 @@ static bool greet(struct outside *o)
     const struct esi_alias alias = {.node = esi_isolated_home(), .maker = esi_atom_index(o->node)};
     if (!esi_module_address_of(o->behaviour, module, &offset))
         return false;
-    es_literal what = ES_TUPLE(ES_TUPLE(module, offset), o->name, o->report, o->node, o->creation, o->args);
+    es_literal what = ES_TUPLE(ES_TUPLE(module, offset, o->behaviour->name), o->name, o->report, o->node,
+                               o->creation, o->args);
     bool is_there = esi_isolated_write(o->fd, what, &alias) && esi_isolated_read(o->fd, 0, &answer) &&
                     es_get_pid(answer, &o->child) && o->child.node == esi_atom_index(o->node);
+    es_bin reason;
+    if (es_match(answer, ES_TUPLE(refused, &reason))) {
+        char text[ESI_ISOLATED_REASON_BYTES];
+        snprintf(text, sizeof text, "%.*s", (int)reason.size, (const char *)reason.data);
+        not_started(text);
+    }
     es_drop(answer);
     return is_there;
 }
@@ -302,12 +315,6 @@ static ES_NORETURN void stand_for(struct outside *o)
         }
 }
 
-static ES_NORETURN void not_started(const char *why)
-{
-    es_init_ack(ES_TUPLE(es_am_error, ES_TUPLE(isolated, why)));
-    es_exit(es_am_normal);
-}
-
 static void outside_main(es_term about)
 {
     static _Atomic(uint32_t) creations;
@@ -318,7 +325,7 @@ static void outside_main(es_term about)
                                   &o.limits.confined, &o.supervisor, &o.args)))
         es_exit(es_am_badarg);
     es_trap_exit(true);
-    o.behaviour = (const void *)(uintptr_t)behaviour;
+    o.behaviour = (const es_behaviour *)(uintptr_t)behaviour;
     o.report = es_alias(ES_ALIAS_EXPLICIT_UNALIAS);
     o.creation = 1 + atomic_fetch_add_explicit(&creations, 1, memory_order_relaxed) % INT32_MAX;
     snprintf(text, sizeof text, "isolated-%llu", (unsigned long long)esi_process_place(es_self().id));

@@ -1,0 +1,48 @@
+#!/usr/bin/env python3
+"""confined_unit.py UNIT PROGRAM - a confined child works under the filter of system calls that UNIT has.
+
+systemd-analyze tells which calls the unit's groups stand for. PROGRAM is confined.c.
+"""
+import ctypes
+import errno
+import pathlib
+import re
+import shutil
+import subprocess
+import sys
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / 'surroundings'))
+from system_calls import ALLOW, REFUSE, SKIPPED, filter_of, install, numbers
+
+
+def calls_of(word: str) -> set[str]:
+    if not word.startswith('@'):
+        return {word}
+    lines = subprocess.run(['systemd-analyze', 'syscall-filter', word], check=True, capture_output=True, text=True).stdout
+    return {call for member in re.findall(r'^ +([@\w-]+)$', lines, re.M) for call in calls_of(member)}
+
+
+def main() -> int:
+    unit, program = sys.argv[1:]
+    known = numbers()
+    if not shutil.which('systemd-analyze'):
+        print('skipped: systemd-analyze is not installed (Debian package systemd)')
+        return SKIPPED
+    if ctypes.CDLL(None).syscall(known['landlock_create_ruleset'], None, 0, 1) < 1:
+        print('skipped: this kernel has no landlock')
+        return SKIPPED
+    words = ' '.join(re.findall(r'^SystemCallFilter=(.*)$', pathlib.Path(unit).read_text(), re.M)).split()
+    # RestrictNamespaces= hides clone3, and glibc then takes clone.
+    allowed = [known[call] for word in words for call in calls_of(word) if call in known]
+    restrict = install(filter_of(ALLOW, allowed, REFUSE | errno.EPERM))
+    hide_clone3 = install(filter_of(REFUSE | errno.ENOSYS, [known['clone3']], ALLOW))
+
+    def enter() -> None:
+        hide_clone3()
+        restrict()
+    return subprocess.run([program, 'a_confined_child_*'], preexec_fn=enter).returncode
+
+
+if __name__ == '__main__':
+    sys.exit(main())
