@@ -11,6 +11,7 @@
 #include <time.h>
 #include <unistd.h>
 #include "base/log.h"
+#include "base/log_frame.h"
 #include "base/uninterrupted.h"
 
 enum { NS_PER_S = 1000000000 };
@@ -455,10 +456,12 @@ static __attribute__((noinline)) void log_put_out(esi_log_sink *sink, const stru
         esi_log_json(&line, event);
     else
         esi_log_text(&line, event, esi_log_is_coloured());
-    if (sink)
+    if (sink) {
         sink(event->level, line.bytes, line.length);
-    else
-        esi_log_write(&line);
+        return;
+    }
+    esi_log_frame(&line, '0' + event->level);
+    esi_log_write(&line);
 }
 
 bool esi_log_offer(const struct esi_log_event *event)

@@ -5,6 +5,7 @@ module_sources = files(
   'fail.c',
   'heap.c',
   'log.c',
+  'log_frame.c',
   'map.c',
   'pool.c',
   'pool_trim.c',

@@ -12,6 +12,7 @@
 #include <string.h>
 #include "dist/address.h"
 #include "dist/callers.h"
+#include "dist/cleartext.h"
 #include "dist/dynamic.h"
 #include "dist/epmd.h"
 #include "dist/node_events.h"
@@ -215,6 +216,7 @@ static int64_t reach(const char *node)
     snprintf(name, sizeof name, "%.*s", (int)(host - 1 - node), node);
     if (error != ES_OK)
         return error;
+    esi_cleartext_warn(node, &addresses);
     int64_t fd = reach_any(&addresses, name);
     return fd >= 0 && esi_self()->encrypt ? esi_self()->encrypt->encrypt((int)fd, host, step_deadline(), NULL)
                                           : fd;

@@ -5,6 +5,7 @@ module_sources = files(
   'builtin.c',
   'carry.c',
   'callers.c',
+  'cleartext.c',
   'connection.c',
   'cookie.c',
   'dictionary.c',

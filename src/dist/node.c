@@ -18,6 +18,7 @@
 #include "dist/global/server.h"
 #include "dist/io/user.h"
 #include "dist/listeners.h"
+#include "dist/node.h"
 #include "dist/node_watch.h"
 #include "dist/registrar.h"
 #include "dist/rex.h"
@@ -388,7 +389,7 @@ static void (*const wanted[])(void)
                              esi_appmon_is_wanted,   esi_tracing_is_wanted, esi_dashboard_is_wanted,
                              esi_isolated_is_wanted, esi_inspect_is_wanted, esi_statistics_is_wanted};
 
-es_err esi_join_encrypted(const char *name, const es_join_options *options, esi_encrypt encrypt)
+es_err esi_node_join(const char *name, const es_join_options *options, esi_encrypt encrypt)
 {
     static const es_join_options defaults;
     const es_join_options *o = options ? options : &defaults;

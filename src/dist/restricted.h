@@ -11,7 +11,7 @@
 static inline bool esi_is_restricted(es_term message)
 {
     es_pid caller;
-    /* relaxed: it is set before the node has a connection. */
+    /* relaxed: it publishes no other data. */
     if (__builtin_expect(!atomic_load_explicit(&esi_far_only_messages, memory_order_relaxed), 1))
         return false;
     es_term first = es_tuple_get(message, 0);

@@ -15,6 +15,7 @@ static struct {
     char before[PAGE];
     struct esi_self all[ESI_LIVES];
     char next_cookie[ESI_COOKIE_MOST + 1];
+    char kept_cookie[ESI_COOKIE_MOST + 1];
     char behind[PAGE];
 } lives;
 static _Atomic(unsigned) life;
@@ -37,11 +38,23 @@ int64_t esi_busy_bytes(void)
     return bytes ? bytes : ESI_BUSY_BYTES;
 }
 
-void esi_self_wish_cookie(const char *cookie)
+static void lives_hide(void)
 {
     char *start = lives.before + (PAGE - (uintptr_t)lives.before % PAGE);
     char *end = lives.behind + (PAGE - (uintptr_t)lives.behind % PAGE);
     (void)madvise(start, (size_t)(end - start), MADV_DONTDUMP); /* without it a core file has the cookie */
+}
+
+const char *esi_self_keep_cookie(const char *cookie)
+{
+    lives_hide();
+    (void)snprintf(lives.kept_cookie, sizeof lives.kept_cookie, "%s", cookie);
+    return lives.kept_cookie;
+}
+
+void esi_self_wish_cookie(const char *cookie)
+{
+    lives_hide();
     snprintf(lives.next_cookie, sizeof lives.next_cookie, "%s", cookie);
 }
 

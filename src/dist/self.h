@@ -18,7 +18,7 @@ enum { ESI_TICK_MS = 60000, ESI_BUSY_BYTES = 1 << 20 }; /* where es_join_options
 /* This node in the cluster. */
 struct esi_self {
     char name[ESI_NODE_NAME_MOST + 1];
-    char cookie[ESI_COOKIE_MOST + 1]; /* the only copy, and not in core files */
+    char cookie[ESI_COOKIE_MOST + 1]; /* not in core files */
     uint32_t creation;
     bool allows_cleartext;
     esi_encrypt encrypt; /* NULL: the connections are not encrypted */
@@ -29,6 +29,7 @@ struct esi_self {
     int peer_port;      /* where all other nodes listen; 0: the port mapper tells it */
     int64_t busy_bytes; /* if more waits for a connection, senders wait, too */
     int64_t tick_ms;    /* a peer that is silent for this time is down */
+    _Atomic(bool) has_ignored_outside, has_called_outside; /* cleartext.c has warned of it */
 
     struct esi_addresses addresses; /* where it listens */
 };
@@ -45,6 +46,9 @@ int64_t esi_busy_bytes(void);
  * */
 void esi_self_wish_cookie(const char *cookie);
 void esi_self_renew(void);
+
+/* Returns a copy of the cookie of ENGSET_NODE, which is not in core files. It holds until the next call. */
+const char *esi_self_keep_cookie(const char *cookie);
 
 /* Is this node in a cluster? If not, signals to other nodes have no effect. */
 extern _Atomic(bool) esi_is_member;

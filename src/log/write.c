@@ -12,6 +12,7 @@
 #include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
+#include "base/log_frame.h"
 
 /* ---------------------------------------------------------------- lines */
 
@@ -72,6 +73,8 @@ bool esi_write_lines(struct esi_log_handler *o, const struct esi_log_event *even
         esi_log_json(&own, event);
     else
         esi_log_text(&own, event, o->about.is_default && esi_log_is_coloured());
+    if (o->about.is_default && o->about.descriptor == STDERR_FILENO)
+        esi_log_frame(&own, '0' + event->level);
     o->out[begin + own.length] = '\n';
     return write_all(o, o->out, begin + own.length + 1);
 }

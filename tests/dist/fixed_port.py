@@ -59,7 +59,7 @@ def test(program: str, engset: str, root: Path, start: list[str]) -> None:
                 says([*start, "escript", f"{inside}/fixed_port.escript"], theirs, 0, "")
                 admit = [engset, "admit", "c1", "e1@127.0.0.2", "--port", port]
                 says(admit, ours, 0, "e1@127.0.0.2 is admitted again")
-                says(admit, ours, 1, "c1@127.0.0.1 does not refuse e1@127.0.0.2")
+                says(admit, ours | {"ENGSET_NODE": "c1@127.0.0.1"}, 1, "c1@127.0.0.1 does not refuse e1@127.0.0.2")
             finally:
                 node.kill()
 

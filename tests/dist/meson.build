@@ -33,7 +33,7 @@ if openssl.found()
   tls_node = executable('tls_node', 'tls_node.c', dependencies: engset_tls_dep, override_options: unoptimized)
   erlang_programs += {'tls tls_test': [tls_node, 'c1@127.0.0.1']}
 endif
-module_tests += ['embedded', 'isolated_life', 'overload']
+module_tests += ['embedded', 'environment', 'isolated_life', 'overload']
 fixed_node = executable('fixed_node', 'fixed_node.c', dependencies: engset_dep, override_options: unoptimized)
 # For scripts/cluster-soak.
 executable('soak_node', 'soak_node.c', dependencies: engset_dep, override_options: unoptimized)

@@ -2,6 +2,7 @@
  * nodes that call it or that it calls. The other node is a process of the test. */
 #include <engset.h>
 #include <engset/tls.h>
+#include <fcntl.h>
 #include <pthread.h>
 #include "../dist/peer.h"
 #include "certificates.h"
@@ -84,6 +85,29 @@ REAL_STORY(a_file_that_cannot_be_used_ends_the_join, 1, "")
     EXPECT(is_refused(tls, ES_EOS, "missing_ca.pem"));
     EXPECT(is_refused(files_of("locked"), ES_EOS, "give its key_password"));
     EXPECT(es_is(es_from_atom(es_node_name()), es_am_nonode_nohost));
+}
+
+static void encrypts_or_leaves(void)
+{
+    EXPECT(is_refused((es_tls_options){0}, ES_EINVAL, ".ca_file are needed"));
+    EXPECT(es_is(es_from_atom(es_node_name()), es_am_nonode_nohost));
+    EXPECT(es_node_join("given@127.0.0.1", NULL) == ES_OK);
+    EXPECT(is_refused(files_of("missing"), ES_EOS, "missing.pem"));
+    EXPECT(es_is(es_from_atom(es_node_name()), es_am_nonode_nohost));
+    EXPECT(es_node_join("given@127.0.0.1", NULL) == ES_OK);
+    EXPECT(join_with(files_of("server")) == ES_OK && esi_self()->encrypt);
+    EXPECT(strcmp(es_atom_text(es_node_name()), "environment@127.0.0.1") == 0);
+    leave();
+}
+
+CASE(a_node_that_has_joined_by_its_environment_encrypts_or_leaves, 1, "")
+{
+    const int fd = open(in_folder(".erlang.cookie"), O_WRONLY | O_CREAT, 0400);
+    assert_int_equal(write(fd, "secret", 6), 6);
+    assert_int_equal(close(fd) + setenv("HOME", in_folder(""), 1), 0);
+    assert_int_equal(setenv("ENGSET_NODE", "environment@127.0.0.1", 1), 0);
+    play_real(encrypts_or_leaves);
+    assert_int_equal(unsetenv("ENGSET_NODE") + unlink(in_folder(".erlang.cookie")), 0);
 }
 
 REAL_STORY(a_key_that_others_can_read_is_refused_for_a_node_and_logged_for_a_context, 1, "")
@@ -301,6 +325,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_dump_has_no_private_key),
         cmocka_unit_test(a_file_that_cannot_be_used_ends_the_join),
+        cmocka_unit_test(a_node_that_has_joined_by_its_environment_encrypts_or_leaves),
         cmocka_unit_test(a_key_that_others_can_read_is_refused_for_a_node_and_logged_for_a_context),
         cmocka_unit_test(the_log_warns_30_days_before_a_certificate_expires),
         cmocka_unit_test(the_log_warns_of_a_certificate_that_others_will_refuse_and_of_unused_options),

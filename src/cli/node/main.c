@@ -2,6 +2,7 @@
 #include <engset.h>
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include "cli/node/options.h"
 #include "cli/verb.h"
@@ -93,10 +94,12 @@ static void give_command(void *unused)
 int main(int argc, char **argv)
 {
     esi_wish_read(argc, argv, &wish);
-    if (!wish.is_run)
+    if (!wish.is_run) {
+        (void)unsetenv("ENGSET_NODE"); /* that name belongs to the node that gets the command */
         return es_run(give_command, NULL, &(es_options){.schedulers = 1}) == 0 && !ferror(stdout)
                    ? status
                    : ESI_FAILED;
+    }
     wish.release.node = wish.name;
     wish.release.join = &wish.join;
     wish.release.join_by = node_join;

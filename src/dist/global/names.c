@@ -5,6 +5,7 @@
 #include <engset/match.h>
 #include <engset/memory.h>
 #include "base/list.h"
+#include "term/atom.h"
 
 struct name {
     struct esi_entry entry; /* the first member */
@@ -39,6 +40,8 @@ static void name_remove(struct esi_names *names, struct name *name)
 void esi_names_insert(struct esi_names *names, es_term key, es_pid pid, es_term method)
 {
     esi_names_delete(names, key);
+    if (pid.node && esi_cleartext_ignores(&names->outside, esi_atom_of_index(pid.node)))
+        return; /* the monitor would call it */
     struct name *name = es_alloc(sizeof *name);
     name->pid = pid;
     name->method = es_keep(method);

@@ -4,14 +4,16 @@
 #define DIST_GLOBAL_NAMES_H
 
 #include <engset/build.h>
+#include "dist/cleartext.h"
 #include "dist/dictionary.h"
 
 struct esi_names {
     struct esi_map by_name, by_monitor, by_pid;
+    struct esi_cleartext_cache outside;
 };
 
 /* Registers `pid`, and forgets which process had the name before. `method` decides in a conflict: see
- * es_global_register(). */
+ * es_global_register(). A process of a node that this one ignores (cleartext.h) gets no name. */
 void esi_names_insert(struct esi_names *names, es_term name, es_pid pid, es_term method);
 void esi_names_delete(struct esi_names *names, es_term name);
 

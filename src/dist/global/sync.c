@@ -235,7 +235,7 @@ static void learn(struct esi_sync *s, es_term nodes, es_atom except, bool ends)
     int64_t version;
     while (es_get_cons(nodes, &entry, &nodes)) {
         if (!es_match(entry, ES_TUPLE(&node, &version)) || es_atom_equal(node, es_node_name()) ||
-            es_atom_equal(node, except))
+            es_atom_equal(node, except) || esi_cleartext_ignores(&s->names->outside, node))
             continue;
         struct esi_partner *partner = partner_of(s, node);
         bool is_new = !partner || !partner->is_known;

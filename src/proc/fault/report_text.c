@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include "base/log_frame.h"
 #include "base/unmap.h"
 #include "proc/fault/report.h"
 #include "term/print.h"
@@ -153,10 +154,12 @@ static void report_text_put_out(esi_report_sink *sink, struct esi_report_text *d
         esi_log_json(&out, event);
     else
         esi_log_text(&out, event, false);
-    if (sink)
+    if (sink) {
         sink(out.bytes, out.length);
-    else
-        esi_log_write(&out);
+        return;
+    }
+    esi_log_frame(&out, '0' + event->level);
+    esi_log_write(&out);
 }
 
 static void report_text_give_back(struct esi_report_text *d)
