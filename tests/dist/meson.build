@@ -109,3 +109,17 @@ test('dist/isolated_static_unwanted', refused_programs['unwanted'], args: ['esi_
 if get_option('b_sanitize') == 'none' # the sanitizers cannot read their own OS process then
   test('dist/isolated_set_user_id', refused_programs['wanted'], args: ['set-user-ID', '--set-user-id'], suite: 'dist', env: test_env)
 endif
+
+# The client for Elixir and Erlang, on hosts in namespaces.
+beam_node = executable('beam_node', 'beam_node.c', dependencies: engset_dep, override_options: unoptimized)
+foreach part, suites : {'child': [], 'names': [], 'outside': [], 'three': [], 'rebar3': ['all', 'long'], 'elixir': ['all', 'long']}
+  test('dist/beam_hosts/' + part, import('python').find_installation(),
+    args: [files('beam_hosts.py'), meson.project_source_root(), beam_node, meson.project_source_root() / 'build/elixir', part],
+    suite: ['dist', 'erlang'] + suites, env: test_env, timeout: 1200)
+endforeach
+if openssl.found()
+  test('dist/tls_test/environment', import('python').find_installation(),
+    args: [files('against_erlang.py'), 'tls:' + engset_command.full_path(), 'tls_test', meson.current_source_dir(), 'erl',
+      'env', 'ENGSET_NODE=c1@127.0.0.1', tls_node, 'c1@127.0.0.1'],
+    depends: engset_command, suite: ['dist', 'erlang', 'all'], env: test_env, timeout: 900)
+endif

@@ -10,11 +10,12 @@ defmodule Calculator do
   def multiply(a, b), do: :erpc.call(node_name(), :calculator, :multiply, [a, b])
 
   @doc "The node of the C program."
-  def node_name, do: :engset_program.node_name(options())
+  def node_name, do: :engset_program.node_name(:calculator)
 
   @doc false
   def options do
-    [program: System.get_env("ENGSET_PROGRAM", "priv/erlang_node"), name: :"c_calculator@127.0.0.1", registered: :counter]
+    program = System.get_env("ENGSET_PROGRAM") || Application.app_dir(:calculator, "priv/erlang_node")
+    [id: :calculator, program: program, private: true, registered: :counter]
   end
 end
 
