@@ -5,6 +5,7 @@ systemd-analyze tells which calls the unit's groups stand for. PROGRAM is confin
 """
 import ctypes
 import errno
+import os
 import pathlib
 import re
 import shutil
@@ -33,15 +34,17 @@ def main() -> int:
         print('skipped: this kernel has no landlock')
         return SKIPPED
     words = ' '.join(re.findall(r'^SystemCallFilter=(.*)$', pathlib.Path(unit).read_text(), re.M)).split()
-    # RestrictNamespaces= hides clone3, and glibc then takes clone.
     allowed = [known[call] for word in words for call in calls_of(word) if call in known]
     restrict = install(filter_of(ALLOW, allowed, REFUSE | errno.EPERM))
+    # RestrictNamespaces= hides clone3, and glibc then takes clone.
     hide_clone3 = install(filter_of(REFUSE | errno.ENOSYS, [known['clone3']], ALLOW))
 
     def enter() -> None:
         hide_clone3()
         restrict()
-    return subprocess.run([program, 'a_confined_child_*'], preexec_fn=enter).returncode
+    # LeakSanitizer needs ptrace, which the unit forbids. dist/confined looks for leaks in the same tests.
+    environment = os.environ | {'LSAN_OPTIONS': 'detect_leaks=0'}
+    return subprocess.run([program, 'a_confined_child_*'], preexec_fn=enter, env=environment).returncode
 
 
 if __name__ == '__main__':

@@ -131,8 +131,13 @@ static struct {
     int answers[2]; /* a pipe; each thread writes whether it is restricted */
 } others;
 
-/* The signal may interrupt a sanitizer, or come to a thread of its own. */
-static __attribute__((no_sanitize("address", "thread"))) void thread_restrict_self(int number)
+/* The signal may interrupt a sanitizer, or come to a thread of its own. With no_sanitize alone clang still tells
+ * ThreadSanitizer of each call. */
+#if __has_attribute(disable_sanitizer_instrumentation)
+__attribute__((disable_sanitizer_instrumentation))
+#endif
+static __attribute__((no_sanitize("address", "thread"))) void
+thread_restrict_self(int number)
 {
     (void)number;
     const int error_before = errno;
