@@ -59,6 +59,8 @@ private(Id) -> #{private => true, id => Id, args => [atom_to_list(Id)]}.
 
 call(Node, Request) -> gen_server:call({boss, Node}, Request, ?PATIENCE_MS).
 
+try_call(Node, Request) -> try call(Node, Request) catch exit:{Reason, _} -> {exit, Reason} end.
+
 exit_reason(Pid) -> receive {'EXIT', Pid, Reason} -> Reason after ?PATIENCE_MS -> error(no_exit) end.
 
 stop(Pid) -> exit(Pid, shutdown), shutdown = exit_reason(Pid).
@@ -110,7 +112,7 @@ wrong_options_are_refused_or_logged() ->
 the_options_of_the_program_hold() ->
     {Pid, Node} = start(#{name => 'options@127.0.0.1', args => ["c", "hidden", "messages_only"]}),
     logged("ready"),
-    await(fun() -> (catch call(Node, owner)) =:= <<"c">> end),
+    await(fun() -> try_call(Node, owner) =:= <<"c">> end),
     {[], {badrpc, notsup}} = {nodes(), rpc:call(Node, os, getpid, [])},
     0 = count_logged("is not private", Node),
     stop(Pid),
@@ -122,7 +124,7 @@ the_options_of_the_program_hold() ->
 a_program_that_hides_later_stays_the_child() ->
     {Pid, Node} = start(#{name => 'later@127.0.0.1', args => ["c"]}),
     OsPid = call(Node, os_pid),
-    catch call(Node, hide),
+    try_call(Node, hide),
     await(fun() -> lists:member(Node, nodes(hidden)) end),
     Node = gen_server:call(Pid, node, ?PATIENCE_MS),
     OsPid = call(Node, os_pid),
@@ -139,9 +141,19 @@ a_name_that_another_program_has_is_an_error() ->
 a_lost_node_ends_the_child_and_its_program() ->
     {Pid, Node} = start(private(lost)),
     OsPid = call(Node, os_pid),
-    catch call(Node, leave),
+    try_call(Node, leave),
     {nodedown, Node} = exit_reason(Pid),
     false = exists(OsPid).
+
+a_visible_child_ends_only_if_it_is_not_reached_again() ->
+    {Pid, Node} = start(#{name => 'visible@127.0.0.1'}),
+    OsPid = call(Node, os_pid),
+    true = disconnect_node(Node),
+    await(fun() -> lists:member(Node, nodes()) end),
+    Node = gen_server:call(Pid, node, ?PATIENCE_MS),
+    OsPid = call(Node, os_pid),
+    try_call(Node, leave),
+    {nodedown, Node} = exit_reason(Pid).
 
 the_end_of_the_program_reaches_callers_and_monitors() ->
     {Pid, Node} = start(private(killed)),
@@ -152,7 +164,7 @@ the_end_of_the_program_reaches_callers_and_monitors() ->
     kill("KILL", OsPid),
     {error, {noconnection, _}} = gen_server:wait_response(Request, ?PATIENCE_MS),
     noconnection = receive {'DOWN', Monitor, _, _, Reason} -> Reason end,
-    {'EXIT', {{nodedown, Node}, _}} = catch call(Node, owner),
+    {exit, {nodedown, Node}} = try_call(Node, owner),
     {exit_status, 137} = exit_reason(Pid).
 
 a_hung_program_is_killed_after_the_shutdown_time() ->
@@ -181,10 +193,10 @@ output_arrives_at_once_and_keeps_its_level() ->
 
 a_crash_is_one_event_and_the_server_starts_again() ->
     {Pid, Node} = start(private(crash)),
-    {'EXIT', {crash, _}} = catch call(Node, crash),
+    {exit, crash} = try_call(Node, crash),
     {error, Report} = logged("error[E"),
     [_, _, _ | _] = string:split(Report, "\n", all),
-    await(fun() -> (catch call(Node, owner)) =:= <<"crash">> end),
+    await(fun() -> try_call(Node, owner) =:= <<"crash">> end),
     stop(Pid).
 
 other_users_cannot_see_the_cookie() ->

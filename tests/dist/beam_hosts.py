@@ -25,6 +25,7 @@ LIMIT_S = 800
 IN_EACH_VM = ["a_private_child_is_hidden_at_loopback_and_keeps_its_name", "an_impossible_name_is_refused"]
 AT_LOOPBACK = ["wrong_options_are_refused_or_logged", "the_options_of_the_program_hold", "a_program_that_hides_later_stays_the_child",
                "a_name_that_another_program_has_is_an_error", "a_lost_node_ends_the_child_and_its_program",
+               "a_visible_child_ends_only_if_it_is_not_reached_again",
                "the_end_of_the_program_reaches_callers_and_monitors", "a_hung_program_is_killed_after_the_shutdown_time",
                "a_program_behind_a_script_ends_in_order", "output_arrives_at_once_and_keeps_its_level",
                "a_crash_is_one_event_and_the_server_starts_again", "other_users_cannot_see_the_cookie"]

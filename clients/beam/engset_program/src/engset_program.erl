@@ -5,8 +5,9 @@
 %%
 %% The program is written with Engset. When start_link/1 returns, its servers can be called at the node that
 %% node_name/1 returns. This process ends with {exit_status, N} if the program ends, and with {nodedown, Node} if
-%% the connection to it is lost. The program ends when this process ends, also when the whole VM is killed. What
-%% it prints goes to the logger. src/dist/join.c describes what the two tell each other.
+%% its node is lost; without `private` it first tries to connect again. The program ends when this process ends,
+%% also when the whole VM is killed. What it prints goes to the logger. Engset's src/dist/join.c describes what the
+%% two tell each other.
 -module(engset_program).
 -behaviour(gen_server).
 -export([start_link/1, child_spec/1, node_name/1]).
@@ -14,6 +15,7 @@
 
 -define(START_MS, 10000).
 -define(SHUTDOWN_MS, 5000).
+-define(RECONNECT_MS, 2000).
 -define(POLL_MS, 20).
 -define(STATUS_MS, 2000). % how long the exit status may come after the end of the connection, or after SIGKILL
 -define(FRAME, 8#36).
@@ -221,12 +223,21 @@ handle_cast(_, State) -> {noreply, State}.
 
 handle_info({nodedown, Node}, State = #{node := Node}) ->
     case next_event(State, deadline(?STATUS_MS)) of
-        {timeout, Next} -> {stop, {nodedown, Node}, Next};
+        {timeout, Next} -> reconnect(Next);
         {{not_joined_yet, _}, Next} -> handle_info({nodedown, Node}, Next);
         Event -> act(Event)
     end;
 handle_info(Message, State) ->
     act(event(Message, State)).
+
+%% `global` disconnects a visible node that another host cannot reach. A restart would only repeat that.
+reconnect(State = #{node := Node, options := #{private := true}}) ->
+    {stop, {nodedown, Node}, State};
+reconnect(State = #{node := Node}) ->
+    go_on(await_start(State, {nodedown, Node}, deadline(?RECONNECT_MS))).
+
+go_on({ok, State}) -> {noreply, State};
+go_on(Stop) -> Stop.
 
 act({none, State}) ->
     {noreply, State};
@@ -239,10 +250,7 @@ act({{not_joined, Text}, State}) ->
 act({joins_again, State = #{node := Node}}) ->
     monitor_node(Node, false),
     receive {nodedown, Node} -> ok after 0 -> ok end,
-    case await_start(State) of
-        {ok, Next} -> {noreply, Next};
-        Stop -> Stop
-    end.
+    go_on(await_start(State)).
 
 %% The program sends itself SIGTERM, so the signal reaches it also behind a script. Its name is free when this
 %% returns.
