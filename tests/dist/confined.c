@@ -397,10 +397,8 @@ static void below_etc_a_confined_child_reads_only_what_all_may_read(void **state
 {
     (void)state;
     play_real(try_etc);
-    if (!is_etc_tried) {
-        print_message("skipped: the child cannot make a user namespace\n");
-        skip();
-    }
+    if (!is_etc_tried)
+        skip_since("the child cannot make a user namespace");
 }
 
 REAL_STORY(a_child_that_cannot_be_confined_does_not_start_and_gives_the_cause, 1, "")
