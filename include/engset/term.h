@@ -598,7 +598,7 @@ ES_API es_term es_map_get(es_term map, es_term key);
  * < bitstring. Source: Erlang reference manual, "Term Comparisons". */
 ES_API int es_compare(es_term a, es_term b);
 
-/* Returns whether the terms are exactly equal, as Erlang's =:=. 1 and 1.0 are not. */
+/* Returns whether the terms are exactly equal, as Erlang's =:=. 1 and 1.0 are not, nor are 0.0 and -0.0. */
 ES_API bool es_equal(es_term a, es_term b);
 
 /* ------------------------ text */

@@ -13,6 +13,7 @@
 #include "dist/export.h"
 #include "dist/quota.h"
 #include "dist/route.h"
+#include "dist/self.h"
 #include "dist/tools/facts.h"
 #include "dist/tools/tree.h"
 #include "dist/wanted.h"
@@ -274,6 +275,13 @@ static es_term system_info(es_term arguments)
     return es_builder_finish(b);
 }
 ES_EXPORT(erlang, system_info, 1, system_info);
+
+static es_term tick_seconds(es_term arguments)
+{
+    (void)arguments;
+    return es_keep((esi_tick_ms() + 999) / 1000);
+}
+ES_EXPORT(net_kernel, get_net_ticktime, 0, tick_seconds);
 
 /* [Node], an atom or its text, which makes no atom. A node that is connected could be the caller itself. */
 static es_term admit_refused(es_term arguments)

@@ -159,6 +159,7 @@ static const char *shake_hands(struct connection *c, const char *wanted)
 static void carry(struct connection *c)
 {
     es_trap_exit(true);
+    esi_route_set_flags(c->node, c->flags);
     esi_node_events_up(c->node, c->flags & ESI_NODE_PUBLISHED);
     es_pid reader =
         es_spawn_link(esi_read_frames, ES_TUPLE(c->fd, c->node, c->creation, es_self(), c->flags, none));

@@ -12,7 +12,7 @@
 #include "proc/schedule/enter.h"
 #include "proc/schedule/schedule.h"
 
-ES_ATOMS(erpc, execute_call, execute_cast, return_);
+ES_ATOMS(erpc, execute_call, execute_cast, return_, erlang, apply);
 
 /* Newest first. `lock` guards the list and its links. Each entry lies in its module, which may be closed. */
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
@@ -79,6 +79,26 @@ static void set_exit_tag(es_term tag)
     esi_leave();
 }
 
+/* Replaces a call of erlang:apply/3, or of erlang:apply/2 with `fun Module:Function/Arity`, by the call that
+ * it makes. */
+static void export_unwrap(es_atom *module, es_atom *function, es_term *arguments)
+{
+    es_atom inner_module, inner_function;
+    es_term fun, inner;
+    while (es_atom_equal(*module, erlang) && es_atom_equal(*function, apply)) {
+        if (es_match(*arguments, ES_LIST(&fun, &inner)) && esi_is_box(fun.w, ESI_EXPORT) &&
+            esi_small(esi_box(fun.w)[3]) == es_list_length(inner)) {
+            inner_module.w = esi_box(fun.w)[1];
+            inner_function.w = esi_box(fun.w)[2];
+        } else if (!es_match(*arguments, ES_LIST(&inner_module, &inner_function, &inner))) {
+            return;
+        }
+        *module = inner_module;
+        *function = inner_function;
+        *arguments = inner;
+    }
+}
+
 /* `arguments` is [Tag, Module, Function, Arguments]. */
 static void execute_and_tell(es_term arguments)
 {
@@ -86,6 +106,7 @@ static void execute_and_tell(es_term arguments)
     es_atom module, function;
     if (!es_match(arguments, ES_LIST(&tag, &module, &function, &call)))
         es_exit(es_am_badarg);
+    export_unwrap(&module, &function, &call);
     set_exit_tag(tag);
     bool is_exported = esi_export_run(module, function, call, &result);
     set_exit_tag(es_none());
@@ -105,6 +126,7 @@ void esi_export_main(es_term what)
     if (es_atom_equal(module, erpc) && es_atom_equal(function, execute_cast) &&
         !es_match(arguments, ES_LIST(&module, &function, &arguments)))
         es_exit(es_am_badarg);
+    export_unwrap(&module, &function, &arguments);
     if (!esi_export_run(module, function, arguments, &unused))
         es_exit(ES_TUPLE(es_am_undef, UNDEFINED_AT(module, function, arguments)));
 }

@@ -46,6 +46,7 @@ module_sources = files(
   'node_events.c',
   'nodes.c',
   'node_watch.c',
+  'older.c',
   'outgoing.c',
   'parts.c',
   'pg/groups.c',

@@ -8,6 +8,7 @@ enum esi_control {
     ESI_CONTROL_LINK = 1,                  /* {1, From, To} */
     ESI_CONTROL_SEND = 2,                  /* {2, '', To} message */
     ESI_CONTROL_EXIT = 3,                  /* {3, From, To, Reason} */
+    ESI_CONTROL_OLD_UNLINK = 4,            /* {4, From, To}; it has no answer */
     ESI_CONTROL_REG_SEND = 6,              /* {6, From, '', Name} message */
     ESI_CONTROL_GROUP_LEADER = 7,          /* {7, Leader, To} */
     ESI_CONTROL_EXIT2 = 8,                 /* {8, From, To, Reason} */

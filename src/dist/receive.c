@@ -14,6 +14,7 @@
 #include "dist/handshake.h"
 #include "dist/io/leader.h"
 #include "dist/isolated/isolated.h"
+#include "dist/older.h"
 #include "dist/protocol.h"
 #include "dist/restricted.h"
 #include "dist/spawn.h"
@@ -179,6 +180,8 @@ static const char *act_between(struct esi_peer *peer, int64_t number, es_term co
                             ES_TUPLE(signal_, ES_TUPLE(ESI_CONTROL_PAYLOAD_EXIT, to, from), es_am_noproc));
     if (number == ESI_CONTROL_LINK)
         return what_is(esi_attach_link(peer->carrier, from, to.id));
+    if (number == ESI_CONTROL_OLD_UNLINK) /* any id serves: older.c drops the answer */
+        return to.node ? NULL : what_is(esi_attach_unlink(from, to.id, 1));
     if (number == ESI_CONTROL_EXIT || number == ESI_CONTROL_EXIT2)
         reason = es_keep(es_tuple_get(control, es_tuple_size(control) - 1)); /* behind a token */
     else
@@ -409,6 +412,10 @@ static const char *act(struct esi_peer *peer, es_term control, struct payload pa
     case ESI_CONTROL_ALTERNATIVE:
         return size >= 4 && (peer->flags & ESI_NODE_ALTERNATIVE) ? act_on_alternative(peer, control, payload)
                                                                  : invalid;
+    case ESI_CONTROL_OLD_UNLINK:
+        return size == 3 && (esi_older_lacks(peer->flags) & ESI_NODE_UNLINK_ID)
+                   ? act_between(peer, number, control, payload)
+                   : invalid;
     case ESI_CONTROL_LINK:
     case ESI_CONTROL_PAYLOAD_EXIT:
     case ESI_CONTROL_PAYLOAD_EXIT2:

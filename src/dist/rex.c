@@ -17,7 +17,7 @@
 #include "term/compare.h"
 
 ES_ATOMS(call, block_call, cast, features_request, features_reply, erpc, badrpc, rex, execute_call, answer,
-         return_, erlang, spawn, system_info, otp_release, user, notsup, sbcast, nonexisting_name);
+         return_, erlang, spawn, system_info, version, user, notsup, sbcast, nonexisting_name);
 
 enum { SPAWN_MS = 5000 };
 
@@ -128,16 +128,20 @@ void esi_rex_main(es_term unused)
 
 /* ---- the other direction ---- */
 
-/* The release of Erlang at `node`; 0: it is none. */
-static int release_of(es_atom node)
+/* Does sys:get_state() at `node` expect {ok, State}? So it is since OTP 26.1, whose runtime is 14.1. */
+static bool expects_wrapped_state(es_atom node)
 {
-    es_term found = es_none(), digit, rest;
-    int64_t value = 0, release = 0;
-    if (esi_rpc(node, erlang, system_info, es_lend(ES_LIST(otp_release)), SPAWN_MS, &found) == ES_OK)
-        for (rest = found; es_get_cons(rest, &digit, &rest) && es_get_int64(digit, &value);)
-            release = 10 * release + value - '0';
+    es_term found = es_none(), character, rest;
+    int64_t value = 0, parts[2] = {0, 0};
+    int at = 0;
+    if (esi_rpc(node, erlang, system_info, es_lend(ES_LIST(version)), SPAWN_MS, &found) == ES_OK)
+        for (rest = found; at < 2 && es_get_cons(rest, &character, &rest) && es_get_int64(character, &value);)
+            if (value < '0' || value > '9' || parts[at] > 999)
+                at++;
+            else
+                parts[at] = 10 * parts[at] + value - '0';
     es_drop(found);
-    return (int)release;
+    return parts[0] > 14 || (parts[0] == 14 && parts[1] >= 1);
 }
 
 /* {From, State} */
@@ -147,7 +151,7 @@ static void tells_state(es_term about)
     es_pid caller;
     if (!es_match(about, ES_TUPLE(&from, &state)) || !es_match(from, ES_TUPLE(&caller, ES_ANY)))
         return;
-    if (release_of(esi_atom_of_index(caller.node)) >= 27)
+    if (expects_wrapped_state(esi_atom_of_index(caller.node)))
         ESI_RETRY(es_reply_to(from, ES_TUPLE(es_am_ok, state)));
     else
         ESI_RETRY(es_reply_to(from, state));

@@ -15,6 +15,7 @@ struct route {
     es_pid carrier;
     bool is_up, is_visible, is_given_up, has_failed;
     int64_t waiting;
+    uint64_t flags;
 };
 
 /* Guards the list. No other lock is taken while it is held. */
@@ -127,6 +128,24 @@ bool esi_route_is_up(es_atom node)
     bool is_up = route && route->is_up;
     esi_uninterrupted_unlock(&lock, before);
     return is_up;
+}
+
+void esi_route_set_flags(es_atom node, uint64_t flags)
+{
+    uint32_t before = esi_uninterrupted_lock(&lock);
+    struct route *route = route_of(node);
+    if (route)
+        route->flags = flags;
+    esi_uninterrupted_unlock(&lock, before);
+}
+
+uint64_t esi_route_flags(es_atom node)
+{
+    uint32_t before = esi_uninterrupted_lock(&lock);
+    const struct route *route = route_of(node);
+    const uint64_t flags = route ? route->flags : 0;
+    esi_uninterrupted_unlock(&lock, before);
+    return flags;
 }
 
 void esi_route_give_up(es_atom node)

@@ -19,6 +19,10 @@ es_pid esi_route_claim(es_atom node, es_pid carrier);
 void esi_route_up(es_atom node, es_pid carrier, bool is_visible);
 bool esi_route_is_up(es_atom node);
 
+/* The abilities that both nodes have sent in the handshake (handshake.h); 0: there is no connection. */
+void esi_route_set_flags(es_atom node, uint64_t flags);
+uint64_t esi_route_flags(es_atom node);
+
 /* The connection that `node` has made takes the place of the one that this node is making. */
 void esi_route_give_up(es_atom node);
 bool esi_route_is_given_up(es_atom node);

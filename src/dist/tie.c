@@ -24,6 +24,7 @@ struct tie {
     es_pid far;
     struct esi_message *exit; /* the signal `noconnection`: the end of a connection needs no memory */
     uint64_t unlink_id;       /* the local process has unlinked, and waits for the answer; 0: linked */
+    bool is_overdue;          /* esi_tie_expire_unlinks() has seen that unlink */
 };
 
 /* In front of the message to the carrier, if there is one. */
@@ -73,6 +74,23 @@ static void forget(struct esi_process *self, struct tie *tie)
     esi_attachment_free(tie, sizeof *tie);
 }
 
+void esi_tie_expire_unlinks(void)
+{
+    struct esi_key key = {ESI_ATTACHMENT_TIE, 0};
+    struct esi_process *self = esi_enter();
+    struct esi_map_node *node;
+    while ((node = esi_map_next_after(&self->attachments, key)) && node->key.a == ESI_ATTACHMENT_TIE) {
+        struct tie *tie = (struct tie *)(void *)ESI_CONTAINER_OF(node, struct esi_attachment, node);
+        key = node->key;
+        if (tie->unlink_id && !tie->is_overdue)
+            tie->is_overdue = true;
+        else if (tie->unlink_id && esi_far_unlink_ack_arrives(tie->far, tie->local, tie->unlink_id) == ES_OK)
+            forget(self, tie);
+        esi_charge(self, 1);
+    }
+    esi_leave();
+}
+
 static void tie_make(struct esi_process *self, const struct note *note)
 {
     struct tie *tie = esi_attachment_new(sizeof *tie);
@@ -103,8 +121,10 @@ static void tie_note(struct esi_process *self, const struct note *note)
             tie->unlink_id = 0;
         return;
     case ESI_FAR_UNLINK:
-        if (tie)
+        if (tie) {
             tie->unlink_id = note->id;
+            tie->is_overdue = false;
+        }
         return;
     case ESI_FAR_UNLINK_ACK:
         if (tie && tie->unlink_id == (note->is_from_there ? note->id : 0))

@@ -20,4 +20,8 @@ void esi_tie_noted(uint64_t carrier, enum esi_far_link what, es_pid from, uint64
  * before another carrier can take the place: a link that the other node then makes is a new one. */
 void esi_tie_end_all(void);
 
+/* Forgets each unlink that has waited for its answer since before the last call. The connection process calls
+ * it once in a tick time, so a node that never answers costs no memory. */
+void esi_tie_expire_unlinks(void);
+
 #endif

@@ -12,10 +12,12 @@
 #include <string.h>
 #include <sys/socket.h>
 #include "behaviour/retry.h"
+#include "dist/older.h"
 #include "dist/outgoing.h"
 #include "dist/protocol.h"
 #include "dist/route.h"
 #include "dist/self.h"
+#include "dist/tie.h"
 #include "dist/watch.h"
 #include "link/far.h"
 #include "port/stream.h"
@@ -49,7 +51,10 @@ struct waiter {
 struct writer {
     int fd;
     es_atom node;
-    int64_t said_ns; /* when the log last told that the connection is busy */
+    int64_t said_ns;    /* when the log last told that the connection is busy */
+    int64_t written_ns; /* when the last write began */
+    int64_t expire_ns;  /* the next call of esi_tie_expire_unlinks() */
+    uint64_t lacks;     /* esi_older_lacks() */
     struct esi_watches watches;
     struct esi_outgoing out;
     struct waiter *waiters;
@@ -220,6 +225,7 @@ static bool write_pieces(struct writer *w, const struct iovec *pieces, size_t co
     size_t done = 0;
     int64_t now_ns = es_now_ns();
     const int64_t deadline_ns = now_ns + esi_tick_ms() * NS_PER_MS;
+    w->written_ns = now_ns;
     for (;;) {
         es_err error =
             esi_stream_write_pieces(w->fd, pieces, count, &done, now_ns + (int64_t)LOOK_MS * NS_PER_MS);
@@ -254,6 +260,23 @@ static bool write_tick(struct writer *w)
     return write_out(w);
 }
 
+/* The time until a tick is due. It counts from the last write: not each message leads to one. */
+static int64_t tick_left_ms(const struct writer *w)
+{
+    const int64_t time_ms = esi_tick_ms() / TICKS - (es_now_ns() - w->written_ns) / NS_PER_MS;
+    return time_ms > 0 ? time_ms : 0;
+}
+
+/* Does what is due. False: the connection ends. */
+static bool write_if_due(struct writer *w)
+{
+    if (w->written_ns >= w->expire_ns) {
+        esi_tie_expire_unlinks();
+        w->expire_ns = w->written_ns + esi_tick_ms() * NS_PER_MS;
+    }
+    return tick_left_ms(w) > 0 || write_tick(w);
+}
+
 /* The other node may expect ticks more often than this one sends them. So its tick gets an answer, if nothing
  * went there since the one before. The answer counts as such: two nodes do not answer one another for ever.
  * */
@@ -279,6 +302,14 @@ static void wait_until_encrypted(void)
     }
 }
 
+static inline void write_signal(struct writer *w, es_term control, es_term payload, int64_t weight)
+{
+    if (!w->lacks || !esi_older_replace(w->lacks, control, &w->out))
+        esi_outgoing_add(&w->out, control, payload, weight);
+    else if (weight && esi_route_wait(es_self().id, -weight) <= esi_busy_bytes())
+        let_go(w);
+}
+
 /* Acts on one of the rarer messages of write.h. False: the connection ends. */
 static __attribute__((noinline)) bool write_take_other(struct writer *w, es_term message)
 {
@@ -288,9 +319,9 @@ static __attribute__((noinline)) bool write_take_other(struct writer *w, es_term
     int late;
     int64_t weight;
     if (es_match(message, ES_TUPLE(signal_, &control, &payload, &weight)))
-        esi_outgoing_add(&w->out, control, payload, weight);
+        write_signal(w, control, payload, weight);
     else if (es_match(message, ES_TUPLE(signal_, &control)))
-        esi_outgoing_add(&w->out, control, es_none(), 0);
+        write_signal(w, control, es_none(), 0);
     else if (es_match(message, ES_TUPLE(fired, &here, &payload)))
         fire(here, payload);
     else if (es_is(message, tick))
@@ -316,18 +347,23 @@ static __attribute__((noinline)) bool write_take_other(struct writer *w, es_term
 
 void esi_write_signals(int fd, es_atom node, uint64_t flags, const struct esi_alias *alias)
 {
-    struct writer w = {.fd = fd, .node = node, .said_ns = es_now_ns() - SAY_AGAIN_NS};
+    const int64_t now_ns = es_now_ns();
+    struct writer w = {.fd = fd,
+                       .node = node,
+                       .said_ns = now_ns - SAY_AGAIN_NS,
+                       .written_ns = now_ns,
+                       .lacks = esi_older_lacks(flags)};
     bool is_up = true;
     esi_outgoing_init(&w.out, flags, alias);
     while (is_up) {
         es_term control, payload, message;
         es_receive {
             es_case(ES_TUPLE(signal_, &control, &payload))
-                esi_outgoing_add(&w.out, control, payload, 0);
+                write_signal(&w, control, payload, 0);
             es_case(&message)
-                is_up = write_take_other(&w, message);
-            es_after(w.out.used || w.out.longs ? 0 : esi_tick_ms() / TICKS)
-                is_up = w.out.used || w.out.longs ? write_out(&w) : write_tick(&w);
+                is_up = write_take_other(&w, message) && write_if_due(&w);
+            es_after(w.out.used || w.out.longs ? 0 : tick_left_ms(&w))
+                is_up = w.out.used || w.out.longs ? write_out(&w) : write_if_due(&w);
         }
         if (w.out.used >= OUT_BYTES)
             is_up = write_out(&w) && is_up;

@@ -11,8 +11,8 @@
 #include "supervise/spec.h"
 #include "term/build.h"
 
-ES_ATOMS(specs, active, supervisors, workers, get_childspec, significant, modules, notsup,
-         invalid_child_spec);
+ES_ATOMS(specs, active, supervisors, workers, get_childspec, significant, modules, notsup, invalid_child_spec,
+         which_child);
 
 /* Replies when the request is done. Without memory the reply comes a little later. */
 static void request_answer(struct esi_gen *gen, es_literal x)
@@ -250,6 +250,18 @@ static void which_children(struct esi_gen *gen, struct esi_supervisor *s)
     es_free(words);
 }
 
+static void which_child_is(struct esi_gen *gen, const struct esi_supervisor *s, es_term id)
+{
+    uint64_t words[SHOWN_WORDS], *at = words;
+    const struct esi_child *child = child_named(s, id);
+    if (esi_sup_is_simple(s) && !es_is_pid(id))
+        ANSWER_ERROR(es_am_simple_one_for_one);
+    else if (!child)
+        ANSWER_ERROR(es_am_not_found);
+    else
+        ANSWER(ES_TUPLE(es_am_ok, request_shown(&at, child, request_module_of(child))));
+}
+
 static void count_children(struct esi_gen *gen, struct esi_supervisor *s)
 {
     const struct esi_child_list *f = &s->children;
@@ -307,7 +319,7 @@ void esi_sup_call(struct esi_gen *gen, es_term request, es_from from)
     gen->at = ESI_AT_CALL;
     gen->from = from;
     if (es_is_tuple(request) && !es_match(request, ES_TUPLE(get_childspec, ES_ANY)) &&
-        !esi_caller_may_change(from)) {
+        !es_match(request, ES_TUPLE(which_child, ES_ANY)) && !esi_caller_may_change(from)) {
         ANSWER_ERROR(es_am_not_allowed);
     } else if (es_match(request, ES_TUPLE(es_am_start_child, &spec)) && esi_is_packed_spec(spec)) {
         add_child(gen, s, spec);
@@ -331,6 +343,8 @@ void esi_sup_call(struct esi_gen *gen, es_term request, es_from from)
             tell_child_spec(gen, child);
         else
             ANSWER_ERROR(es_am_not_found);
+    } else if (es_match(request, ES_TUPLE(which_child, &x))) {
+        which_child_is(gen, s, x);
     } else if (es_is(request, es_am_which_children)) {
         which_children(gen, s);
     } else if (es_is(request, es_am_count_children)) {

@@ -137,6 +137,8 @@ static int order_numbers(uint64_t a, uint64_t b, bool as_keys)
     bool a_float = esi_is_box(a, ESI_FLOAT), b_float = esi_is_box(b, ESI_FLOAT);
     if (a_float && b_float) {
         double x = compare_take_double(a), y = compare_take_double(b);
+        if (as_keys && x == 0 && y == 0) /* since OTP 27, -0.0 is another key, and the smaller one */
+            return order_u64(esi_box(b)[1], esi_box(a)[1]);
         return (x > y) - (x < y);
     }
     if (!a_float && !b_float)

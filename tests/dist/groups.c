@@ -2,7 +2,7 @@
 #include <engset/global.h>
 #include "conversation.h"
 
-ES_ATOMS(red, green, discover, sync_, leave, scope);
+ES_ATOMS(red, green, discover, sync_, leave, scope, local_data, update);
 
 #define MEMBERS(group) es_pg_members(scope, group)
 
@@ -99,7 +99,7 @@ SHORT_STORY(all_members_of_a_peer_replace_those_that_were_known)
     EXPECT(es_is_nil(MEMBERS(red)) && is_like(MEMBERS(green), ES_LIST(a, a)));
     /* A known peer is answered and not asked again. */
     EXPECT(es_pg_join(scope, green, es_self()) == ES_OK && reads_payload(fd, ES_ANY));
-    tell_scope(fd, ES_TUPLE(discover, peer, 1));
+    tell_scope(fd, ES_TUPLE(discover, peer));
     EXPECT(reads_payload(
         fd, ES_TUPLE(es_am_gen_cast, ES_TUPLE(sync_, ES_ANY, ES_LIST(ES_TUPLE(green, ES_LIST(es_self())))))));
     EXPECT(is_silent(fd));
@@ -146,16 +146,39 @@ SHORT_STORY(a_scope_that_is_started_again_has_the_members_that_it_had)
 SHORT_STORY(a_scope_asks_each_visible_node_whichever_was_there_first)
 {
     join();
-    int fds[2] = {connect_as(peer_name, ESI_NODE_PUBLISHED)};
+    /* The first is older than OTP 28, and gets no version. */
+    int fds[2] = {
+        meet_with("peer@127.0.0.1", "secret", (PLAIN_FLAGS | ESI_NODE_PUBLISHED) & ~ESI_NODE_ALTERNATIVE)};
+    settle();
     EXPECT(es_pg_start(scope) == ES_OK);
     fds[1] = connect_as(other_name, ESI_NODE_PUBLISHED);
     for (int i = 0; i < 2; i++) {
         int asked = 0;
         for (es_term signal; !es_is_none(signal = next_signal(fds[i]));)
-            asked += es_match(
-                signal, ES_TUPLE(ES_TUPLE(6, ES_ANY, ES_ANY, scope), ES_TUPLE(discover, es_whereis(scope))));
+            asked += es_match(signal, ES_TUPLE(ES_TUPLE(6, ES_ANY, ES_ANY, scope),
+                                               i ? ES_TUPLE(discover, es_whereis(scope), 1)
+                                                 : ES_TUPLE(discover, es_whereis(scope))));
         EXPECT(asked == 1);
     }
+}
+
+SHORT_STORY(a_peer_with_version_1_gets_and_gives_maps_and_updates)
+{
+    const int fd = join_and_meet();
+    const es_pid self = es_self(), peer = pid_at(peer_name, 1), a = pid_at(peer_name, 2);
+    EXPECT(es_pg_join(scope, red, self) == ES_OK);
+    const es_pid own = es_whereis(scope);
+    tell_scope(fd, ES_TUPLE(discover, peer, 1));
+    EXPECT(reads_payload(fd,
+                         ES_TUPLE(es_am_gen_cast, ES_TUPLE(local_data, own, 1, ES_MAP(red, ES_LIST(self))))));
+    EXPECT(reads_payload(fd, ES_TUPLE(discover, own, 1)));
+    EXPECT(es_pg_join(scope, green, self) == ES_OK && es_pg_leave(scope, red, self) == ES_OK);
+    EXPECT(reads_payload(fd, ES_TUPLE(update, own, ES_LIST(ES_TUPLE(green, ES_LIST(self), ES_NIL)))));
+    EXPECT(reads_payload(fd, ES_TUPLE(update, own, ES_LIST(ES_TUPLE(red, ES_NIL, ES_LIST(self))))));
+    tell_scope(fd, ES_TUPLE(es_am_gen_cast, ES_TUPLE(local_data, peer, 1, ES_MAP(red, ES_LIST(a)))));
+    EXPECT(is_like(MEMBERS(red), ES_LIST(a)));
+    tell_scope(fd, ES_TUPLE(update, peer, ES_LIST(ES_TUPLE(red, ES_LIST(peer), ES_LIST(a)))));
+    EXPECT(is_like(MEMBERS(red), ES_LIST(peer)));
 }
 
 int main(void)
@@ -172,6 +195,7 @@ int main(void)
         cmocka_unit_test(the_members_of_other_nodes_stay_when_one_node_is_lost),
         cmocka_unit_test(a_scope_that_is_started_again_has_the_members_that_it_had),
         cmocka_unit_test(a_scope_asks_each_visible_node_whichever_was_there_first),
+        cmocka_unit_test(a_peer_with_version_1_gets_and_gives_maps_and_updates),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,6 @@
 module_tests = ['discover', 'exported', 'flood', 'flow', 'global', 'handshake', 'io', 'isolated', 'memory', 'odd', 'peer', 'secrets']
 module_tests += ['bytes', 'groups', 'isolated_signals', 'meeting', 'member', 'names', 'service', 'signals', 'tables', 'tools']
-module_tests += ['addresses', 'admission', 'served']
+module_tests += ['addresses', 'admission', 'older', 'served']
 module_tests += ['cookie_file', 'security']
 module_thread_tests = ['flow', 'peer']
 
@@ -47,23 +47,31 @@ erlang_releases = {'installed': 'erl'}
 if get_option('b_sanitize') == 'none' or get_option('rounds') == 1
   erlang_releases += {'otp27': 'trixie:' + meson.project_source_root() / 'build/trixie'}
 endif
+if get_option('b_sanitize') == 'none'
+  erlang_releases += {'otp26': 'erl', 'otp29': 'erl'}
+endif
 foreach release, erlang : erlang_releases
   erlang_suites = release == 'installed' ? ['erlang'] : ['erlang', 'all']
+  with_otp = []
+  if release in ['otp26', 'otp29']
+    erlang_suites += 'long'
+    with_otp = [files('with_otp.py'), release.substring(3), meson.project_source_root() / 'build' / release]
+  endif
   foreach what, program : erlang_programs
     test('dist/' + what.split()[1] + '/' + release, import('python').find_installation(),
-      args: [files('against_erlang.py'), what.split()[0] == 'tls' ? 'tls:' + engset_command.full_path() : what.split()[0], what.split()[1],
+      args: [with_otp, files('against_erlang.py'), what.split()[0] == 'tls' ? 'tls:' + engset_command.full_path() : what.split()[0], what.split()[1],
         meson.current_source_dir() + ':' + meson.current_build_dir(), erlang, program],
       depends: contract_modules,
       suite: ['dist'] + erlang_suites, env: test_env, timeout: 900)
   endforeach
   test('dist/fixed_port/' + release, import('python').find_installation(),
-    args: [files('fixed_port.py'), fixed_node, engset_command, erlang],
+    args: [with_otp, files('fixed_port.py'), fixed_node, engset_command, erlang],
     depends: engset_node, suite: ['dist'] + erlang_suites, env: test_env, timeout: 900)
   test('dist/beam_client/' + release, import('python').find_installation(),
-    args: [files('beam_client.py'), meson.project_source_root(), erlang_node_static, erlang],
+    args: [with_otp, files('beam_client.py'), meson.project_source_root(), erlang_node_static, erlang],
     suite: ['dist'] + erlang_suites, env: test_env, timeout: 900)
   test('dist/chat/' + release, import('python').find_installation(),
-    args: [files('chat.py'), cluster_chat, erlang], suite: ['dist'] + erlang_suites, env: test_env, timeout: 900)
+    args: [with_otp, files('chat.py'), cluster_chat, erlang], suite: ['dist'] + erlang_suites, env: test_env, timeout: 900)
 endforeach
 test('dist/options', import('python').find_installation(), args: [files('options.py'), erlang_node], suite: 'dist', env: test_env, timeout: 120)
 

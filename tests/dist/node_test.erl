@@ -103,7 +103,8 @@ node_is_listed(N) ->
 
 %% 6, by name; 22 and 2, to a pid: the answer comes back with the same terms.
 echo(N) ->
-    [T = echoed(N, T) || T <- terms()].
+    Zeros = maps:from_list([{0.0, a}, {binary_to_term(<<131, 70, 128, 0:56>>), b}]), % two keys since OTP 27
+    [T = echoed(N, T) || T <- [Zeros | terms()]].
 
 echo_of_a_megabyte(N) ->
     T = {binary:copy(<<"0123456789abcdef">>, 65536), lists:seq(1, 100000)},

@@ -158,6 +158,12 @@ functions(N) ->
     [{_, _, _} | _] = Call(application, which_applications, [5000]),
     Children = supervisor:which_children({root_sup, N}),
     Children = Call(supervisor, which_children, [root_sup]),
+    {ok, {counter, _, worker, [_]}} = Call(supervisor, which_child, [root_sup, counter]),
+    {error, not_found} = gen_server:call({root_sup, N}, {which_child, nobody}),
+    60 = Call(net_kernel, get_net_ticktime, []),
+    N = Call(erlang, apply, [erlang, node, []]),
+    N = erpc:call(N, fun erlang:node/0),
+    {badrpc, {'EXIT', {undef, [{nobody, f, [], _}]}}} = rpc:call(N, erlang, apply, [nobody, f, []]),
     {counter, _} = Call(sys, get_state, [counter]),
     {status, _, _, _} = Call(sys, get_status, [counter]),
     [] = Call(observer_backend, get_socket_list, []).

@@ -52,6 +52,11 @@ static void test_an_integer_is_compared_with_a_float_to_its_last_bit(void **stat
     assert_int_equal(compared("16#18000000000000000", "2.7670116110564327e19"), 0);
     assert_int_equal(compared("16#100000000000000000000000000000000", "3.402823669209385e38"), 0);
     assert_int_equal(compared("0", "-0.0"), 0);
+    /* As in OTP 27: the two zeros are equal as numbers, and are two keys. */
+    assert_int_equal(compared("0.0", "-0.0"), 0);
+    assert_int_equal(compared("#{-0.0 => a}", "#{0.0 => a}"), -1);
+    assert_int_equal(compared("#{0.0 => a, -0.0 => b}", "#{-0.0 => b, 0.0 => a}"), 0);
+    assert_int_equal(compared("#{0.0 => a, -0.0 => b}", "#{0.0 => b}"), 1);
 }
 
 static void test_bitstrings_atoms_and_funs_are_ordered_by_their_parts(void **state)

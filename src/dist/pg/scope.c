@@ -11,14 +11,18 @@
 #include <engset/spawn.h>
 #include "base/list.h"
 #include "behaviour/retry.h"
+#include "dist/handshake.h"
 #include "dist/pg/groups.h"
+#include "dist/route.h"
 
-ES_ATOMS(join_local, leave_local, not_joined, members, discover, sync_, join, leave, ready);
+ES_ATOMS(join_local, leave_local, not_joined, members, discover, sync_, join, leave, ready, local_data,
+         update);
 
 /* The same scope on another node. */
 struct peer {
     struct peer *next;
     es_pid pid;
+    int64_t version; /* 0 or 1 */
 };
 
 /* A process of this node that is in a group. */
@@ -41,10 +45,22 @@ static void tell(es_pid to, es_literal message)
     ESI_RETRY(es_send(to, message));
 }
 
-static void tell_peers(const struct scope *s, es_literal message)
+static void tell_join(const struct scope *s, es_pid pid, es_term group)
 {
     for (const struct peer *p = s->peers; p; p = p->next)
-        tell(p->pid, message);
+        tell(p->pid, p->version ? ES_TUPLE(update, es_self(), ES_LIST(ES_TUPLE(group, ES_LIST(pid), ES_NIL)))
+                                : ES_TUPLE(join, es_self(), group, pid));
+}
+
+static void tell_leave(const struct scope *s, es_pid pid, es_term groups)
+{
+    es_term group;
+    for (const struct peer *p = s->peers; p; p = p->next) {
+        if (!p->version)
+            tell(p->pid, ES_TUPLE(leave, es_self(), pid, groups));
+        for (es_term rest = groups; p->version && es_get_cons(rest, &group, &rest);)
+            tell(p->pid, ES_TUPLE(update, es_self(), ES_LIST(ES_TUPLE(group, ES_NIL, ES_LIST(pid)))));
+    }
 }
 
 /* ---- processes of this node ---- */
@@ -71,7 +87,7 @@ static void join_here(struct scope *s, es_term from, es_term group, es_pid pid)
 {
     add_local(s, group, pid);
     tell(s->keeper, ES_TUPLE(join, group, pid));
-    tell_peers(s, ES_TUPLE(join, es_self(), group, pid));
+    tell_join(s, pid, group);
     ESI_RETRY(es_reply_to(from, es_am_ok));
 }
 
@@ -93,7 +109,7 @@ static void leave_here(struct scope *s, es_term from, es_term group, es_pid pid)
     if (!esi_dictionary_first(&local->groups.by_name))
         local_free(s, local);
     tell(s->keeper, ES_TUPLE(leave, group, pid));
-    tell_peers(s, ES_TUPLE(leave, es_self(), pid, ES_LIST(group)));
+    tell_leave(s, pid, es_lend(ES_LIST(group)));
     ESI_RETRY(es_reply_to(from, es_am_ok));
 }
 
@@ -126,7 +142,7 @@ static void local_ended(struct scope *s, es_pid pid)
         esi_groups_remove(&s->groups, group, pid);
         tell(s->keeper, ES_TUPLE(leave, group, pid));
     }
-    tell_peers(s, ES_TUPLE(leave, es_self(), pid, groups));
+    tell_leave(s, pid, groups);
     es_drop(groups);
     local_free(s, local);
 }
@@ -142,12 +158,15 @@ static struct peer **place_of(struct scope *s, es_pid pid)
 }
 
 /* Returns false if the peer was known. */
-static bool peer_add(struct scope *s, es_pid pid)
+static bool peer_add(struct scope *s, es_pid pid, int64_t version)
 {
-    if (*place_of(s, pid))
+    struct peer *peer = *place_of(s, pid);
+    if (peer) {
+        peer->version |= version;
         return false;
-    struct peer *peer = es_alloc(sizeof *peer);
-    *peer = (struct peer){s->peers, pid};
+    }
+    peer = es_alloc(sizeof *peer);
+    *peer = (struct peer){s->peers, pid, version};
     s->peers = peer;
     es_monitor(pid);
     return true;
@@ -163,20 +182,40 @@ static void peer_ended(struct scope *s, es_pid pid)
     esi_groups_remove_node(&s->groups, pid.node);
 }
 
-static void tell_members(const struct scope *s, es_pid to)
+static void tell_members(const struct scope *s, es_pid to, int64_t version)
 {
     es_builder *b = es_builder_new();
     esi_groups_build_local(&s->groups, b);
-    es_term all = es_builder_finish(b);
-    tell(to, ES_TUPLE(es_am_gen_cast, ES_TUPLE(sync_, es_self(), all)));
+    es_term all = es_builder_finish(b), entry;
+    if (version) {
+        b = es_builder_new();
+        es_build_map(b);
+        for (es_term rest = all; es_get_cons(rest, &entry, &rest);) {
+            es_build(b, es_tuple_get(entry, 0));
+            es_build(b, es_tuple_get(entry, 1));
+        }
+        es_build_end(b);
+        es_drop(all);
+        all = es_builder_finish(b);
+    }
+    tell(to, ES_TUPLE(es_am_gen_cast,
+                      version ? ES_TUPLE(local_data, es_self(), 1, all) : ES_TUPLE(sync_, es_self(), all)));
     es_drop(all);
 }
 
-static void discovered(struct scope *s, es_pid peer)
+static void discovered(struct scope *s, es_pid peer, int64_t version)
 {
-    tell_members(s, peer);
-    if (peer_add(s, peer))
-        tell(peer, ES_TUPLE(discover, es_self()));
+    tell_members(s, peer, version);
+    if (peer_add(s, peer, version))
+        tell(peer, version ? ES_TUPLE(discover, es_self(), 1) : ES_TUPLE(discover, es_self()));
+}
+
+/* The scope of OTP 25 crashes at a message with a version. That of a node with the flag of OTP 28 does not. */
+static void discover_at(const struct scope *s, es_atom node)
+{
+    const bool takes_version = esi_route_flags(node) & ESI_NODE_ALTERNATIVE;
+    ESI_RETRY(es_send(ES_AT(s->name, node),
+                      takes_version ? ES_TUPLE(discover, es_self(), 1) : ES_TUPLE(discover, es_self())));
 }
 
 /* `pids` is a pid or a list of them, all of the peer's node. */
@@ -200,14 +239,27 @@ static void change(struct scope *s, es_pid peer, es_term group, es_term pids, bo
     } while (es_get_cons(rest, &head, &rest));
 }
 
+/* `groups` is a list of pairs, or in version 1 a map. */
 static void take_all(struct scope *s, es_pid peer, es_term groups)
 {
     es_term entry, group, pids;
-    peer_add(s, peer);
+    peer_add(s, peer, es_is_map(groups));
     esi_groups_remove_node(&s->groups, peer.node);
+    for (size_t i = 0; es_map_at(groups, i, &group, &pids); i++)
+        change(s, peer, group, pids, true);
     while (es_get_cons(groups, &entry, &groups))
         if (es_match(entry, ES_TUPLE(&group, &pids)))
             change(s, peer, group, pids, true);
+}
+
+static void take_update(struct scope *s, es_pid peer, es_term changes)
+{
+    es_term entry, group, joined, left;
+    while (es_get_cons(changes, &entry, &changes))
+        if (es_match(entry, ES_TUPLE(&group, &joined, &left))) {
+            change(s, peer, group, joined, true);
+            change(s, peer, group, left, false);
+        }
 }
 
 /* ---- the process ---- */
@@ -227,7 +279,7 @@ static void discover_all(const struct scope *s)
     es_atom *nodes = es_alloc(MOST * sizeof *nodes);
     size_t count = es_nodes(nodes, MOST);
     for (size_t i = 0; i < count && i < MOST; i++)
-        ESI_RETRY(es_send(ES_AT(s->name, nodes[i]), ES_TUPLE(discover, es_self())));
+        discover_at(s, nodes[i]);
     es_free(nodes);
 }
 
@@ -238,6 +290,7 @@ static void take_one(struct scope *s)
     es_pid pid;
     es_atom node;
     bool is_local;
+    int64_t version;
     es_receive {
         es_case_call(from, ES_TUPLE(members, &group, &is_local))
             answer_members(s, from, group, is_local);
@@ -256,14 +309,18 @@ static void take_one(struct scope *s)
         es_case(ES_TUPLE(leave, &pid, &pids, &groups))
             while (es_get_cons(groups, &group, &groups))
                 change(s, pid, group, pids, false);
+        es_case(ES_TUPLE(update, &pid, &groups))
+            take_update(s, pid, groups);
         es_case(ES_TUPLE(discover, &pid))
-            discovered(s, pid);
-        es_case(ES_TUPLE(discover, &pid, ES_ANY)) /* with a version of the protocol */
-            discovered(s, pid);
+            discovered(s, pid, 0);
+        es_case(ES_TUPLE(discover, &pid, &version))
+            discovered(s, pid, version > 0);
+        es_case(ES_TUPLE(es_am_gen_cast, ES_TUPLE(local_data, &pid, ES_ANY, &groups)))
+            take_all(s, pid, groups);
         es_case(ES_TUPLE(es_am_gen_cast, ES_TUPLE(sync_, &pid, &groups)))
             take_all(s, pid, groups);
         es_case(ES_TUPLE(es_am_nodeup, &node))
-            ESI_RETRY(es_send(ES_AT(s->name, node), ES_TUPLE(discover, es_self())));
+            discover_at(s, node);
         es_case(ES_ANY) {
         }
     }

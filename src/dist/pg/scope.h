@@ -1,12 +1,15 @@
 /* dist/pg/scope.h - the process of a scope: it knows the members of all groups on all nodes.
  *
  * The processes with the same scope's name on different nodes tell each other of their members. This is the
- * protocol of OTP's module pg:
- *   {discover, Scope}                   from a scope that wants to know the members of this node
- *   {'$gen_cast', {sync, Scope, [{Group, [Pid]}]}}   all members of its node
- *   {join, Scope, Group, PidOrPids}     what has changed there
- *   {leave, Scope, PidOrPids, [Group]}
- * Source: lib/kernel/src/pg.erl. */
+ * protocol of OTP's module pg. A peer gets the version that it has sent; OTP 29 has brought version 1.
+ *
+ *                     version 0                                 version 1
+ *   asks for members  {discover, Scope}                         {discover, Scope, 1}
+ *   all, as a cast    {sync, Scope, [{Group, [Pid]}]}           {local_data, Scope, 1, #{Group => [Pid]}}
+ *   a change          {join, Scope, Group, PidOrPids}           {update, Scope, [{Group, Joined, Left}]}
+ *                     {leave, Scope, PidOrPids, [Group]}
+ *
+ * Source: lib/kernel/src/pg.erl, data_publisher.erl. */
 #ifndef DIST_PG_SCOPE_H
 #define DIST_PG_SCOPE_H
 

@@ -6,7 +6,7 @@
 #include "dist/wanted.h"
 #include "proc/call/call.h"
 
-ES_ATOMS(statistics, get_childspec, notsup, sys, gen_server);
+ES_ATOMS(statistics, get_childspec, which_child, notsup, sys, gen_server);
 
 enum { SYS_MS = 5000 }; /* as in OTP */
 
@@ -115,11 +115,23 @@ static es_term counts_of(es_term arguments)
 }
 ES_EXPORT(supervisor, count_children, 1, counts_of);
 
-static es_term specification_of(es_term arguments)
+/* [Supervisor, Id] */
+static es_term ask_about_child(es_term arguments, es_atom request)
 {
     es_term to = take_process(&arguments), id;
     if (!es_match(arguments, ES_LIST(&id)))
         es_exit(es_am_badarg);
-    return ask_supervisor(to, ES_TUPLE(get_childspec, id));
+    return ask_supervisor(to, ES_TUPLE(request, id));
+}
+
+static es_term specification_of(es_term arguments)
+{
+    return ask_about_child(arguments, get_childspec);
 }
 ES_EXPORT(supervisor, get_childspec, 2, specification_of);
+
+static es_term child_of(es_term arguments)
+{
+    return ask_about_child(arguments, which_child);
+}
+ES_EXPORT(supervisor, which_child, 2, child_of);

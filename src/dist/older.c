@@ -1,0 +1,57 @@
+/* older.c - what becomes of a signal that the other node has not offered to read. */
+#include "dist/older.h"
+
+#include <engset/match.h>
+#include <engset/process.h>
+#include <engset/send.h>
+#include "behaviour/retry.h"
+#include "dist/attach.h"
+#include "dist/handshake.h"
+#include "dist/protocol.h"
+
+ES_ATOMS(spawn_reply, notsup);
+
+uint64_t esi_older_lacks(uint64_t flags)
+{
+    const uint64_t all =
+        ESI_NODE_MONITOR | ESI_NODE_MONITOR_NAME | ESI_NODE_UNLINK_ID | ESI_NODE_SPAWN | ESI_NODE_ALIAS;
+    /* An isolated child has had no handshake, and reads all. */
+    return flags & (ESI_NODE_DEMANDED | ESI_NODE_ALL_OF_25) ? all & ~flags : 0;
+}
+
+static uint64_t older_ability_for(int64_t number, es_term control)
+{
+    switch (number) {
+    case ESI_CONTROL_MONITOR:
+    case ESI_CONTROL_DEMONITOR:
+        return es_is_atom(es_tuple_get(control, 2)) ? ESI_NODE_MONITOR_NAME : ESI_NODE_MONITOR;
+    case ESI_CONTROL_UNLINK:
+    case ESI_CONTROL_UNLINK_ACK:
+        return ESI_NODE_UNLINK_ID;
+    case ESI_CONTROL_SPAWN_REQUEST:
+        return ESI_NODE_SPAWN;
+    case ESI_CONTROL_ALTERNATIVE:
+        return ESI_NODE_ALIAS;
+    default:
+        return 0;
+    }
+}
+
+bool esi_older_replace(uint64_t lacks, es_term control, struct esi_outgoing *out)
+{
+    int64_t number = 0;
+    uint64_t id;
+    es_pid from, to;
+    es_ref request;
+    es_get_int64(es_tuple_get(control, 0), &number);
+    if (!(lacks & older_ability_for(number, control)))
+        return false;
+    if (es_match(control, ES_TUPLE(ESI_CONTROL_UNLINK, &id, &from, &to))) {
+        esi_outgoing_add(out, es_lend(ES_TUPLE(ESI_CONTROL_OLD_UNLINK, from, to)), es_none(), 0);
+        ESI_RETRY(esi_attach_unlink_ack(es_self(), to, from.id, id));
+    } else if (es_match(control,
+                        ES_TUPLE(ESI_CONTROL_SPAWN_REQUEST, &request, &from, ES_ANY, ES_ANY, ES_ANY))) {
+        ESI_RETRY(es_send(from, ES_TUPLE(spawn_reply, request, notsup)));
+    }
+    return true;
+}
