@@ -103,7 +103,9 @@ typedef struct es_discovery {
     const char *const *nodes; /* names; ends with NULL */
     const char *file;         /* a file with one name a line; `#` begins a comment */
     /* "name@host": each address of `host` is the node name@ADDRESS, as for a headless service of Kubernetes.
-     * "name@_service._tcp.domain": each SRV record is the node name@TARGET. */
+     * If there are both, those of IPv4 count, or of IPv6 if this node has such an address in its name.
+     * "name@_service._tcp.domain": each SRV record is the node name@TARGET. It is called at the record's port if
+     * no port mapper knows it. The search list of resolv.conf applies to both forms. */
     const char *dns;
     int64_t interval_ms;   /* from one look at the file and the name server to the next; 0: 5,000 */
     int64_t pause_most_ms; /* see es_discover(); 0: 60,000 */
@@ -112,7 +114,7 @@ typedef struct es_discovery {
 /* Keeps this node connected to the nodes that `where` names, whatever comes and goes. A node that cannot be
  * reached is called again after 1 s, then after 2, 4 ... up to .pause_most_ms, less a random part. A
  * connection to a node that is no longer named stays. A second call replaces the first; NULL ends the search,
- * as does es_node_leave(). The strings are lent for the call.
+ * as does es_node_leave(). At most 256 nodes are called at a time. The strings are lent for the call.
  *   ES_EINVAL  no field is set, or a name has not the form name@host
  *   ES_ECLOSED this node has not joined a cluster
  *   ES_ENOMEM

@@ -34,7 +34,18 @@ typedef struct es_global_options {
     /* An exported function (ES_EXPORT) of three arguments: the name and both pids. It returns the pid that
      * keeps the name, or the atom `none`. */
     es_atom module, function;
+    int64_t timeout_ms; /* how long es_global_register() waits for the other nodes; 0: no limit */
 } es_global_options;
+
+/* Waits until this node and all connected visible nodes have exchanged their global names. Call it after a
+ * connection is made, and before a name is looked up. `timeout_ms` may be ES_INFINITY.
+ *   ES_ETIMEOUT  a node does not answer, or shares no global names
+ *   ES_ECLOSED   this node is in no cluster
+ *   ES_EINVAL    `timeout_ms` is negative
+ *   ES_ENOMEM
+ *
+ * Any thread. Source: global:sync/0. */
+ES_API es_err es_global_sync(int64_t timeout_ms);
 
 ES_API es_err esi_global_register(es_term name, es_pid pid, const es_global_options *options);
 ES_API es_err esi_global_unregister(es_term name);
@@ -45,6 +56,8 @@ ES_API es_pid esi_global_whereis(es_term name);
  * be NULL. The name is free again when the process ends.
  *   ES_ETAKEN   the name is taken, or the process has a global name already
  *   ES_ECLOSED  this node is in no cluster
+ *   ES_ETIMEOUT .timeout_ms is over. If the registration has begun, it is taken back when all nodes answer
+ *   ES_EINVAL   .timeout_ms is negative
  *   ES_ENOMEM
  *
  * Any thread. Source: global:register_name/3. */

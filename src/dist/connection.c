@@ -1,6 +1,7 @@
 /* connection.c - makes connections to other nodes, and takes those that they make. */
 #include "dist/connection.h"
 
+#include <engset/call.h>
 #include <engset/cluster.h>
 #include <engset/link.h>
 #include <engset/logger.h>
@@ -10,6 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include "behaviour/retry.h"
 #include "dist/address.h"
 #include "dist/callers.h"
 #include "dist/cleartext.h"
@@ -24,7 +26,7 @@
 #include "dist/write.h"
 #include "proc/process/process.h"
 
-ES_ATOMS(go, take, none);
+ES_ATOMS(node_discovery, port_, go, take, none);
 
 static const char too_many_atoms[] =
     "it has made too many atoms; engset admit, or es_admit_node(), admits it again";
@@ -177,10 +179,11 @@ static void carry(struct connection *c)
 
 /* ---- calling another node ---- */
 
-/* Returns a connection to the node `name` at one address of its host; < 0: an es_err. */
-static int64_t reach_at(es_address address, const char *name, int64_t deadline_ns)
+/* Returns a connection to the node `name` at one address of its host; < 0: an es_err. `known_port` 0: the port
+ * mapper knows it. */
+static int64_t reach_at(es_address address, const char *name, int known_port, int64_t deadline_ns)
 {
-    int64_t port = esi_self()->peer_port ? esi_self()->peer_port : esi_epmd_find(address, name, deadline_ns);
+    int64_t port = known_port ? known_port : esi_epmd_find(address, name, deadline_ns);
     if (port < 0)
         return port;
     esi_address_set_port(&address, (uint16_t)port);
@@ -189,14 +192,14 @@ static int64_t reach_at(es_address address, const char *name, int64_t deadline_n
 
 /* Tries each address in turn. They share the time of a step, so a silent one does not use all of it. The
  * error is that of the first address, unless a port mapper has said that it does not know the node. */
-static int64_t reach_any(const struct esi_addresses *addresses, const char *name)
+static int64_t reach_any(const struct esi_addresses *addresses, const char *name, int known_port)
 {
     const int64_t share_ms = SETUP_MS / addresses->count;
     const int64_t each_ns = (share_ms > ADDRESS_MIN_MS ? share_ms : ADDRESS_MIN_MS) * NS_PER_MS;
     es_err error = ES_OK;
     char detail[256] = "";
     for (int i = 0; i < addresses->count; i++) {
-        const int64_t fd = reach_at(addresses->all[i], name, es_now_ns() + each_ns);
+        const int64_t fd = reach_at(addresses->all[i], name, known_port, es_now_ns() + each_ns);
         if (fd >= 0)
             return fd;
         if (i == 0 || fd == ES_ENOTFOUND) {
@@ -204,6 +207,22 @@ static int64_t reach_any(const struct esi_addresses *addresses, const char *name
             (void)snprintf(detail, sizeof detail, "%s", es_last_detail());
         }
     }
+    return es_fail(error, "%s", detail);
+}
+
+/* The port of an SRV record comes second, since many records name that of the port mapper. Without such a port
+ * the result is `error`, that of the first try. */
+static int64_t reach_by_record(const struct esi_addresses *addresses, const char *node, es_err error)
+{
+    enum { ASK_MS = 1000 };
+    char detail[256];
+    es_atom atom;
+    int srv_port = 0;
+    (void)snprintf(detail, sizeof detail, "%s", es_last_detail());
+    if (es_atom_find(node, strlen(node), &atom) == ES_OK &&
+        es_try_ask(node_discovery, ES_TUPLE(port_, atom), ASK_MS, &srv_port) == ES_OK && srv_port &&
+        srv_port != esi_epmd_port() && srv_port != esi_self()->peer_port)
+        return reach_any(addresses, "", srv_port);
     return es_fail(error, "%s", detail);
 }
 
@@ -218,7 +237,9 @@ static int64_t reach(const char *node)
     if (error != ES_OK)
         return error;
     esi_cleartext_warn(node, &addresses);
-    int64_t fd = reach_any(&addresses, name);
+    int64_t fd = reach_any(&addresses, name, esi_self()->peer_port);
+    if (fd < 0)
+        fd = reach_by_record(&addresses, node, (es_err)fd);
     return fd >= 0 && esi_self()->encrypt ? esi_self()->encrypt->encrypt((int)fd, host, step_deadline(), NULL)
                                           : fd;
 }
@@ -331,7 +352,7 @@ static bool hand_over(const struct connection *c, es_pid to)
 static void end_carrier(es_atom node, es_pid carrier)
 {
     es_ref ref = es_monitor(carrier);
-    es_send_exit(carrier, es_am_kill);
+    ESI_RETRY(es_send_exit(carrier, es_am_kill));
     es_receive
         es_case(ES_TUPLE(es_am_DOWN, ref, ES_ANY, ES_ANY, ES_ANY)) {
         }

@@ -1,5 +1,6 @@
 /* mapper.c - Erlang's port mapper: each connection has a process, and a name is registered as long as its
  * connection lasts. */
+#include "behaviour/retry.h"
 #include "dist/mapper.h"
 
 #include <engset/libc.h>
@@ -101,14 +102,12 @@ static uint32_t enter_for_caller(const struct esi_epmd_node *node)
     if (!entry)
         return 0;
     entry->node = *node;
-    uint32_t creation = enter(entry);
-    if (!creation)
-        free(entry);
-    else if (es_own(entry, leave_and_free) != ES_OK) {
-        leave_and_free(entry);
-        creation = 0;
-    }
-    return creation;
+    esi_list_init(&entry->in_names);
+    /* The process owns the entry first: if it were killed in between, the name would stay taken. */
+    if (es_own(entry, leave_and_free) == ES_OK)
+        return enter(entry);
+    free(entry);
+    return 0;
 }
 
 /* Registers the node until its connection ends. An Erlang node does not serve its own addresses, and does not
@@ -287,7 +286,7 @@ void esi_mapper_listeners_stop(struct esi_mapper_listeners *listeners)
         const es_pid pid = listeners->pids[--listeners->count];
         const es_ref ref = es_monitor(pid);
         es_unlink(pid);
-        es_send_exit(pid, es_am_kill);
+        ESI_RETRY(es_send_exit(pid, es_am_kill));
         es_receive
             es_case(ES_TUPLE(es_am_DOWN, ref, ES_ANY, ES_ANY, ES_ANY)) {
             }

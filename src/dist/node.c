@@ -10,41 +10,26 @@
 #include <stdlib.h>
 #include <string.h>
 #include "behaviour/retry.h"
-#include "dist/address.h"
 #include "dist/callers.h"
-#include "dist/connection.h"
 #include "dist/cookie.h"
 #include "dist/epmd.h"
-#include "dist/global/server.h"
-#include "dist/io/user.h"
 #include "dist/listeners.h"
 #include "dist/node.h"
 #include "dist/node_watch.h"
 #include "dist/registrar.h"
-#include "dist/rex.h"
 #include "dist/route.h"
 #include "dist/self.h"
+#include "dist/services.h"
 #include "dist/wanted.h"
 #include "proc/node/hooks.h"
+#include "proc/process/root.h"
 #include "term/compare.h"
 
-ES_ATOMS(registered, not_registered, join, leave, net_kernel_, ready);
-ES_ATOM(name_of_names, "global_name_server");
-ES_ATOM(name_of_registrar, "global_registrar");
-ES_ATOM(name_of_rex, "rex");
-ES_ATOM(name_of_user, "user");
+ES_ATOMS(registered, not_registered, join, leave, discover, net_sup);
 
-enum { JOIN_MS = 10000, PAUSE_MS = 100, ENDING_MS = 2000, NS_PER_MS = 1000000 };
+enum { JOIN_MS = 10000, PAUSE_MS = 100, NS_PER_MS = 1000000 };
 
 /* ---- becoming a member ---- */
-
-static void accepts(es_term listener)
-{
-    int64_t fd = 0;
-    es_get_int64(listener, &fd);
-    for (int64_t peer; (peer = esi_accept((int)fd, NULL)) >= 0;)
-        esi_connection_accept((int)peer);
-}
 
 /* Other machines can try cookies. ES_EAUTH: with ES_STRICT=1, and a cookie that they may find. */
 static es_err judge_cookie(void)
@@ -61,75 +46,7 @@ static es_err judge_cookie(void)
     return ES_OK;
 }
 
-/* The processes of the membership, which are linked to net_kernel. That starts one again that has ended. */
-static es_pid registrar, rex, names, user;
-static es_pid acceptors[ESI_ADDRESSES_MAX]; /* one for each listener */
 static struct esi_listeners listeners;
-
-static void start_registrar(const char *name)
-{
-    char alive[ESI_NODE_NAME_MOST + 1];
-    snprintf(alive, sizeof alive, "%.*s", (int)(strchr(name, '@') - name), name);
-    registrar = es_spawn_link(esi_registrar_main, ES_TUPLE(alive, listeners.port, es_self()));
-}
-
-static void start_names(void)
-{
-    names = es_spawn_opt(ES_WITH(.name = "global_name_server", .link = true), esi_global_main, es_self());
-}
-
-/* The process of the global names must hear of the first connection. */
-static es_err wait_for_names(void)
-{
-    es_err error = es_pid_is_none(names) ? es_last_error() : ES_OK;
-    if (error == ES_OK)
-        es_receive {
-            es_case(ready) {
-            }
-            es_case(ES_TUPLE(es_am_EXIT, names, ES_ANY))
-                error = ES_ENOMEM;
-        }
-    return error;
-}
-
-/* Starts those that do not exist. False: one is still missing. */
-static bool start_missing(void)
-{
-    const bool has_mapper = !esi_self()->peer_port;
-    if (has_mapper && es_pid_is_none(registrar))
-        start_registrar(esi_self()->name);
-    if (es_pid_is_none(rex))
-        rex = es_spawn_opt(ES_WITH(.name = "rex", .link = true), esi_rex_main, es_am_ok);
-    if (es_pid_is_none(names))
-        start_names();
-    if (es_pid_is_none(user))
-        user = es_spawn_opt(ES_WITH(.name = "user", .link = true), esi_user_main, es_am_ok);
-    bool accepts_all = true;
-    for (int i = 0; i < listeners.count; i++) {
-        if (es_pid_is_none(acceptors[i]))
-            acceptors[i] = es_spawn_link(accepts, listeners.fds[i]);
-        accepts_all &= !es_pid_is_none(acceptors[i]);
-    }
-    return !(has_mapper && es_pid_is_none(registrar)) && !es_pid_is_none(rex) && !es_pid_is_none(names) &&
-           !es_pid_is_none(user) && accepts_all;
-}
-
-/* A process that is linked to net_kernel has ended. False: it is none of them. */
-static bool note_missing(es_pid ended)
-{
-    es_pid *const all[] = {&registrar, &rex, &names, &user};
-    for (size_t i = 0; i < sizeof all / sizeof *all; i++)
-        if (es_pid_equal(*all[i], ended)) {
-            *all[i] = ES_NO_PID;
-            return true;
-        }
-    for (int i = 0; i < listeners.count; i++)
-        if (es_pid_equal(acceptors[i], ended)) {
-            acceptors[i] = ES_NO_PID;
-            return true;
-        }
-    return false;
-}
 
 /* Starts the process that registers this node, and waits for the number of this life of the node. */
 static es_err register_at(const char *name)
@@ -141,8 +58,7 @@ static es_err register_at(const char *name)
         esi_self()->creation = esi_creation_new();
         return ES_OK;
     }
-    start_registrar(name);
-    if (es_pid_is_none(registrar))
+    if (es_pid_is_none(esi_services_start_registrar(name)))
         return es_last_error();
     es_receive {
         es_case(ES_TUPLE(registered, &esi_self()->creation))
@@ -155,25 +71,9 @@ static es_err register_at(const char *name)
     return error;
 }
 
-/* After a membership that was killed its processes may still be ending. */
-static void wait_for_the_last_membership(void)
-{
-    const es_atom processes[] = {name_of_names, name_of_registrar, name_of_rex, name_of_user};
-    for (size_t i = 0; i < sizeof processes / sizeof *processes; i++) {
-        es_ref ref = es_monitor(processes[i]);
-        es_receive {
-            es_case(ES_TUPLE(es_am_DOWN, ref, ES_ANY, ES_ANY, ES_ANY)) {
-            }
-            es_after(ENDING_MS) /* the program has a process with that name */
-                es_demonitor(ref, ES_DEMONITOR_FLUSH);
-        }
-    }
-}
-
 static es_err become_member(const char *name, const char *listen_address, uint16_t port)
 {
     es_atom node;
-    registrar = ES_NO_PID;
     es_err error = esi_listeners_open(strchr(name, '@') + 1, listen_address, port,
                                       es_now_ns() + JOIN_MS * (int64_t)NS_PER_MS, &listeners);
     if (error == ES_OK && esi_self()->is_wide)
@@ -187,14 +87,8 @@ static es_err become_member(const char *name, const char *listen_address, uint16
     snprintf(esi_self()->name, sizeof esi_self()->name, "%s", name);
     esi_node_set(node, esi_self()->creation);
     es_trap_exit(true);
-    rex = user = ES_NO_PID;
-    for (int i = 0; i < listeners.count; i++)
-        acceptors[i] = ES_NO_PID;
-    wait_for_the_last_membership();
-    start_names();
-    error = wait_for_names();
-    esi_is_member = error == ES_OK;
-    return error != ES_OK || start_missing() ? error : es_last_error();
+    esi_secret_bytes(&esi_self()->token, sizeof esi_self()->token);
+    return esi_services_start();
 }
 
 /* ---- the end of the membership ---- */
@@ -218,6 +112,7 @@ static int64_t left_ms(int64_t deadline_ns)
 /* Afterwards the name is free. */
 static void unregister(int64_t deadline_ns)
 {
+    const es_pid registrar = esi_services_registrar();
     if (es_pid_is_none(registrar))
         return;
     es_ref ref = es_monitor(registrar);
@@ -251,14 +146,14 @@ static es_err end_connections(int64_t deadline_ns)
     return error;
 }
 
-/* net_kernel has ended. If the program did not ask for that, it was killed or failed. */
+/* net_sup has ended. If the program did not ask for that, it was killed or failed. */
 static void membership_ended(void *unused)
 {
     es_atom node;
     (void)unused;
     if (esi_is_member)
         es_log(ES_LOG_ERROR,
-               "%s is no longer in the cluster, since its process net_kernel has ended: call es_node_join() "
+               "%s is no longer in the cluster, since its process net_sup has ended: call es_node_join() "
                "again",
                esi_self()->name);
     forget_membership();
@@ -280,7 +175,7 @@ __attribute__((constructor(150))) static void node_register(void)
     esi_node_hooks_add(&hooks);
 }
 
-/* ---- the process net_kernel ---- */
+/* ---- the process net_sup ---- */
 
 /* Writes what es_node_join() has sent to esi_self, and joins. */
 static es_err join_as(es_term wish)
@@ -324,21 +219,23 @@ static bool is_here(es_term from)
     return es_match(from, ES_TUPLE(&pid, ES_ANY)) && !pid.node;
 }
 
-/* Other nodes ask this process whether this node lives. The processes that listen and that answer other nodes
- * are linked to it, and end with it. It starts them again if they end alone. */
-static void net_kernel(es_term unused)
+/* Joins and leaves, and supervises the processes of services.h in between. */
+static void node_supervise(es_term unused)
 {
     es_term from, wish, reason;
     es_pid ended;
+    es_bin text;
     int64_t deadline_ns;
-    es_err error = es_own(&registrar, membership_ended);
+    esi_root_mark();
+    esi_services_init(&listeners);
+    es_err error = es_own(&listeners, membership_ended);
     bool is_whole = true;
     es_ref files_timer = {0};
     (void)unused;
     while (error == ES_OK)
         es_receive {
             es_case(ES_TUPLE(es_am_EXIT, &ended, &reason)) {
-                if (!note_missing(ended))
+                if (!esi_services_note_end(ended, reason))
                     es_exit(reason);
                 is_whole = false;
             }
@@ -347,8 +244,10 @@ static void net_kernel(es_term unused)
                     forget_membership();
                 es_exit(reason);
             }
-            es_case_call(from, ES_TUPLE(es_am_is_auth, ES_ANY))
-                es_reply_to(from, es_am_yes);
+            es_case_call(from, ES_TUPLE(discover, esi_self()->token, &wish)) {
+                const es_err result = esi_services_discover(wish);
+                ESI_RETRY(es_reply_to(from, (int)result));
+            }
             es_case_call(from, ES_TUPLE(join, &wish)) {
                 if (!esi_is_member) { /* later ones come from other nodes, whoever the caller seems to be */
                     error = join_as(wish);
@@ -370,10 +269,13 @@ static void net_kernel(es_term unused)
                 es_spawn(checks_files, es_am_ok); /* files may be slow */
                 files_timer = files_timer_start();
             }
+            es_case(ES_TUPLE(not_registered, ES_ANY, &text)) /* of a registrar that was started again */
+                es_log(ES_LOG_WARNING, "%s cannot be registered again: %.*s", esi_self()->name,
+                       (int)text.size, (const char *)text.data);
             es_case(ES_ANY) {
             }
             es_after(is_whole ? ES_INFINITY : PAUSE_MS)
-                is_whole = start_missing();
+                is_whole = esi_services_restart();
         }
     char why[256];
     snprintf(why, sizeof why, "%s", es_last_detail());
@@ -416,7 +318,7 @@ es_err esi_node_join(const char *name, const es_join_options *options, esi_encry
         error = esi_cookie_read(o->cookie_file, cookie);
     if (error != ES_OK)
         return (es_err)error;
-    es_pid kernel = es_spawn_opt(ES_WITH(.name = "net_kernel"), net_kernel, es_am_ok);
+    es_pid kernel = es_spawn_opt(ES_WITH(.name = "net_sup"), node_supervise, es_am_ok);
     if (!es_pid_is_none(kernel))
         esi_self_wish_cookie(cookie);
     explicit_bzero(cookie, sizeof cookie);
@@ -443,7 +345,7 @@ es_err es_node_leave(int64_t timeout_ms)
     const bool has_limit = timeout_ms != ES_INFINITY && timeout_ms <= (INT64_MAX - now_ns) / NS_PER_MS;
     const int64_t deadline_ns =
         has_limit ? now_ns + (timeout_ms > 0 ? timeout_ms : 0) * NS_PER_MS : ES_INFINITY;
-    if (es_try_call(net_kernel_, ES_TUPLE(leave, deadline_ns), ES_INFINITY, &why) == ES_ECLOSED)
+    if (es_try_call(net_sup, ES_TUPLE(leave, deadline_ns), ES_INFINITY, &why) == ES_ECLOSED)
         es_match(why, ES_TUPLE(es_am_shutdown, &error)); /* otherwise this node had not joined */
     es_drop(why);
     return (es_err)error;

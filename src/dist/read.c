@@ -11,6 +11,7 @@
 #include <engset/send.h>
 #include <string.h>
 #include <sys/socket.h>
+#include "behaviour/retry.h"
 #include "dist/address.h"
 #include "dist/flood.h"
 #include "dist/handshake.h"
@@ -270,7 +271,7 @@ void esi_read_frames(es_term about)
 void esi_read_end(es_pid reader)
 {
     es_ref ref = es_monitor(reader);
-    es_send_exit(reader, es_am_kill);
+    ESI_RETRY(es_send_exit(reader, es_am_kill));
     es_receive
         es_case(ES_TUPLE(es_am_DOWN, ref, ES_ANY, ES_ANY, ES_ANY)) {
         }

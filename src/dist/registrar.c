@@ -70,6 +70,19 @@ static void stop_mapper(void)
     esi_mapper_listeners_stop(&mapper);
 }
 
+/* Is the port mapper that of an Engset node? It is asked again if the question fails. */
+static bool is_mapper_in_node(void)
+{
+    int64_t port = 0;
+    for (int tries = 0; tries < TRIES && !is_ending; tries++) {
+        port = esi_epmd_find(esi_epmd_local(), ESI_MAPPER_MARK, register_deadline());
+        if (port > 0 || port == ES_ENOTFOUND || port == ES_ETIMEOUT)
+            break;
+        es_sleep(TRY_AGAIN_MS);
+    }
+    return port > 0;
+}
+
 /* epmd listens where its administrator wants it to, so no proxy stands before it. */
 static void serve_own_addresses(void)
 {
@@ -78,8 +91,7 @@ static void serve_own_addresses(void)
     if (esi_self()->never_mapper || (mapper.count > 0 && esi_address_is_any(&first)))
         return;
     esi_mapper_own_addresses(&addresses);
-    if (addresses.count > 0 &&
-        (mapper.count > 0 || esi_epmd_find(esi_epmd_local(), ESI_MAPPER_MARK, register_deadline()) > 0))
+    if (addresses.count > 0 && (mapper.count > 0 || is_mapper_in_node()))
         esi_mapper_listeners_start(&addresses, mapper.count == 0, &own_addresses);
 }
 

@@ -20,6 +20,7 @@ struct esi_self {
     char name[ESI_NODE_NAME_MOST + 1];
     char cookie[ESI_COOKIE_MOST + 1]; /* not in core files */
     uint32_t creation;
+    uint64_t token; /* in a request to net_sup: no other node knows it */
     bool allows_cleartext;
     esi_encrypt encrypt; /* NULL: the connections are not encrypted */
     bool is_hidden;

@@ -14,6 +14,7 @@
 #include "proc/node/node.h"
 #include "proc/schedule/scheduler.h"
 #include "proc/schedule/wait.h"
+#include "proc/process/root.h"
 #include "proc/process/table.h"
 #include "proc/schedule/schedule.h"
 #include "simulate/result.h"
@@ -93,7 +94,7 @@ bool esi_world_injections(enum esi_injection kind)
 
 static bool is_spared(struct esi_process *p)
 {
-    if (esi_node_is_first(p))
+    if (esi_node_is_first(p) || esi_root_is_marked(p))
         return true;
     for (int i = 0; i < w->spared_count; i++)
         if (w->spared[i] == p->id)

@@ -8,9 +8,9 @@
 #include "peer.h"
 
 /* The names that a source has, with a blank behind each. */
-static void collect(void *text, const char *name)
+static void collect(void *text, const char *name, uint16_t port)
 {
-    strcat(strcat(text, name), " ");
+    (void)sprintf(strchr(text, '\0'), port ? "%s:%d " : "%s ", name, port);
 }
 
 /* ---- a file ---- */
@@ -136,11 +136,13 @@ REAL_STORY(names_are_found_by_the_name_server, 1, "")
     esi_srv_server = *(struct sockaddr_in *)&own.storage;
     es_spawn(serve_names, fd);
     EXPECT(esi_names_in_dns("node@_engset._tcp.example", collect, names) == ES_OK);
-    EXPECT(strcmp(names, "node@one.example node@two.example ") == 0);
+    EXPECT(strcmp(names, "node@one.example:4433 node@two.example:4433 ") == 0);
     EXPECT(esi_names_in_dns("node@_other._tcp.example", collect, names) == ES_ENOTFOUND);
     names[0] = 0;
     EXPECT(esi_names_in_dns("node@localhost", collect, names) == ES_OK);
     EXPECT(strstr(names, "node@127.0.0.1 ") != NULL);
+    names[0] = 0;
+    EXPECT(esi_names_in_dns("node@::1", collect, names) == ES_OK && strcmp(names, "node@::1 ") == 0);
 }
 
 /* ---- the call ---- */

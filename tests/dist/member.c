@@ -1,7 +1,7 @@
 /* member.c - proves how a node joins and leaves, whom it tells of other nodes, and when it ticks. */
 #include "conversation.h"
 
-ES_ATOMS(net_kernel);
+ES_ATOMS(net_sup);
 
 /* ---- joining and leaving ---- */
 
@@ -46,7 +46,7 @@ SHORT_STORY(a_node_that_joins_again_has_only_its_new_options)
 SHORT_STORY(another_node_cannot_make_this_one_leave)
 {
     const int fd = join_and_meet();
-    say(fd, ES_TUPLE(6, pid_there(), hello, net_kernel),
+    say(fd, ES_TUPLE(6, pid_there(), hello, net_sup),
         ES_TUPLE(es_am_gen_call, ES_TUPLE(pid_there(), 1), ES_TUPLE(atom_of("leave"), 0)));
     EXPECT(is_silent(fd) && es_hidden_nodes(NULL, 0) == 1);
 }
@@ -200,6 +200,66 @@ SHORT_STORY(a_tick_is_answered_if_nothing_was_written_since_the_one_before)
     }
 }
 
+SHORT_STORY(a_peer_that_only_sets_and_removes_monitors_gets_ticks)
+{
+    const int fd = join_and_meet();
+    int ticks = 0;
+    for (uint64_t second = 1; second <= 50; second++) {
+        say_only(fd, ES_TUPLE(19, pid_there(), es_self(), ref_there(second)));
+        say_only(fd, ES_TUPLE(20, pid_there(), es_self(), ref_there(second)));
+        ticks += ticks_within(fd, 980);
+    }
+    EXPECT(ticks == 3);
+}
+
+SHORT_STORY(each_process_of_the_cluster_is_logged_and_started_again)
+{
+    static const char *const names[] = {"net_kernel", "rex", "user", "global_name_server", "node_discovery"};
+    join();
+    EXPECT(es_discover(&(es_discovery){.nodes = (const char *[]){"node@127.0.0.1", NULL}}) == ES_OK);
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        char line[100];
+        const es_pid before = es_whereis(atom_of(names[i]));
+        es_send_exit(before, es_am_kill);
+        es_sleep(1000);
+        (void)snprintf(line, sizeof line, "the process %s of node@127.0.0.1 has ended with killed", names[i]);
+        EXPECT(!es_is_alive(before) && es_is_alive(es_whereis(atom_of(names[i]))) && times_logged(line) == 1);
+    }
+    EXPECT(es_discover(NULL) == ES_OK);
+    es_sleep(1000);
+    EXPECT(es_pid_is_none(es_whereis(atom_of("node_discovery"))) && times_logged("has ended") == 5);
+}
+
+/* Reads fragments until the connection ends, and sends the number of those that are the last of a message. */
+static void counts_last_fragments(es_term about)
+{
+    static uint8_t frame[1 << 17];
+    int fd = -1, count = 0;
+    es_pid parent;
+    uint8_t head[4];
+    if (!es_match(about, ES_TUPLE(&fd, &parent)))
+        return;
+    while (es_read_exactly(fd, head, 4, in_ms(5000)) == 4) {
+        const size_t size = (size_t)head[1] << 16 | (size_t)head[2] << 8 | head[3];
+        if (es_read_exactly(fd, frame, size, in_ms(5000)) != (int64_t)size)
+            break;
+        count += size > 18 && frame[1] == 70 && frame[16] == 0 && frame[17] == 1;
+    }
+    es_send(parent, count);
+}
+
+/* The peer reads only after the leave has begun, and the messages have more fragments than one write takes. */
+SHORT_STORY(messages_in_fragments_that_are_sent_just_before_a_leave_arrive)
+{
+    static uint8_t much[3 << 20];
+    join_with((es_join_options){.busy_bytes = 1 << 30});
+    const int fd = connect_as(peer_name, ESI_NODE_FRAGMENTS);
+    for (int i = 0; i < 2; i++)
+        es_send(pid_there(), es_bytes(much, sizeof much));
+    es_spawn(counts_last_fragments, ES_TUPLE(fd, es_self()));
+    EXPECT(es_node_leave(ES_INFINITY) == ES_OK && got(2));
+}
+
 int main(void)
 {
     be_quiet();
@@ -219,6 +279,9 @@ int main(void)
         cmocka_unit_test(a_node_that_connects_again_takes_the_place_of_its_old_connection),
         cmocka_unit_test(a_node_ticks_four_times_in_the_minute_after_which_a_silent_one_is_down),
         cmocka_unit_test(a_tick_is_answered_if_nothing_was_written_since_the_one_before),
+        cmocka_unit_test(a_peer_that_only_sets_and_removes_monitors_gets_ticks),
+        cmocka_unit_test(each_process_of_the_cluster_is_logged_and_started_again),
+        cmocka_unit_test(messages_in_fragments_that_are_sent_just_before_a_leave_arrive),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

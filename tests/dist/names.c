@@ -65,6 +65,31 @@ SHORT_STORY(a_registration_waits_until_the_holder_of_the_lock_has_ended)
     EXPECT(now_ms() - from_ms >= 3000 && now_ms() - from_ms < 12000);
 }
 
+SHORT_STORY(a_registration_ends_at_its_time_limit_and_is_not_made_later)
+{
+    join();
+    const int64_t from_ms = now_ms();
+    es_spawn(holds_the_lock);
+    settle();
+    EXPECT(es_global_register(red, es_self(), &(es_global_options){.timeout_ms = 500}) == ES_ETIMEOUT);
+    EXPECT(now_ms() - from_ms < 600);
+    es_sleep(20000);
+    EXPECT(es_pid_is_none(es_global_whereis(red)));
+    EXPECT(es_global_register(red, es_self(), &(es_global_options){.timeout_ms = -7}) == ES_EINVAL);
+    EXPECT(es_global_register(red, es_self(), &(es_global_options){.timeout_ms = 500}) == ES_OK);
+}
+
+SHORT_STORY(a_sync_waits_for_a_visible_node_until_it_is_gone)
+{
+    EXPECT(es_global_sync(100) == ES_ECLOSED);
+    join();
+    connect_as(other_name, 0);
+    EXPECT(es_global_sync(100) == ES_OK);
+    connect_as(peer_name, ESI_NODE_PUBLISHED);
+    EXPECT(es_global_sync(100) == ES_ETIMEOUT);
+    EXPECT(es_global_sync(ES_INFINITY) == ES_OK && es_nodes(NULL, 0) == 0); /* it was silent */
+}
+
 SHORT_STORY(a_new_server_of_names_meets_the_visible_nodes_again)
 {
     join();
@@ -530,6 +555,8 @@ int main(void)
         cmocka_unit_test(a_process_has_one_name_and_a_name_has_one_process),
         cmocka_unit_test(names_change_only_for_a_caller_that_holds_the_lock),
         cmocka_unit_test(a_registration_waits_until_the_holder_of_the_lock_has_ended),
+        cmocka_unit_test(a_registration_ends_at_its_time_limit_and_is_not_made_later),
+        cmocka_unit_test(a_sync_waits_for_a_visible_node_until_it_is_gone),
         cmocka_unit_test(a_new_server_of_names_meets_the_visible_nodes_again),
         cmocka_unit_test(the_node_with_the_greatest_name_is_locked_first_and_released_last),
         cmocka_unit_test(a_lock_that_one_node_refuses_is_set_at_none),

@@ -389,13 +389,13 @@ static void notes_the_loss(int level, const char *line, size_t length)
     told += memmem(line, length, wanted, sizeof wanted - 1) != NULL;
 }
 
-STORY(a_node_whose_kernel_process_was_killed_says_so_and_can_join_again, "")
+STORY(a_node_whose_supervisor_was_killed_says_so_and_can_join_again, "")
 {
     es_atom name = {0};
     begin();
     told = 0;
     esi_log_set_sink(notes_the_loss);
-    EXPECT(es_atom_make("net_kernel", 10, &name) == ES_OK);
+    EXPECT(es_atom_make("net_sup", 7, &name) == ES_OK);
     es_pid kernel = es_whereis(name);
     es_ref ref = es_monitor(kernel);
     es_send_exit(kernel, es_am_kill);
@@ -507,7 +507,7 @@ int main(void)
         cmocka_unit_test(an_alias_of_a_new_release_gets_its_messages_by_the_new_signal),
         cmocka_unit_test(an_alias_of_an_old_release_gets_its_messages_by_the_old_signal),
         cmocka_unit_test(a_message_to_a_node_that_cannot_be_reached_is_no_error),
-        cmocka_unit_test(a_node_whose_kernel_process_was_killed_says_so_and_can_join_again),
+        cmocka_unit_test(a_node_whose_supervisor_was_killed_says_so_and_can_join_again),
         cmocka_unit_test(a_name_that_another_node_has_is_refused),
         cmocka_unit_test(the_end_of_a_monitored_process_is_told_in_the_old_form),
         cmocka_unit_test(a_node_that_starts_no_process_is_an_error),

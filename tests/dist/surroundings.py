@@ -16,8 +16,10 @@ import tempfile
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field, replace
+from functools import partial
 from pathlib import Path
 
+import surroundings_dns
 from surroundings_world import PATIENCE_S, Host, Node, await_true, bridge_open, erlang_command, expect, publish
 
 PROGRAM, ENGSET = (os.path.abspath(path) for path in sys.argv[1:3])
@@ -46,6 +48,7 @@ class Row:
     setup: str = ""  # commands for box
     protocol: str = "inet_tcp"
     is_behind_nat: bool = False
+    is_pod: bool = False  # only the name server knows the other host, and the cookie is a secret of Kubernetes
 
 
 def without_epmd(row: Row, mapper_at: set[str]) -> Row:
@@ -63,6 +66,7 @@ two = Row(DOCKER + "198.51.100.2 second\n", "c1@box e1@second", EVERYWHERE, (*ON
           remote_hosts="192.0.2.2 box\n198.51.100.2 second\n", remote_addresses=("192.0.2.3/24", "198.51.100.3/24"))
 nat = Row(LOCALHOST + "192.0.2.1 gateway\n198.51.100.2 box\n", "c1@gateway e1@gateway", EVERYWHERE, ("198.51.100.2/24",),
           listen_address="0.0.0.0", remote_hosts="192.0.2.1 gateway\n", setup="ip route add default via 198.51.100.1", is_behind_nat=True)
+pod = replace(docker, remote_hosts="", is_pod=True)
 ROWS = {
     "localhost": Row(DEBIAN, "c1@localhost e1@localhost", LOOPBACK),
     "localhost_without_ipv6": Row(DOCKER, "c1@localhost e1@localhost", LOOPBACK - {"::1"}, setup="ip address del ::1/128 dev lo"),
@@ -79,6 +83,8 @@ ROWS = {
     "two_interfaces_without_epmd": without_epmd(two, LOOPBACK | {"192.0.2.2"}),
     "nat": nat,
     "nat_without_epmd": without_epmd(nat, {"0.0.0.0", "::1"}),
+    "pod": pod,
+    "pod_without_epmd": without_epmd(pod, LOOPBACK | {"192.0.2.2"}),
 }
 QUICK = ("debian_at_loopback", "docker", "a_command_is_no_port_mapper", "a_name_at_127_0_1_1_is_warned_of")
 
@@ -87,15 +93,27 @@ def engset_node(host: Host, name: str, env: dict[str, str], *arguments: str) -> 
     return Node(host, name, [PROGRAM, name, *(arguments or ("0", "network"))], env)
 
 
+def mount_secret() -> dict[str, str]:
+    """Returns the environment of a node whose cookie is behind two links, in a file that its group can read."""
+    Path("secret/..1").mkdir(parents=True)
+    Path(shutil.copy(".erlang.cookie", "secret/..1/cookie")).chmod(0o440)
+    Path("secret/..data").symlink_to("..1")
+    Path("secret/.erlang.cookie").symlink_to("..data/cookie")
+    return {"HOME": os.path.abspath("secret")}
+
+
 def play(row: Row, is_reversed: bool) -> None:
     """Starts the nodes in order. Then each of them ends, and starts again. After each step all call one another."""
     names = row.nodes.split()[::-1 if is_reversed else 1]
     remote_line = f"{row.remote_addresses[0].split('/')[0]} remote\n"
-    box = Host("box", row.hosts + remote_line, row.addresses, row.setup)
+    if row.is_pod:
+        surroundings_dns.serve({"box": ["192.0.2.2"], "remote": ["192.0.2.3"]})
+        row = replace(row, env=row.env | mount_secret())
+    box = Host("box", row.hosts + ("" if row.is_pod else remote_line), row.addresses, row.setup, row.is_pod)
     running: dict[str, Node] = {}
     remote_nodes: list[Node] = []
     if row.addresses:
-        remote = Host("remote", LOCALHOST + row.remote_hosts + remote_line, row.remote_addresses)
+        remote = Host("remote", LOCALHOST + row.remote_hosts + remote_line, row.remote_addresses, has_dns=row.is_pod)
         remote_nodes.append(Node(remote, "e9@remote", erlang_command("e9@remote", 0, row.protocol), {}))
         if not ONLY_ERLANG:
             remote_nodes.append(engset_node(remote, "c9@remote", {}))
@@ -234,11 +252,25 @@ def a_command_is_no_port_mapper() -> None:
         await_true(lambda: not box.peers(), "the connection stays")
 
 
+def discovery_reads_the_name_server() -> None:
+    """No route leads to the thousand addresses before the last. c3 has no port mapper: only its record tells its port."""
+    surroundings_dns.serve({"many": [f"198.18.{i // 250}.{i % 250 + 1}" for i in range(1000)] + ["192.0.2.3"],
+                            "six": ["2001:db8::3"], "_erl._tcp.nodes": ["4371 p3"], "p3": ["192.0.2.3"]})
+    box = Host("box", DOCKER, (*ONE, "2001:db8::2/64"), has_dns=True)
+    remote = Host("remote", LOCALHOST, ("192.0.2.3/24", "2001:db8::3/64"), has_dns=True)
+    node = engset_node(box, "c1@192.0.2.2", {})
+    for what, name, env, port in (("c3@_erl._tcp.nodes", "c3@p3.shop.svc.test", {"PEER_PORT": "4371"}, "4371"),
+                                  ("c2@many", "c2@192.0.2.3", {}, "0"), ("c4@six", "c4@2001:db8::3", {}, "0")):
+        found = engset_node(remote, name, env, port, "network")
+        expect(node.does(f"discover {what}"), f"{what} is refused")
+        await_true(partial(node.does, f"has {found.name}"), f"{found.name} is not found")
+
+
 CASES: dict[str, Callable[[], None]] = {case.__name__: case for case in (
     a_name_at_127_0_1_1_is_warned_of, a_name_with_outside_addresses_opens_no_port_in_cleartext, a_silent_address_does_not_hide_the_next,
     a_variable_forbids_epmd, an_address_is_served_as_long_as_a_node_listens_there, erl_epmd_address_limits_both_port_mappers,
     an_epmd_that_fails_is_logged_and_replaced, a_node_that_leaves_passes_the_port_mapper_on,
-    another_host_lists_the_nodes_and_registers_none, a_command_is_no_port_mapper)}
+    another_host_lists_the_nodes_and_registers_none, a_command_is_no_port_mapper, discovery_reads_the_name_server)}
 
 
 # ---- outside the namespaces ----

@@ -52,13 +52,15 @@ def address_of(text: str) -> tuple[str, int]:
 class Host:
     """`addresses` gives each interface its address, as in 192.0.2.2/24."""
 
-    def __init__(self, name: str, hosts: str, addresses: Sequence[str] = (), setup: str = "") -> None:
+    def __init__(self, name: str, hosts: str, addresses: Sequence[str] = (), setup: str = "", has_dns: bool = False) -> None:
         Path(f"{name}.hosts").write_text(hosts)
-        Path("nsswitch.conf").write_text("passwd: files\ngroup: files\nhosts: files\n")
+        Path(f"{name}.nsswitch").write_text("passwd: files\ngroup: files\nhosts: files\n" if not has_dns else
+                                             "passwd: files\ngroup: files\nhosts: files dns\n")
         self.holder = subprocess.Popen(["unshare", "--net", "--mount", "--uts", "sh", "-ec", f"""
             hostname {name}
             mount --bind {name}.hosts /etc/hosts
-            mount --bind nsswitch.conf /etc/nsswitch.conf
+            mount --bind {name}.nsswitch /etc/nsswitch.conf
+            {"mount --bind resolv.conf /etc/resolv.conf" if has_dns else ""}
             ip link set lo up
             echo
             exec sleep infinity"""], stdout=subprocess.PIPE)

@@ -1,4 +1,4 @@
-module_tests = ['cluster', 'global', 'nodes', 'order', 'plan', 'run']
+module_tests = ['cluster', 'global', 'nodes', 'services', 'order', 'plan', 'run']
 module_tests += ['machines', 'options', 'restarts']
 
 # Programs for `engset test`, each with many seeds.

@@ -13,7 +13,7 @@
 #include "quiet.h"
 #include "rounds.h"
 
-ES_ATOMS(ask, told, server, net_kernel_);
+ES_ATOMS(ask, told, server, net_sup);
 
 enum { MACHINES = 3, MACHINES_MOST = 5, PAIRS = 64 };
 
@@ -211,7 +211,7 @@ static void loses_its_helpers(void *shared)
         es_sleep(1000);
         int64_t count = es_processes(pids, 64);
         for (int64_t j = 0; j < count; j++)
-            if (!es_pid_equal(pids[j], es_self()) && !es_pid_equal(pids[j], es_whereis(net_kernel_)) &&
+            if (!es_pid_equal(pids[j], es_self()) && !es_pid_equal(pids[j], es_whereis(net_sup)) &&
                 j % 8 == i % 8)
                 es_send_exit(pids[j], es_am_kill);
     }

@@ -133,6 +133,13 @@ SWEEP(esi_global_unregister, 0)
     EXPECT(es_node_leave(1000) == ES_OK);
 }
 
+SWEEP(es_global_sync, 0)
+{
+    EXPECT(join() == ES_OK);
+    went_well_or_not(TRY(es_global_sync(1000)));
+    EXPECT(es_node_leave(1000) == ES_OK);
+}
+
 SWEEP(esi_global_whereis, 0)
 {
     EXPECT(join() == ES_OK);

@@ -1,7 +1,9 @@
 /* discover.c - es_discover(): a process that keeps this node connected to the nodes of which it hears. */
-#include <engset/cluster.h>
+#include "dist/discover/discover.h"
 
 #include <engset/build.h>
+#include <engset/call.h>
+#include <engset/cluster.h>
 #include <engset/link.h>
 #include <engset/logger.h>
 #include <engset/match.h>
@@ -10,19 +12,26 @@
 #include <engset/receive.h>
 #include <stdio.h>
 #include <string.h>
+#include "behaviour/retry.h"
 #include "dist/discover/sources.h"
 #include "dist/handshake.h"
+#include "dist/route.h"
 #include "dist/self.h"
 
-ES_ATOMS(node_discovery, net_kernel);
+ES_ATOMS(net_sup, discover, port);
 
 enum { INTERVAL_MS = 5000, PAUSE_MS = 1000, PAUSE_MOST_MS = 60000, NS_PER_MS = 1000000 };
+
+/* Each call needs a descriptor until it ends, and a program often has only 1,024. */
+enum { CALLS_MAX = 256, CALLS_CHECK_MS = 100 };
 
 /* A node of which a source has told. */
 struct known {
     es_atom name;
     bool is_named;   /* by a source, at the last look */
     bool is_watched; /* it is connected, or called just now: `nodedown` comes when it is not */
+    bool is_called;  /* and the connection was not up at the last check */
+    uint16_t port;   /* of its SRV record, or 0 */
     int64_t called_ns, next_ns;
     int64_t pause_ms;
 };
@@ -36,11 +45,13 @@ struct discovery {
     bool has_wrong_name;          /* the same */
     struct known *known;
     int64_t count, room;
+    int64_t next_call; /* the index at which call_nodes() goes on, so that each node gets its turn */
+    int64_t check_ns;  /* the next check of the calls */
 };
 
 /* ---- which nodes there are ---- */
 
-static void find_node(void *state, const char *name)
+static void find_node(void *state, const char *name, uint16_t srv_port)
 {
     struct discovery *d = state;
     es_atom atom;
@@ -56,6 +67,7 @@ static void find_node(void *state, const char *name)
     for (int64_t i = 0; i < d->count; i++)
         if (es_atom_equal(d->known[i].name, atom)) {
             d->known[i].is_named = true;
+            d->known[i].port = srv_port;
             return;
         }
     if (d->count == d->room) {
@@ -65,7 +77,8 @@ static void find_node(void *state, const char *name)
         es_free(d->known);
         d->known = larger;
     }
-    d->known[d->count++] = (struct known){.name = atom, .is_named = true, .pause_ms = PAUSE_MS};
+    d->known[d->count++] =
+        (struct known){.name = atom, .is_named = true, .port = srv_port, .pause_ms = PAUSE_MS};
 }
 
 /* Says once what is wrong with a source, and once that it is right again. */
@@ -98,7 +111,7 @@ static void look(struct discovery *d)
         d->known[i].is_named = false;
     for (es_term first, rest = d->nodes; es_get_cons(rest, &first, &rest) && es_get_bin(first, &name);) {
         snprintf(text, sizeof text, "%.*s", (int)name.size, (const char *)name.data);
-        find_node(d, text);
+        find_node(d, text, 0);
     }
     es_err file_error = d->file ? esi_names_in_file(d->file, find_node, d) : ES_OK;
     if (d->file)
@@ -114,16 +127,42 @@ static void look(struct discovery *d)
 
 /* ---- the connections ---- */
 
-static void call_nodes(struct discovery *d)
+/* Returns how many calls go on. */
+static int64_t count_calls(struct discovery *d, int64_t now_ns)
 {
-    int64_t now = es_now_ns();
+    const bool checks = now_ns >= d->check_ns;
+    int64_t calls = 0;
     for (int64_t i = 0; i < d->count; i++) {
         struct known *node = &d->known[i];
+        node->is_called = node->is_called && !(checks && esi_route_is_up(node->name));
+        calls += node->is_called;
+    }
+    if (checks)
+        d->check_ns = now_ns + CALLS_CHECK_MS * (int64_t)NS_PER_MS;
+    return calls;
+}
+
+/* False: further nodes may be due. */
+static bool call_nodes(struct discovery *d)
+{
+    int64_t now = es_now_ns(), calls = count_calls(d, now);
+    for (int64_t i = 0; i < d->count && calls < CALLS_MAX; i++) {
+        struct known *node = &d->known[d->next_call++ % d->count];
         if (node->is_watched || !node->is_named || node->next_ns > now)
             continue;
-        node->is_watched = es_monitor_node(node->name, true) == ES_OK;
+        node->is_called = node->is_watched = es_monitor_node(node->name, true) == ES_OK;
         node->called_ns = now;
+        calls++;
     }
+    return calls < CALLS_MAX;
+}
+
+static int port_of(const struct discovery *d, es_atom name)
+{
+    for (int64_t i = 0; i < d->count; i++)
+        if (es_atom_equal(d->known[i].name, name))
+            return d->known[i].port;
+    return 0;
 }
 
 /* A connection that was up for longer than the longest pause begins with the shortest one again. */
@@ -139,7 +178,7 @@ static void note_down(struct discovery *d, es_atom name)
         int64_t pause_ns = node->pause_ms * NS_PER_MS;
         node->next_ns = now + pause_ns - (int64_t)(es_random() % (uint64_t)(pause_ns / 4 + 1));
         node->pause_ms = 2 * node->pause_ms < d->pause_most_ms ? 2 * node->pause_ms : d->pause_most_ms;
-        node->is_watched = false;
+        node->is_called = node->is_watched = false;
     }
 }
 
@@ -163,7 +202,7 @@ static char *discover_text(es_term term)
     return copy;
 }
 
-static void discovery_main(es_term about)
+void esi_discovery_main(es_term about)
 {
     struct discovery d = {0};
     es_term file, dns;
@@ -171,20 +210,20 @@ static void discovery_main(es_term about)
         es_exit(es_am_badarg);
     d.file = discover_text(file);
     d.dns = discover_text(dns);
-    es_ref membership = es_monitor(net_kernel);
-    for (bool is_over = false; !is_over;) {
+    for (;;) {
         es_atom node;
+        es_term from;
         if (es_now_ns() >= d.look_ns)
             look(&d);
-        call_nodes(&d);
+        const int64_t wait_ms = call_nodes(&d) ? next_ms(&d) : CALLS_CHECK_MS;
         es_receive {
             es_case(ES_TUPLE(es_am_nodedown, &node))
                 note_down(&d, node);
-            es_case(ES_TUPLE(es_am_DOWN, membership, ES_ANY, ES_ANY, ES_ANY))
-                is_over = true;
+            es_case_call(from, ES_TUPLE(port, &node))
+                ESI_RETRY(es_reply_to(from, port_of(&d, node)));
             es_case(ES_ANY) {
             }
-            es_after(next_ms(&d)) {
+            es_after(wait_ms) {
             }
         }
     }
@@ -206,40 +245,37 @@ static es_err discover_check(const es_discovery *where)
     return ES_OK;
 }
 
-/* Ends the process of an earlier call, and waits for its end: its name is free then. */
-static void end_search(void)
+static es_err discover_ask(es_literal about)
 {
-    es_pid before = es_whereis(node_discovery);
-    if (es_pid_is_none(before))
-        return;
-    es_ref ref = es_monitor(before);
-    es_send_exit(before, es_am_kill);
-    es_receive
-        es_case(ES_TUPLE(es_am_DOWN, ref, ES_ANY, ES_ANY, ES_ANY)) {
-        }
+    int result = ES_OK;
+    es_err error = esi_is_member ? es_try_ask(net_sup, ES_TUPLE(discover, esi_self()->token, about),
+                                              ES_INFINITY, &result)
+                                 : ES_ECLOSED;
+    if (error == ES_ECLOSED)
+        return es_fail(ES_ECLOSED,
+                       "discover: this node has not joined a cluster: call es_node_join() before");
+    if (error == ES_OK && result != ES_OK)
+        return es_fail((es_err)result, "discover: its process cannot be started: %s",
+                       es_strerror((es_err)result));
+    return error;
 }
 
 es_err es_discover(const es_discovery *where)
 {
-    es_err error = where ? discover_check(where) : ES_OK;
+    if (!where)
+        return discover_ask(ES_T(es_am_none));
+    es_err error = discover_check(where);
     if (error != ES_OK)
         return error;
-    if (!esi_is_member)
-        return es_fail(ES_ECLOSED,
-                       "discover: this node has not joined a cluster: call es_node_join() before");
-    end_search();
-    if (!where)
-        return ES_OK;
     es_builder *list = es_builder_new();
     es_build_list(list);
     for (const char *const *name = where->nodes; name && *name; name++)
         es_build(list, *name);
     es_build_end(list);
     es_term nodes = es_builder_finish(list);
-    es_pid pid = es_spawn_opt(ES_WITH(.name = "node_discovery"), discovery_main,
-                              ES_TUPLE(nodes, where->file ? where->file : "", where->dns ? where->dns : "",
-                                       where->interval_ms ? where->interval_ms : INTERVAL_MS,
-                                       where->pause_most_ms ? where->pause_most_ms : PAUSE_MOST_MS));
+    error = discover_ask(ES_TUPLE(nodes, where->file ? where->file : "", where->dns ? where->dns : "",
+                                  where->interval_ms ? where->interval_ms : INTERVAL_MS,
+                                  where->pause_most_ms ? where->pause_most_ms : PAUSE_MOST_MS));
     es_drop(nodes);
-    return es_pid_is_none(pid) ? es_last_error() : ES_OK;
+    return error;
 }

@@ -2,6 +2,7 @@
 #include "dist/discover/sources.h"
 
 #include <arpa/inet.h>
+#include <engset/cluster.h>
 #include <engset/file.h>
 #include <engset/memory.h>
 #include <engset/resolve.h>
@@ -10,7 +11,7 @@
 #include <string.h>
 #include "dist/discover/srv.h"
 
-enum { ANSWERS_MOST = 64, DNS_MS = 5000, NS_PER_MS = 1000000, NAME_BYTES = 2 * ESI_HOST_BYTES };
+enum { FIRST_ANSWERS = 64, DNS_MS = 5000, NS_PER_MS = 1000000, NAME_BYTES = 2 * ESI_HOST_BYTES };
 
 /* One line without its comment and the blanks around it. */
 static void take_line(const char *line, size_t length, esi_found_node *found, void *state)
@@ -29,7 +30,7 @@ static void take_line(const char *line, size_t length, esi_found_node *found, vo
     if (length == 0)
         return;
     snprintf(name, sizeof name, "%.*s", (int)(length < sizeof name ? length : sizeof name), line);
-    found(state, name);
+    found(state, name, 0);
 }
 
 es_err esi_names_in_file(const char *path, esi_found_node *found, void *state)
@@ -52,37 +53,61 @@ es_err esi_names_in_file(const char *path, esi_found_node *found, void *state)
     return ES_OK;
 }
 
-static es_err ask_for_addresses(int before, const char *name, esi_found_node *found, void *state)
+/* Makes the names of nodes of the hosts that the name server knows. */
+struct query {
+    const char *what; /* name@host */
+    int host_at;
+    esi_found_node *found;
+    void *state;
+};
+
+static void take_host(void *query, const char *host, uint16_t port)
 {
-    es_address addresses[ANSWERS_MOST];
-    char text[INET_ADDRSTRLEN], node[NAME_BYTES];
-    int64_t count =
-        es_resolve(name + before, NULL, addresses, ANSWERS_MOST, es_now_ns() + DNS_MS * (int64_t)NS_PER_MS);
-    for (int64_t i = 0; i < count; i++) {
-        const struct sockaddr_in *v4 = (const struct sockaddr_in *)&addresses[i].storage;
-        if (v4->sin_family != AF_INET || !inet_ntop(AF_INET, &v4->sin_addr, text, sizeof text))
-            continue; /* no name of a node has colons */
-        snprintf(node, sizeof node, "%.*s%s", before, name, text);
-        found(state, node);
-    }
-    return count < 0 ? (es_err)count : ES_OK;
+    const struct query *q = query;
+    char node[NAME_BYTES];
+    (void)snprintf(node, sizeof node, "%.*s%s", q->host_at, q->what, host);
+    q->found(q->state, node, port);
 }
 
-static es_err ask_for_services(int before, const char *name, esi_found_node *found, void *state)
+/* Returns how many of the addresses are of that family. */
+static int64_t take_addresses(struct query *q, const es_address *addresses, int64_t count, int family)
 {
-    char(*hosts)[ESI_HOST_BYTES] = es_alloc(ANSWERS_MOST * sizeof *hosts), node[NAME_BYTES];
-    int64_t count = esi_srv_hosts(name + before, hosts, ANSWERS_MOST);
+    int64_t taken = 0;
     for (int64_t i = 0; i < count; i++) {
-        snprintf(node, sizeof node, "%.*s%s", before, name, hosts[i]);
-        found(state, node);
+        char text[INET6_ADDRSTRLEN];
+        const void *v4 = &((const struct sockaddr_in *)&addresses[i].storage)->sin_addr,
+                   *v6 = &((const struct sockaddr_in6 *)&addresses[i].storage)->sin6_addr;
+        if (addresses[i].storage.ss_family == family &&
+            inet_ntop(family, family == AF_INET ? v4 : v6, text, sizeof text)) {
+            take_host(q, text, 0);
+            taken++;
+        }
     }
-    es_free(hosts);
+    return taken;
+}
+
+/* A node with addresses of both families has only one of them in its name. It is taken to be of the family in
+ * the name of this node. */
+static es_err ask_for_addresses(struct query *q)
+{
+    const int64_t deadline_ns = es_now_ns() + DNS_MS * (int64_t)NS_PER_MS;
+    es_address *addresses = NULL;
+    int64_t capacity = 0, count = FIRST_ANSWERS / 2;
+    while (count > capacity) {
+        capacity = 2 * count;
+        es_free(addresses);
+        addresses = es_alloc((size_t)capacity * sizeof *addresses);
+        count = es_resolve(q->what + q->host_at, NULL, addresses, capacity, deadline_ns);
+    }
+    const bool is_v6 = strchr(es_atom_text(es_node_name()), ':');
+    if (take_addresses(q, addresses, count, is_v6 ? AF_INET6 : AF_INET) == 0)
+        take_addresses(q, addresses, count, is_v6 ? AF_INET : AF_INET6);
+    es_free(addresses);
     return count < 0 ? (es_err)count : ES_OK;
 }
 
 es_err esi_names_in_dns(const char *what, esi_found_node *found, void *state)
 {
-    int before = (int)(strchr(what, '@') + 1 - what);
-    return what[before] == '_' ? ask_for_services(before, what, found, state)
-                               : ask_for_addresses(before, what, found, state);
+    struct query q = {what, (int)(strchr(what, '@') + 1 - what), found, state};
+    return what[q.host_at] == '_' ? esi_srv_hosts(what + q.host_at, take_host, &q) : ask_for_addresses(&q);
 }

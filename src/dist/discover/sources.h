@@ -4,8 +4,9 @@
 
 #include <engset/term.h>
 
-/* Gets the name of each node that a source has. `state` is the caller's. */
-typedef void esi_found_node(void *state, const char *name);
+/* Gets the name of each node that a source has. `port` is that of an SRV record, or 0. `state` is the
+ * caller's. */
+typedef void esi_found_node(void *state, const char *name, uint16_t port);
 
 /* Reads the file. A file that cannot be read has no names; the result is the error. */
 es_err esi_names_in_file(const char *path, esi_found_node *found, void *state);

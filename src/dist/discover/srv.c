@@ -14,7 +14,8 @@ enum {
     HEAD = 12,
     BEHIND_QUESTION = 4,
     BEFORE_DATA = 10,
-    SRV_HOST = 6 /* behind priority, weight and port */
+    SRV_PORT = 4, /* behind priority and weight */
+    SRV_HOST = 6
 };
 
 struct sockaddr_in esi_srv_server;
@@ -38,7 +39,7 @@ static void srv_ask(void *block)
         state.nsaddr_list[0] = esi_srv_server;
         state.nscount = 1;
     }
-    q->length = res_nquery(&state, q->service, ns_c_in, ns_t_srv, q->answer, sizeof q->answer);
+    q->length = res_nsearch(&state, q->service, ns_c_in, ns_t_srv, q->answer, sizeof q->answer);
     if (q->length > ANSWER_BYTES)
         q->length = ANSWER_BYTES; /* the end is missing */
     q->error = state.res_h_errno;
@@ -52,14 +53,15 @@ static size_t u16_at(const unsigned char *at)
 
 /* The answer has a head, the question, and the records. Each record has a name, then its type, class and
  * time, then its data behind their length. */
-static int read_hosts(const struct question *q, char (*hosts)[ESI_HOST_BYTES], int most)
+static void read_hosts(const struct question *q, void (*found)(void *, const char *, uint16_t), void *state)
 {
     const unsigned char *start = q->answer, *end = start + q->length, *at = start + HEAD;
     size_t questions = u16_at(start + 4), records = u16_at(start + 6);
-    int count = 0, name;
+    char host[ESI_HOST_BYTES];
+    int name;
     for (; questions > 0 && (name = dn_skipname(at, end)) >= 0; questions--)
         at += name + BEHIND_QUESTION;
-    for (; questions == 0 && records > 0 && count < most; records--) {
+    for (; questions == 0 && records > 0; records--) {
         name = dn_skipname(at, end);
         if (name < 0 || end - at < name + BEFORE_DATA)
             break;
@@ -68,21 +70,21 @@ static int read_hosts(const struct question *q, char (*hosts)[ESI_HOST_BYTES], i
         if ((size_t)(end - at) < size)
             break;
         if (type == ns_t_srv && size > SRV_HOST &&
-            dn_expand(start, end, at + SRV_HOST, hosts[count], ESI_HOST_BYTES) >= 0)
-            count++;
+            dn_expand(start, end, at + SRV_HOST, host, sizeof host) >= 0)
+            found(state, host, (uint16_t)u16_at(at + SRV_PORT));
         at += size;
     }
-    return count;
 }
 
-int64_t esi_srv_hosts(const char *service, char (*hosts)[ESI_HOST_BYTES], int most)
+es_err esi_srv_hosts(const char *service, void (*found)(void *state, const char *host, uint16_t port),
+                     void *state)
 {
     struct question *q = es_alloc(sizeof *q);
     memset(q, 0, sizeof *q);
     snprintf(q->service, sizeof q->service, "%s", service);
-    int64_t result = es_blocking(srv_ask, q, sizeof *q, ES_INFINITY);
+    es_err result = es_blocking(srv_ask, q, sizeof *q, ES_INFINITY);
     if (result == ES_OK && q->length >= HEAD)
-        result = read_hosts(q, hosts, most);
+        read_hosts(q, found, state);
     else if (result == ES_OK)
         result = es_fail(q->error == HOST_NOT_FOUND || q->error == NO_DATA ? ES_ENOTFOUND : ES_EOS, "%s: %s",
                          service, hstrerror(q->error));

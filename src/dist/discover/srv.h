@@ -7,9 +7,10 @@
 
 enum { ESI_HOST_BYTES = 256 };
 
-/* Asks for the SRV records of `service` and writes the names of their hosts to `hosts`, at most `most`.
- * Returns how many there are, or an error as es_resolve(). Process only. */
-int64_t esi_srv_hosts(const char *service, char (*hosts)[ESI_HOST_BYTES], int most);
+/* Asks for the SRV records of `service`, which the search list of resolv.conf may complete, and calls `found`
+ * for each. Errors as es_resolve(). Process only. */
+es_err esi_srv_hosts(const char *service, void (*found)(void *state, const char *host, uint16_t port),
+                     void *state);
 
 /* The name server that is asked; sin_family 0: that of the system. Tests set it. */
 extern struct sockaddr_in esi_srv_server;

@@ -16,9 +16,17 @@
 #include "dist/node_events.h"
 
 ES_ATOMS(global, set_lock, del_lock, can_lock, register_, register_ext, unregister, get_known, where, whereis,
-         ready);
+         ready, await_sync);
+
+/* A caller of es_global_sync(). */
+struct waiter {
+    struct waiter *next;
+    es_term from;
+    int64_t deadline_ns;
+};
 
 struct server {
+    struct waiter *waiters;
     struct esi_sync sync;
     struct esi_names names;
     struct esi_locks locks;
@@ -40,12 +48,35 @@ static void tell_where(const struct server *s, es_term name, es_term from)
         ESI_RETRY(es_reply_to(from, pid));
 }
 
+/* Answers the waiters if the names are the same everywhere, and forgets those whose time is over. */
+static void answer_waiters(struct server *s)
+{
+    const bool is_done = esi_sync_is_done(&s->sync);
+    const int64_t now_ns = es_now_ns();
+    for (struct waiter **at = &s->waiters, *waiter; (waiter = *at);) {
+        if (is_done)
+            ESI_RETRY(es_reply_to(waiter->from, true));
+        if (is_done || waiter->deadline_ns < now_ns) {
+            *at = waiter->next;
+            es_drop(waiter->from);
+            es_free(waiter);
+        } else {
+            at = &waiter->next;
+        }
+    }
+}
+
 /* What processes of this node ask. */
-static void take_own_call(const struct server *s, es_term from, es_term request)
+static void take_own_call(struct server *s, es_term from, es_term request)
 {
     es_term what;
     es_pid pid;
-    if (es_match(request, ES_TUPLE(can_lock, &what))) {
+    int64_t deadline_ns;
+    if (es_match(request, ES_TUPLE(await_sync, &deadline_ns))) {
+        struct waiter *waiter = es_alloc(sizeof *waiter);
+        *waiter = (struct waiter){s->waiters, es_keep(from), deadline_ns};
+        s->waiters = waiter;
+    } else if (es_match(request, ES_TUPLE(can_lock, &what))) {
         ESI_RETRY(es_reply_to(from, esi_locks_admit(&s->locks, what)));
     } else if (es_match(request, ES_TUPLE(where, &what))) {
         tell_where(s, what, from);
@@ -122,7 +153,8 @@ void esi_global_main(es_term starter)
                 esi_sync_up(&s.sync, node, carrier);
             es_case(ES_TUPLE(es_am_nodedown, &node))
                 esi_sync_down(&s.sync, node);
-            es_case(ES_TUPLE(es_am_DOWN, &monitor, ES_ANY, ES_ANY, ES_ANY)) {
+            es_case(ES_TUPLE(es_am_DOWN, &monitor, ES_ANY, ES_ANY, &what)) {
+                esi_sync_process_ended(&s.sync, monitor, what);
                 esi_names_down(&s.names, monitor);
                 esi_locks_down(&s.locks, monitor);
             }
@@ -131,5 +163,7 @@ void esi_global_main(es_term starter)
             es_case(&what)
                 esi_sync_take(&s.sync, what);
         }
+        if (s.waiters)
+            answer_waiters(&s);
     }
 }

@@ -2,6 +2,7 @@
 #include "dist/global/sync.h"
 
 #include <engset/cluster.h>
+#include <engset/link.h>
 #include <engset/logger.h>
 #include <engset/match.h>
 #include <engset/memory.h>
@@ -10,6 +11,7 @@
 #include <engset/spawn.h>
 #include "behaviour/retry.h"
 #include "dist/global/resolve.h"
+#include "dist/route.h"
 #include "dist/self.h"
 #include "dist/write.h"
 #include "proc/schedule/worker.h"
@@ -30,8 +32,9 @@ struct esi_partner {
     bool is_pending;         /* it has begun an exchange, too */
     bool is_removing;        /* this node has decided to lose it */
     es_pid resolver;
+    es_ref resolver_monitor;
     es_term lock_id; /* the names are locked; es_none(): not yet */
-    es_term names;   /* its names, if they came before the lock */
+    es_term names;   /* its names */
     es_term own_ops; /* what the resolver has found */
     es_term his_ops; /* what its resolver has found, if that came first */
     es_term his_known;
@@ -71,8 +74,10 @@ static void drop(es_term *term)
 /* Forgets the exchange that went on. */
 static void partner_reset(struct esi_partner *partner)
 {
-    if (!es_pid_is_none(partner->resolver))
+    if (!es_pid_is_none(partner->resolver)) {
+        es_demonitor(partner->resolver_monitor, ES_DEMONITOR_FLUSH);
         es_send_exit(partner->resolver, es_am_kill);
+    }
     partner->resolver = ES_NO_PID;
     partner->my_tag = partner->his_tag = 0;
     partner->is_pending = false;
@@ -181,9 +186,26 @@ static void take_ack(struct esi_sync *s, struct esi_partner *partner, int64_t my
 
 /* ---- the names are locked ---- */
 
-static void partner_resolve(const struct esi_sync *s, struct esi_partner *partner, es_term his_names)
+static void partner_resolve(const struct esi_sync *s, struct esi_partner *partner)
 {
-    partner->resolver = esi_resolve_start(s->names, partner->node, partner->my_tag, his_names);
+    partner->resolver = esi_resolve_start(s->names, partner->node, partner->my_tag, partner->names);
+    partner->resolver_monitor = es_monitor(partner->resolver);
+}
+
+void esi_sync_process_ended(struct esi_sync *s, es_ref monitor, es_term reason)
+{
+    char text[128];
+    for (struct esi_partner *p = s->partners; p; p = p->next) {
+        if (es_pid_is_none(p->resolver) || !es_ref_equal(p->resolver_monitor, monitor) ||
+            !es_is_none(p->own_ops))
+            continue;
+        es_print(text, sizeof text, reason);
+        es_log(ES_LOG_WARNING,
+               "the process that compares the global names with those of %s has ended with %s; it is started "
+               "again",
+               es_atom_text(p->node), text);
+        partner_resolve(s, p);
+    }
 }
 
 static void take_lock(const struct esi_sync *s, struct esi_partner *partner, es_term lock_id)
@@ -195,15 +217,15 @@ static void take_lock(const struct esi_sync *s, struct esi_partner *partner, es_
     es_drop(own_names);
     partner->lock_id = es_keep(lock_id);
     if (!es_is_none(partner->names))
-        partner_resolve(s, partner, partner->names);
+        partner_resolve(s, partner);
 }
 
 static void take_names(const struct esi_sync *s, struct esi_partner *partner, es_term names)
 {
-    if (es_is_none(partner->lock_id))
-        partner->names = es_keep(names);
-    else
-        partner_resolve(s, partner, names);
+    es_drop(partner->names);
+    partner->names = es_keep(names);
+    if (!es_is_none(partner->lock_id))
+        partner_resolve(s, partner);
 }
 
 /* ---- the end of an exchange ---- */
@@ -270,6 +292,17 @@ void esi_sync_build_known(const struct esi_sync *s, es_builder *b, bool has_vers
     es_build_end(b);
 }
 
+bool esi_sync_is_done(const struct esi_sync *s)
+{
+    size_t known = 0;
+    for (const struct esi_partner *p = s->partners; p; p = p->next) {
+        if (p->my_tag)
+            return false;
+        known += p->is_known && esi_route_is_up(p->node);
+    }
+    return known >= es_nodes(NULL, 0); /* a `nodeup` may still be on its way */
+}
+
 /* The names of both sides are the same: tells the nodes of this side. */
 static void partner_finish(struct esi_sync *s, struct esi_partner *partner, es_term his_ops,
                            es_term his_known)
@@ -310,6 +343,8 @@ static void take_own_ops(struct esi_sync *s, struct esi_partner *partner, es_ter
     cast(partner, ES_TUPLE(resolved, es_node_name(), his, known, unused, ES_NIL, partner->his_tag));
     es_drop(known);
     partner->own_ops = es_keep(own);
+    if (!es_pid_is_none(partner->resolver))
+        es_demonitor(partner->resolver_monitor, ES_DEMONITOR_FLUSH);
     if (!es_is_none(partner->his_ops))
         partner_finish(s, partner, partner->his_ops, partner->his_known);
 }

@@ -5,6 +5,7 @@
 #include <engset/call.h>
 #include <engset/global.h>
 #include <engset/link.h>
+#include <engset/logger.h>
 #include <engset/match.h>
 #include <engset/memory.h>
 #include <engset/process.h>
@@ -14,7 +15,7 @@
 #include "behaviour/retry.h"
 #include "dist/pg/groups.h"
 #include "dist/pg/scope.h"
-#include "proc/process/process.h"
+#include "proc/process/root.h"
 
 ES_ATOMS(join_local, leave_local, members, join, leave, ready, start_);
 
@@ -49,6 +50,7 @@ static void keeper(es_term about)
     es_pid scope, pid;
     es_term from, group, reason;
     es_get_atom(about, &name);
+    esi_root_mark();
     es_trap_exit(true);
     es_err error = scope_start(name, &groups, &scope);
     for (;;)
@@ -65,6 +67,8 @@ static void keeper(es_term about)
             es_case(ES_TUPLE(es_am_EXIT, scope, &reason)) {
                 if (es_is(reason, es_am_shutdown))
                     return;
+                es_log(ES_LOG_WARNING, "the process of the scope %s has ended; it is started again",
+                       es_atom_text(name));
                 while (scope_start(name, &groups, &scope) != ES_OK)
                     es_sleep(PAUSE_MS);
             }

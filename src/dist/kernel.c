@@ -1,0 +1,19 @@
+/* kernel.c - the process net_kernel. */
+#include "dist/kernel.h"
+
+#include <engset/call.h>
+#include <engset/match.h>
+#include <engset/receive.h>
+
+void esi_kernel_main(es_term unused)
+{
+    es_term from;
+    (void)unused;
+    for (;;)
+        es_receive {
+            es_case_call(from, ES_TUPLE(es_am_is_auth, ES_ANY))
+                es_reply_to(from, es_am_yes);
+            es_case(ES_ANY) {
+            }
+        }
+}

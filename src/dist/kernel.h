@@ -1,0 +1,10 @@
+/* dist/kernel.h - the process net_kernel, which other nodes ask whether this node lives. */
+#ifndef DIST_KERNEL_H
+#define DIST_KERNEL_H
+
+#include <engset/term.h>
+
+/* The function of that process. */
+void esi_kernel_main(es_term unused);
+
+#endif
