@@ -344,6 +344,34 @@ SHORT_STORY(an_exchange_ends_the_same_whichever_node_is_faster)
     }
 }
 
+/* The resolver waits for the other node, at which the process with the contested name lives. */
+SHORT_STORY(a_resolver_that_is_killed_is_logged_and_runs_again)
+{
+    es_pid before[64], after[64];
+    es_ref monitor;
+    begin_exchanges();
+    const int fd = connect_as(peer_name, 0);
+    const int64_t tag = pending(peer_name);
+    esi_names_insert(&names, TERM(red), pid_there(), TERM(1));
+    take(ES_TUPLE(lock_is_set, peer_name, tag, ES_TUPLE(global, 1)));
+    const int64_t count = es_processes(before, 64);
+    take(ES_TUPLE(exchange, peer_name, ES_LIST(ES_TUPLE(red, pid_at(peer_name, 9), 0)), ES_NIL, tag));
+    EXPECT(es_processes(after, 64) == count + 1 && reads_payload(fd, ES_ANY));
+    for (int64_t i = 0; i <= count; i++) {
+        bool is_new = true;
+        for (int64_t j = 0; j < count; j++)
+            is_new = is_new && !es_pid_equal(after[i], before[j]);
+        if (is_new)
+            es_send_exit(after[i], es_am_kill);
+    }
+    if (!EXPECT(got(ES_TUPLE(es_am_DOWN, &monitor, ES_ANY, ES_ANY, es_am_killed))))
+        return;
+    esi_sync_process_ended(&all, monitor, TERM(es_am_killed));
+    EXPECT(answers(fd, ES_ANY, ES_T(pid_there())) &&
+           times_logged("has ended with killed; it is started again") == 1);
+    EXPECT(got(ES_TUPLE(es_am_gen_cast, ES_TUPLE(exchange_ops, peer_name, tag, ES_ANY, ES_ANY))));
+}
+
 SHORT_STORY(an_exchange_begins_again_if_the_two_nodes_mean_different_ones)
 {
     begin_exchanges();
@@ -563,6 +591,7 @@ int main(void)
         cmocka_unit_test(a_method_keeps_one_process_or_the_other_or_none),
         cmocka_unit_test(erlangs_own_methods_tell_or_end_the_process_that_loses_the_name),
         cmocka_unit_test(an_exchange_ends_the_same_whichever_node_is_faster),
+        cmocka_unit_test(a_resolver_that_is_killed_is_logged_and_runs_again),
         cmocka_unit_test(an_exchange_begins_again_if_the_two_nodes_mean_different_ones),
         cmocka_unit_test(a_node_that_is_too_old_shares_no_names),
         cmocka_unit_test(the_lock_of_an_exchange_that_is_over_is_released),

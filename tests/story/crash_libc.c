@@ -202,64 +202,36 @@ static void test_free_of_memory_of_a_process_leaves_no_arena_locked(void **state
 
 /* ---- pthread_once() ---- */
 
-static void await_message(void)
+void _pthread_cleanup_push(struct _pthread_cleanup_buffer *record, void (*routine)(void *), void *argument);
+
+static bool is_record_followed;
+
+static void follow_record(void *unused)
 {
-    es_receive {
-        es_case(ES_ANY) {
-        }
-    }
+    (void)unused;
+    is_record_followed = true;
 }
 
-static es_pid parent;
-
-static void reply_and_wait(void)
+/* Leaves a record in the thread's list, as a process does that waits or ends in a once routine. longjmp()
+ * follows one on the stack of a process only in some layouts of memory, and one on the thread's stack always. */
+static void fault_with_a_stale_record(void)
 {
-    es_send(parent, es_am_ok);
-    await_message();
-}
-
-static void wait_in_once(pthread_once_t *once)
-{
-    pthread_once(once, reply_and_wait);
-}
-
-static void overwrite_stack_and_fault(void)
-{
-    char bytes[4096];
-    memset(bytes, 0x41, sizeof bytes);
-    __asm__ volatile("" ::"r"(bytes) : "memory");
+    pthread_attr_t attributes;
+    void *low;
+    size_t size;
+    if (pthread_getattr_np(pthread_self(), &attributes) != 0 ||
+        pthread_attr_getstack(&attributes, &low, &size) != 0 || pthread_attr_destroy(&attributes) != 0)
+        es_exit(es_am_error);
+    _pthread_cleanup_push((void *)((char *)low + size / 32 * 16), follow_record, NULL);
     read_null();
 }
 
-/* The routines end in the order of their starts, so the thread's list of records keeps the first one. */
-static void fault_after_two_onces(void *unused)
-{
-    pthread_once_t once[2] = {PTHREAD_ONCE_INIT, PTHREAD_ONCE_INIT};
-    es_ref monitors[2];
-    es_pid waiters[2];
-    (void)unused;
-    parent = es_self();
-    for (int i = 0; i < 2; i++) {
-        waiters[i] = es_spawn_monitor(&monitors[i], wait_in_once, &once[i]);
-        await_message();
-    }
-    for (int i = 0; i < 2; i++) {
-        es_send(waiters[i], es_am_ok);
-        await_down(monitors[i]);
-    }
-    for (int i = 0; i < 2; i++)
-        es_spawn_monitor(&monitors[i], overwrite_stack_and_fault);
-    for (int i = 0; i < 2; i++)
-        await_down(monitors[i]);
-}
-
-static void test_a_fault_is_contained_after_processes_have_waited_in_pthread_once(void **state)
+static void test_a_fault_is_contained_after_a_process_has_left_pthread_once(void **state)
 {
     (void)state;
     need_checks();
-    seen.reason[0] = 0;
-    assert_int_equal(es_run(fault_after_two_onces, NULL, &(es_options){.schedulers = 1}), 0);
-    assert_non_null(strstr(seen.reason, "{signal,sigsegv,"));
+    assert_ends_as(fault_with_a_stale_record, "{signal,sigsegv,<<\"", "");
+    assert_false(is_record_followed);
 }
 
 int main(void)
@@ -269,7 +241,7 @@ int main(void)
         cmocka_unit_test(test_a_check_that_fails_with_no_lock_held_ends_the_process),
         cmocka_unit_test(test_an_abort_with_a_lock_held_or_after_damage_ends_the_node),
         cmocka_unit_test(test_free_of_memory_of_a_process_leaves_no_arena_locked),
-        cmocka_unit_test(test_a_fault_is_contained_after_processes_have_waited_in_pthread_once),
+        cmocka_unit_test(test_a_fault_is_contained_after_a_process_has_left_pthread_once),
     };
     zeros = fopen("/dev/zero", "r");
     return zeros ? cmocka_run_group_tests(tests, make_folder, remove_folder) : 1;
