@@ -5,6 +5,7 @@
  *
  * A connection reads a head, answers, and reads the next: straight lines, while thousands of others do the same. Who sends nothing for ten
  * seconds, or a head that is too long, is hung up on; so is who sends a body, since nothing here takes one. */
+#define _GNU_SOURCE 1 /* memmem() */
 #include <engset.h>
 #include <stdio.h>
 #include <string.h>

@@ -5,6 +5,7 @@
  *
  * What is read and written looks as in http_hello.c, whose requests are richer; here it is about the connection. A client that stalls in
  * the handshake, or hangs up in it, costs its own process some time and nobody else anything. */
+#define _GNU_SOURCE 1 /* memmem() */
 #include <engset.h>
 #include <engset/tls.h>
 #include <stdio.h>
