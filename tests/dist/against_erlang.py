@@ -42,6 +42,13 @@ def free_port() -> int:
     return int(holder.getsockname()[1])
 
 
+def with_own_pids() -> list[str]:
+    """Stands before epmd, so that it has a PID namespace of its own. Where the system refuses that, it is ended by its pid."""
+    command = ["unshare", *(["--user", "--map-current-user"] if os.getuid() else []), "--pid", "--fork", "--kill-child"]
+    works = shutil.which("unshare") and subprocess.run([*command, "true"], stderr=subprocess.DEVNULL, check=False).returncode == 0
+    return command if works else []
+
+
 def wait_for_listener(port: int) -> None:
     """epmd does not tell when it is ready."""
     for _ in range(POLLS):
@@ -103,7 +110,7 @@ def test(mapper: str, tests: str, sources: list[Path], program: list[str], root:
         env = os.environ | {"HOME": inside, "ERL_EPMD_PORT": str(port), "ES_CASES_DIR": f"{inside}/cases", "NODE_OUTPUT": f"{inside}/output"}
         output = Path(folder, "output")
         output.touch()
-        epmd = [*tool("epmd"), "-port", str(port), "-address", "127.0.0.1"]
+        epmd = [*with_own_pids(), *tool("epmd"), "-port", str(port), "-address", "127.0.0.1"]
         modules = {*named_by(tests, sources), named_by("node_test", sources)[0]}
         uses_elixir = any(f"'Elixir.{source.stem.title()}'" in module.read_text()
                           for place in sources for source in place.glob("*.ex") for module in modules)

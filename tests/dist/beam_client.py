@@ -14,7 +14,7 @@ import tempfile
 import time
 from pathlib import Path
 
-from against_erlang import LIMIT_S, POLLS, free_port, other_release, wait_for_listener
+from against_erlang import LIMIT_S, POLLS, free_port, other_release, wait_for_listener, with_own_pids
 
 
 def is_gone(pid: int) -> bool:
@@ -55,7 +55,7 @@ def main() -> int:
         for source in (project / "clients/beam/src/engset_program.erl", project / "tests/dist/beam_test.erl"):
             shutil.copy(source, name)
         env = os.environ | {"HOME": inside, "ERL_EPMD_PORT": str(free_port()), "LC_ALL": "C.UTF-8"}
-        epmd = subprocess.Popen([*enter, "epmd", "-address", "127.0.0.1"], env=env)
+        epmd = subprocess.Popen([*with_own_pids(), *enter, "epmd", "-address", "127.0.0.1"], env=env)
         try:
             wait_for_listener(int(env["ERL_EPMD_PORT"]))
             if not refuses_a_line_without_cookie(f"{name}/erlang_node", env):
