@@ -5,7 +5,9 @@
 #include <string.h>
 #include "base/assert.h"
 
-enum { FRAME = 036, FRAME_NEWLINE = 037, HEAD_BYTES = 2 };
+static const char marker[] = "\036engset\036";
+
+enum { FRAME_NEWLINE = 037, HEAD_BYTES = sizeof marker /* with the kind in place of the NUL */ };
 
 static _Atomic(bool) has_frames; /* relaxed: it publishes no other data */
 
@@ -22,8 +24,8 @@ bool esi_log_frame(struct esi_text *line, int kind)
     const size_t capacity = line->size - 1 - HEAD_BYTES;
     const size_t length = line->length < capacity ? line->length : capacity;
     memmove(line->bytes + HEAD_BYTES, line->bytes, length);
-    line->bytes[0] = FRAME;
-    line->bytes[1] = (char)kind;
+    memcpy(line->bytes, marker, HEAD_BYTES);
+    line->bytes[HEAD_BYTES - 1] = (char)kind;
     line->length = HEAD_BYTES + length;
     line->bytes[line->length] = '\0';
     for (size_t i = HEAD_BYTES; i < line->length; i++)

@@ -1,7 +1,7 @@
 /* base/log_frame.h - marks the log's lines on stderr for a program that reads them: clients/beam.
  *
- * A frame is one line: the byte 036, a byte for its kind, and a text in which 037 stands for a line end. The
- * kind of a log event is the digit of its level. Any thread, also in a signal handler. */
+ * A frame is one line: "\036engset\036", a byte for its kind, and a text in which 037 stands for a line end.
+ * The kind of a log event is the digit of its level. Any thread, also in a signal handler. */
 #ifndef BASE_LOG_FRAME_H
 #define BASE_LOG_FRAME_H
 

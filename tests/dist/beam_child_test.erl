@@ -102,7 +102,8 @@ an_impossible_name_is_refused() ->
 
 wrong_options_are_refused_or_logged() ->
     [{error, {bad_option, _}} = try_start(More)
-     || More <- [#{private => yes}, #{private => true, name => 'c@127.0.0.1'}, #{shutdown => soon}]],
+     || More <- [#{private => yes}, #{private => true, name => 'c@127.0.0.1'}, #{shutdown => soon},
+                 #{registered => "boss"}, #{args => [1]}, #{env => [path]}, #{start_timeout => "5"}]],
     {Pid, _} = start((private(c))#{privat => true}),
     {warning, _} = logged("privat is unknown"),
     #{id := c, shutdown := Ms} = engset_program:child_spec(options((private(c))#{shutdown => 20000})),
@@ -182,10 +183,11 @@ a_program_behind_a_script_ends_in_order() ->
     logged("status 0").
 
 output_arrives_at_once_and_keeps_its_level() ->
-    {Pid, Node} = start((private(output))#{env => [{"ES_LOG_LEVEL", "debug"}]}),
+    {Pid, Node} = start((private(output))#{env => [{<<"ES_LOG_LEVEL">>, <<"debug">>}]}),
     ok = logger:set_primary_config(level, all),
     ok = call(Node, print),
     {notice, _} = logged("a line of printf"),
+    {notice, _} = logged("a record\036For people"),
     [begin ok = call(Node, {log, N}), {Level, _} = logged("an event of level " ++ integer_to_list(N)) end
      || {N, Level} <- lists:zip(lists:seq(0, 7), [emergency, alert, critical, error, warning, notice, info, debug])],
     ok = logger:set_primary_config(level, notice),
@@ -198,6 +200,19 @@ a_crash_is_one_event_and_the_server_starts_again() ->
     [_, _, _ | _] = string:split(Report, "\n", all),
     await(fun() -> try_call(Node, owner) =:= <<"crash">> end),
     stop(Pid).
+
+the_programs_of_a_private_child_end_with_it() ->
+    {Pid, Node} = start(private(helper)),
+    Stat = io_lib:format("/proc/~b/stat", [call(Node, helper)]),
+    {ok, _} = file:read_file(Stat),
+    kill("KILL", call(Node, os_pid)),
+    exit_reason(Pid),
+    await(fun() -> case file:read_file(Stat) of {ok, Text} -> string:find(Text, ") Z ") =/= nomatch; _ -> true end end).
+
+a_last_line_without_its_end_is_logged() ->
+    Script = #{program => "/bin/sh", args => ["-c", "read name; printf 'no settings'; exit 2"]},
+    {error, {exit_status, 2}} = try_start(maps:merge(private(last), Script)),
+    logged("no settings").
 
 other_users_cannot_see_the_cookie() ->
     {Pid, Node} = start(private(secret)),

@@ -28,7 +28,8 @@ AT_LOOPBACK = ["wrong_options_are_refused_or_logged", "the_options_of_the_progra
                "a_visible_child_ends_only_if_it_is_not_reached_again",
                "the_end_of_the_program_reaches_callers_and_monitors", "a_hung_program_is_killed_after_the_shutdown_time",
                "a_program_behind_a_script_ends_in_order", "output_arrives_at_once_and_keeps_its_level",
-               "a_crash_is_one_event_and_the_server_starts_again", "other_users_cannot_see_the_cookie"]
+               "a_crash_is_one_event_and_the_server_starts_again", "other_users_cannot_see_the_cookie",
+               "the_programs_of_a_private_child_end_with_it", "a_last_line_without_its_end_is_logged"]
 
 MIX_PROJECT = """defmodule App.MixProject do
   use Mix.Project

@@ -4,11 +4,12 @@
  *
  * The server `boss` answers the call `owner` with OWNER. The other words are options of es_node_join(). */
 #include <engset.h>
+#include <spawn.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
-ES_ATOMS(owner, os_pid, print, log_, crash, hide, leave, send_, whereis, ok);
+ES_ATOMS(owner, os_pid, print, log_, crash, hide, leave, send_, whereis, helper, ok);
 
 static const char *owner_name;
 static es_join_options options;
@@ -25,6 +26,14 @@ static void boss_hide(es_term unused)
         es_halt(1);
 }
 
+/* Returns the pid of a program that this one does not end. */
+static int start_helper(void)
+{
+    pid_t pid = -1;
+    char name[] = "sleep", time[] = "600";
+    return posix_spawnp(&pid, name, NULL, NULL, (char *[]){name, time, NULL}, environ) == 0 ? pid : -1;
+}
+
 static es_answer boss_call(boss *self, es_term request, es_from from)
 {
     es_term name;
@@ -38,7 +47,10 @@ static es_answer boss_call(boss *self, es_term request, es_from from)
     if (es_match(request, ES_TUPLE(whereis, &name)))
         return es_reply((bool)!es_pid_is_none(es_global_whereis(name)));
     if (es_is(request, print))
-        printf("a line of printf\n");
+        printf("a line of printf\n"
+               "a record\036For people\n");
+    else if (es_is(request, helper))
+        return es_reply(start_helper());
     else if (es_match(request, ES_TUPLE(log_, &level)))
         es_log((es_log_level)level, "an event of level %d", level);
     else if (es_match(request, ES_TUPLE(send_, &to.node)))

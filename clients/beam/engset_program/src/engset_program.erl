@@ -18,7 +18,7 @@
 -define(RECONNECT_MS, 2000).
 -define(POLL_MS, 20).
 -define(STATUS_MS, 2000). % how long the exit status may come after the end of the connection, or after SIGKILL
--define(FRAME, 8#36).
+-define(FRAME, "\036engset\036").
 -define(FRAME_NEWLINE, 8#37).
 -define(STOP, 4).
 -define(LEVELS, {emergency, alert, critical, error, warning, notice, info, debug}).
@@ -52,7 +52,8 @@ child_spec(Given) ->
                end,
     #{id => id(Options), start => {?MODULE, start_link, [Given]}, shutdown => Shutdown}.
 
-%% The name of the program's node, from the options or from the id of a private child. That of a private child
+%% The name of the program's node, from the options, or from the option id of a private child if that is an
+%% atom. That of a private child
 %% stays the same as long as this VM runs under its name.
 node_name(Id) when is_atom(Id) ->
     private_name(Id);
@@ -126,6 +127,11 @@ check(Options) ->
             "a private child gets its name from node_name/1: remove the option name", []),
     require(Shutdown =:= infinity orelse (is_integer(Shutdown) andalso Shutdown >= 0), bad_option,
             "shutdown must be a number of milliseconds, or infinity", []),
+    Timeout = maps:get(start_timeout, Options, infinity),
+    require(Timeout =:= infinity orelse is_integer(Timeout), bad_option, "start_timeout must be a number of milliseconds", []),
+    require(is_atom(maps:get(registered, Options, none)), bad_option, "registered must be an atom", []),
+    require(is_list_of(fun is_text/1, maps:get(args, Options, [])), bad_option, "args must be a list of strings", []),
+    require(is_list_of(fun is_variable/1, maps:get(env, Options, [])), bad_option, "env must be a list of {Name, Value}, both strings", []),
     require(is_alive(), not_distributed, "this VM has no name: start it with --sname or --name (erl: -sname, -name)", []),
     require(not uses_protocol("tls"), tls_distribution,
             "this VM connects only by TLS, and its child has no certificate: "
@@ -136,6 +142,13 @@ check(Options) ->
      || Key <- maps:keys(Options) -- Known],
     Private orelse is_loopback(host(node())) orelse warn_once(node_name(Options)),
     ok.
+
+is_list_of(Is, List) -> is_list(List) andalso lists:all(Is, List).
+
+is_text(Text) -> is_binary(Text) orelse is_list(Text).
+
+is_variable({Name, Value}) -> is_text(Name) andalso (Value =:= false orelse is_text(Value));
+is_variable(_) -> false.
 
 check_name(Node) ->
     require(is_atom(Node), bad_name, "the name ~tp is not an atom", [Node]),
@@ -169,19 +182,22 @@ init(Options = #{program := Program}) ->
     process_flag(trap_exit, true),
     Node = node_name(Options),
     Token = hash(make_ref()) ++ lists:append([" private" || maps:get(private, Options, false)]),
+    Env = [{to_list(Name), Value =/= false andalso to_list(Value)} || {Name, Value} <- maps:get(env, Options, [])],
     Port = open_port({spawn_executable, to_list(Program)},
                      [{args, maps:get(args, Options, [])},
-                      {env, [{"ENGSET_NODE", "stdin"}, {"ENGSET_CHILD", Token} | maps:get(env, Options, [])]},
+                      {env, [{"ENGSET_NODE", "stdin"}, {"ENGSET_CHILD", Token} | Env]},
                       exit_status, use_stdio, stderr_to_stdout, {line, 4096}, binary]),
+    OsPid = erlang:port_info(Port, os_pid),
     %% Not as arguments or in the environment, which other users of the machine can read. port_command/2 would fail
     %% if the program has ended already.
     Port ! {self(), {command, io_lib:format("~s ~s~n", [Node, erlang:get_cookie(Node)])}},
-    State = #{port => Port, node => Node, token => list_to_binary(Token), options => Options, line => <<>>},
+    State = #{port => Port, os_pid => OsPid, node => Node, token => list_to_binary(Token), options => Options, line => <<>>},
     case await_start(State) of
         {ok, Started} -> {ok, Started};
         {stop, Reason, Failed} ->
             signal(Failed, "TERM"),
             await_end(Failed),
+            end_group(Failed),
             {stop, Reason}
     end.
 
@@ -254,10 +270,15 @@ act({joins_again, State = #{node := Node}}) ->
 
 %% The program sends itself SIGTERM, so the signal reaches it also behind a script. Its name is free when this
 %% returns.
-terminate(_, #{port := none}) -> ok;
+terminate(_, State = #{port := none}) -> end_group(State);
 terminate(_, State = #{port := Port}) ->
     Port ! {self(), {command, [?STOP]}},
-    await_end(State).
+    await_end(State),
+    end_group(State).
+
+%% The programs that a private child has started end with it.
+end_group(State = #{options := #{private := true}}) -> signal(State, "KILL");
+end_group(_) -> ok.
 
 await_end(State = #{options := Options, node := Node}) ->
     has_ended(State, deadline(shutdown_ms(Options))) orelse
@@ -275,11 +296,8 @@ has_ended(State, Until) ->
     end.
 
 %% The VM gives each program a process group of its own.
-signal(#{port := Port}, Name) ->
-    case is_port(Port) andalso erlang:port_info(Port, os_pid) of
-        {os_pid, Pid} -> os:cmd(io_lib:format("kill -s ~s -- -~b", [Name, Pid]));
-        _ -> ended
-    end.
+signal(#{os_pid := {os_pid, Pid}}, Name) -> os:cmd(io_lib:format("kill -s ~s -- -~b", [Name, Pid]));
+signal(_, _) -> ended.
 
 deadline(infinity) -> infinity;
 deadline(Ms) -> erlang:monotonic_time(millisecond) + Ms.
@@ -303,7 +321,8 @@ next_event(State = #{port := Port}, Until) ->
     end.
 
 event({Port, {exit_status, Status}}, State = #{port := Port}) ->
-    {{ended, {exit_status, Status}}, flush(State#{port := none})};
+    {_, Rest} = next_event(State, deadline(?STATUS_MS)), % a last line without its end comes after the status
+    {{ended, {exit_status, Status}}, flush(Rest#{port := none})};
 event({'EXIT', Port, Reason}, State = #{port := Port}) ->
     {{ended, Reason}, flush(State#{port := none})};
 event({Port, {data, {noeol, Part}}}, State = #{port := Port, line := Line}) ->
