@@ -206,9 +206,22 @@ static void exits(void)
     atomic_store_explicit(&is_exiting, true, memory_order_relaxed);
 }
 
-/* exit() runs the atexit() functions before any destructor of a module. After that the program ends, and a
- * destructor does not mean that a module is closed. */
-__attribute__((constructor(150))) static void closed_register(void)
+static void closed_register_exit(void)
 {
     (void)!atexit(exits); /* a program that starts has memory for it */
+}
+
+static void closed_node_started(void)
+{
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    pthread_once(&once, closed_register_exit);
+}
+
+/* When the program ends, a destructor does not mean that a module is closed. exit() runs an atexit() function
+ * before the destructors only if it was registered after the shared libraries were initialised. */
+__attribute__((constructor(150))) static void closed_register(void)
+{
+    static struct esi_node_hooks hooks = {.started = closed_node_started};
+    closed_register_exit();
+    esi_node_hooks_add(&hooks);
 }

@@ -43,9 +43,14 @@ static bool sqlite_works(void)
         "with recursive c(n) as (select 1 union all select n + 1 from c where n < 1000) "
         "insert into t select n, random(), datetime('now', 'localtime') from c;"
         "create index i on t(r); select sum(n) from t;";
+    static const char large_sort[] = "PRAGMA temp_store = MEMORY;"
+                                     "CREATE TABLE large AS WITH RECURSIVE r(n) AS (SELECT 1 UNION ALL "
+                                     "SELECT n + 1 FROM r WHERE n < 60000)"
+                                     " SELECT randomblob(100) AS b FROM r; CREATE INDEX by_b ON large(b);";
     sqlite3 *database = NULL;
     long sum = 0;
     const bool is_done = sqlite3_open(":memory:", &database) == SQLITE_OK &&
+                         sqlite3_exec(database, large_sort, NULL, NULL, NULL) == SQLITE_OK &&
                          sqlite3_exec(database, statements, take_sum, &sum, NULL) == SQLITE_OK;
     return sqlite3_close(database) == SQLITE_OK && is_done && sum == 500500;
 }

@@ -1,13 +1,15 @@
 /* isolated_life.c - proves that the timers of an isolated child work, and that its OS process leaves no
  * zombie. */
+#include <assert.h>
 #include <engset.h>
 #include <engset/cluster.h>
 #include <signal.h>
+#include "platform/sanitize.h"
 #include "quiet.h"
 #include "story.h"
 
 ES_ATOMS(asker_, worker_, os_pid, timers, cancelled, first, second, third, quit, leave, get_killed,
-         terminated);
+         terminated, fail_, fill, logged);
 
 /* ---- the child ---- */
 
@@ -41,6 +43,12 @@ static es_answer worker_call(int *self, es_term request, es_from from)
     (void)self, (void)from;
     if (es_match(request, ES_TUPLE(timers, &asker)))
         return try_timers(asker);
+    if (es_is(request, fail_)) {
+        printf("printed before\n");
+        assert(!"this text");
+    }
+    while (es_is(request, fill))
+        *(volatile char *)malloc(1 << 20) = 1;
     if (es_is(request, leave))
         _exit(3);
     if (es_is(request, get_killed))
@@ -93,12 +101,51 @@ REAL_STORY(an_isolated_child_leaves_no_zombie_however_it_ends, 1, "")
     }
 }
 
+static es_err passes_log_on(const es_log_event *event, void *to)
+{
+    if (strstr(event->message, "printed before") || strstr(event->message, "this text"))
+        return es_send(*(es_pid *)to, logged);
+    return ES_OK;
+}
+
+REAL_STORY(what_a_child_prints_before_a_crash_is_logged_and_so_is_its_report, 1, "")
+{
+    static es_pid self;
+    es_term reason = es_none();
+    self = es_self();
+    esi_log_set_sink(NULL);
+    EXPECT(es_log_add_handler("test", ES_LOG_DEBUG, passes_log_on, &self) == ES_OK);
+    es_start_link(&root, es_nil());
+    EXPECT(es_try_call(worker_, fail_, STORY_PATIENCE_MS, &reason) == ES_ECLOSED);
+    EXPECT(got(ES_T(logged)) && got(ES_T(logged)));
+    EXPECT(es_log_remove_handler("test") == ES_OK);
+    be_quiet();
+}
+
+ES_SUPERVISOR(limited_root, ES_CHILDREN({.id = "worker",
+                                         ES_START(worker, .name = "worker"),
+                                         .restart = ES_TEMPORARY,
+                                         .isolated = true,
+                                         .isolation = {.memory_bytes = 128 << 20}}));
+
+REAL_STORY(a_child_that_crashes_at_its_limit_of_memory_does_not_seem_to_end_well, 1, "")
+{
+    es_term reason = es_none();
+    if (ESI_ASAN || ESI_TSAN)
+        return; /* the memory of a sanitizer counts against the limit */
+    es_start_link(&limited_root, es_nil());
+    EXPECT(es_try_call(worker_, fill, STORY_PATIENCE_MS, &reason) == ES_ECLOSED);
+    EXPECT(!es_match(reason, ES_TUPLE(ES_ANY, 0)));
+}
+
 int main(void)
 {
     be_quiet();
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_timers_of_an_isolated_child_fire),
         cmocka_unit_test(an_isolated_child_leaves_no_zombie_however_it_ends),
+        cmocka_unit_test(what_a_child_prints_before_a_crash_is_logged_and_so_is_its_report),
+        cmocka_unit_test(a_child_that_crashes_at_its_limit_of_memory_does_not_seem_to_end_well),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -279,11 +279,46 @@ CASE(closing_a_module_whose_code_is_run_logs_a_warning, 1, "")
         fail_msg("said: %s", said);
 }
 
+/* ------------------------------------------------------------ exit() */
+
+static void calls_exit(void)
+{
+    exit(0);
+}
+
+static void waits_for_exit(void *unused)
+{
+    (void)unused;
+    es_spawn(calls_exit);
+    es_sleep(ES_INFINITY);
+}
+
+CASE(the_end_of_the_program_closes_no_module, 1, "")
+{
+    char command[100], text[200] = "";
+    (void)snprintf(command, sizeof command, "/proc/%d/exe 2>&1", (int)getpid());
+    FILE *output = popen(command, "r"); /* NOLINT(cert-env33-c): the command is this program */
+    assert_non_null(output);
+    (void)!fread(text, 1, sizeof text - 1, output);
+    assert_int_equal(pclose(output), 0);
+    assert_string_equal(text, "");
+}
+
+static es_answer unused_call(int *self, es_term request, es_from from)
+{
+    (void)self, (void)from;
+    return es_unknown(request);
+}
+ES_SERVER(part_of_the_program, int, .call = unused_call);
+
 int main(int argc, char **argv)
 {
+    if (argc == 1)
+        return es_run(waits_for_exit, NULL, NULL);
     assert_true(argc == 2);
     path = argv[1];
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_end_of_the_program_closes_no_module),
         cmocka_unit_test(handlers_can_be_added_after_a_module_with_one_was_closed),
         cmocka_unit_test(a_manager_removes_a_handler_whose_module_was_closed),
         cmocka_unit_test(applications_start_after_a_module_with_one_was_closed),

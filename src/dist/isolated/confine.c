@@ -1,6 +1,6 @@
 /* confine.c - takes rights from all threads of the OS process of an isolated child, for ever:
- * es_isolation.confined. landlock decides here which files it can open, and filter.c which system calls it can
- * make. */
+ * es_isolation.confined. landlock decides here which files it can open, and filter.c which system calls it
+ * can make. */
 #include "dist/isolated/isolated.h"
 
 #include <dirent.h>
@@ -36,8 +36,8 @@ static const struct {
     {"/dev/urandom", FILE_ACCESS},
 };
 
-/* The start of struct landlock_ruleset_attr, which is shorter in older headers: rights on files, rights in the
- * network, scopes. */
+/* The start of struct landlock_ruleset_attr, which is shorter in older headers: rights on files, rights in
+ * the network, scopes. */
 enum { RIGHT_KINDS = 3 };
 
 /* Returns a set of rules that denies each right that this kernel knows, or -1. The kernel numbers the rights
@@ -131,8 +131,8 @@ static struct {
     int answers[2]; /* a pipe; each thread writes whether it is restricted */
 } others;
 
-/* The signal may interrupt a sanitizer, or come to a thread of its own. With no_sanitize alone clang still tells
- * ThreadSanitizer of each call. */
+/* The signal may interrupt a sanitizer, or come to a thread of its own. With no_sanitize alone clang still
+ * tells ThreadSanitizer of each call. */
 #if __has_attribute(disable_sanitizer_instrumentation)
 __attribute__((disable_sanitizer_instrumentation))
 #endif

@@ -1,7 +1,7 @@
 /* guard.c - what an isolated child may send, and to whom: to processes of the node, not to those of other
- * nodes. It may send messages and ask questions. It reaches no process that the library has marked as its own,
- * and no supervisor but for the answer to its own heartbeat. It cannot pretend that a signal or a request of
- * `sys` came. */
+ * nodes. It may send messages and ask questions. It reaches no process that the library has marked as its
+ * own, and no supervisor but for the answer to its own heartbeat. It cannot pretend that a signal or a
+ * request of `sys` came. */
 #include "dist/isolated/isolated.h"
 
 #include "proc/node/hooks.h"
@@ -10,8 +10,8 @@
 
 ES_ATOMS(heartbeat);
 
-/* NULL: `id` has ended, or is not complete yet. acquire: pairs with esi_inbox_open(), so that the mark is that
- * of `id` and not of the process that had the slot before. */
+/* NULL: `id` has ended, or is not complete yet. acquire: pairs with esi_inbox_open(), so that the mark is
+ * that of `id` and not of the process that had the slot before. */
 static struct esi_process *guard_find(uint64_t id)
 {
     struct esi_process *p = id ? esi_process_slot(id) : NULL;
@@ -38,7 +38,8 @@ bool esi_isolated_may_send(es_pid child, es_term to, es_term message, es_pid *re
     struct esi_process *p = guard_find(pid.id);
     if (!p)
         return true;
-    /* relaxed: guard_find() has ordered the mark, and a supervisor sets its flags before it starts a child. */
+    /* relaxed: guard_find() has ordered the mark, and a supervisor sets its flags before it starts a
+     * child. */
     const bool is_marked = atomic_load_explicit(&p->origin, memory_order_relaxed) & ESI_ORIGIN_MARKED;
     const bool is_supervisor = atomic_load_explicit(&p->flags, memory_order_relaxed) &
                                (ESI_FLAG_DECIDES | ESI_FLAG_HEEDS_PARENT | ESI_FLAG_HEEDS_NODE);

@@ -18,6 +18,7 @@
 #include <sys/socket.h>
 #include <sys/resource.h>
 #include <unistd.h>
+#include "base/text.h"
 #include "behaviour/isolated.h"
 #include "behaviour/part.h"
 #include "platform/module_address.h"
@@ -29,7 +30,7 @@
 
 ES_ATOMS(go, up, refused, ended, log_, stop, ignore);
 
-enum { STATUS = 71, LOG_MS = 1000 };
+enum { STATUS = 71, LOG_MS = 1000, REPORT_BYTES = 2048 };
 
 static struct {
     int fd; /* the connection to the node */
@@ -102,8 +103,20 @@ static bool start_child(es_bin name, es_term args, es_ref *monitor)
 
 static es_err log_in_node(const es_log_event *event, void *unused)
 {
+    char bytes[REPORT_BYTES];
+    struct esi_text text;
     (void)unused;
-    return es_send(inside.report, ES_TUPLE(inside.report, log_, (int)event->level, event->message));
+    esi_text_init(&text, bytes, sizeof bytes);
+    esi_text_str(&text, event->message);
+    for (int64_t i = 0; event->code && *event->code && i < event->field_count;
+         i++) { /* the parts of a report */
+        esi_text_str(&text, "; ");
+        esi_text_str(&text, event->fields[i].key);
+        esi_text_str(&text, ": ");
+        esi_text_str(&text, event->fields[i].value);
+    }
+    return es_send(inside.report,
+                   ES_TUPLE(inside.report, log_, (int)event->level, es_bytes(text.bytes, text.length)));
 }
 
 /* ---- timers for processes of the node ---- */
@@ -122,13 +135,25 @@ static void relay_main(void)
 
 /* ---- the keeper ---- */
 
+/* The reason cannot reach the node. The output does, and needs no memory. */
+static ES_NORETURN void keeper_lacks_memory(void)
+{
+    (void)!fputs("engset: the child has run out of memory; see .isolation.memory_bytes\n", stderr);
+    (void)fflush(NULL); /* nobody is left to be told */
+    _exit(STATUS);
+}
+
 /* What was sent goes out before the OS process ends. */
 static void close_connection(void)
 {
-    es_send_exit(inside.carrier, es_am_shutdown);
-    es_receive
+    if (es_send_exit(inside.carrier, es_am_shutdown) == ES_ENOMEM)
+        keeper_lacks_memory();
+    es_receive {
+        es_case(ES_TUPLE(es_am_EXIT, inside.carrier, es_am_system_limit))
+            keeper_lacks_memory();
         es_case(ES_TUPLE(es_am_EXIT, inside.carrier, ES_ANY)) {
         }
+    }
 }
 
 static void keep(es_ref monitor)
@@ -141,10 +166,13 @@ static void keep(es_ref monitor)
             es_case(ES_TUPLE(es_am_DOWN, monitor, ES_ANY, ES_ANY, &reason)) {
                 reason = es_keep(reason);
                 (void)!es_log_flush(LOG_MS);
-                es_send(inside.report, ES_TUPLE(inside.report, ended, reason));
+                if (es_send(inside.report, ES_TUPLE(inside.report, ended, reason)) == ES_ENOMEM)
+                    keeper_lacks_memory();
                 es_drop(reason);
                 is_over = true;
             }
+            es_case(ES_TUPLE(es_am_EXIT, inside.carrier, es_am_system_limit))
+                keeper_lacks_memory();
             es_case(ES_TUPLE(es_am_EXIT, inside.carrier, ES_ANY))
                 es_halt(STATUS); /* the node is gone */
             es_case(ES_ANY) {
@@ -245,8 +273,9 @@ void esi_isolated_run(void)
     const char *rights = getenv(ESI_ISOLATED);
     bool is_confined = rights && strcmp(rights, "confined") == 0;
     if (!rights || !take_connection())
-        return;                   /* somebody else has set the variable */
-    (void)unsetenv(ESI_ISOLATED); /* it cannot fail for a name */
+        return;                             /* somebody else has set the variable */
+    (void)unsetenv(ESI_ISOLATED);           /* it cannot fail for a name */
+    (void)setvbuf(stdout, NULL, _IOLBF, 0); /* it fails only for an unknown mode */
     if (is_confined)
         inside.unconfined = esi_isolated_confine();
     int status = es_run(isolated_keeper, NULL, &(es_options){.schedulers = isolated_schedulers()});

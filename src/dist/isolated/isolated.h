@@ -8,8 +8,9 @@
  * frames of Erlang's distribution protocol goes from there to the OS process of the child, in which inside.c
  * starts the child. The child may be hostile: guard.c says what it may send.
  *
- * The node's side first writes a frame with {{Module, Offset, Behaviour}, Name, Report, Node, Creation, Args}.
- * The child answers with its pid, and then both sides carry signals. Or it answers {refused, Text} and ends. */
+ * The node's side first writes a frame with {{Module, Offset, Behaviour}, Name, Report, Node, Creation,
+ * Args}. The child answers with its pid, and then both sides carry signals. Or it answers {refused, Text} and
+ * ends. */
 #ifndef DIST_ISOLATED_ISOLATED_H
 #define DIST_ISOLATED_ISOLATED_H
 
