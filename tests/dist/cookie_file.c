@@ -1,5 +1,7 @@
 /* cookie_file.c - proves that a node finds and accepts the cookie files that Erlang does, and warns of those
  * that Erlang reads otherwise. */
+#include <engset.h>
+#include <grp.h>
 #include <fcntl.h>
 #include <sys/stat.h>
 #include "base/secret_file.h"
@@ -122,6 +124,21 @@ static int remove_home(void **state)
     return chdir("/") || system(command);
 }
 
+static void checks_groups(void *unused)
+{
+    (void)unused;
+    if (!is_safe(0, 2000, 0440) || is_safe(0, 2001, 0440))
+        es_exit(es_am_error);
+}
+
+/* As with fsGroup in a pod. */
+CASE(a_process_checks_a_supplementary_group_on_its_small_stack, 1, "")
+{
+    if (setgroups(1, &(gid_t){2000}) != 0)
+        skip_since("only root can choose its groups");
+    assert_int_equal(es_run(checks_groups, NULL, NULL), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -131,6 +148,7 @@ int main(void)
         cmocka_unit_test(a_secret_of_kubernetes_is_read),
         cmocka_unit_test(a_group_may_read_only_a_file_of_root_and_only_if_it_is_ours),
         cmocka_unit_test(the_log_warns_where_erlang_reads_another_cookie_or_none),
+        cmocka_unit_test(a_process_checks_a_supplementary_group_on_its_small_stack),
     };
     return cmocka_run_group_tests(tests, enter_home, remove_home);
 }
