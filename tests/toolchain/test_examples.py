@@ -3,6 +3,7 @@
 The compiler builds the library, too, and must be silent there as well. Without a COMPILER: gcc, clang, and those that
 ES_TEST_COMPILERS names. ES_TEST_FLAGS=fedora,lto chooses among the sets of flags.
 """
+import functools
 import os
 import pathlib
 import platform
@@ -42,9 +43,30 @@ def can_link(cc: str, header: str, library: str) -> bool:
     return not source_tree.run(cc, '-xc', '-', '-o', '/dev/null', library, input=program)[0]
 
 
+@functools.cache
+def can_link_bitcode(cc: str) -> bool:
+    """conda-forge's lld may be older than its clang."""
+    if is_clang(cc) and source_tree.run(cc, '-flto', '-fuse-ld=lld', '-xc', '-', '-o', '/dev/null', input='int main(void) {}')[0]:
+        print(f'{cc}: its linker cannot read what -flto makes, so the compiler makes machine code of that in a second step')
+        return False
+    return True
+
+
+def build_program(cc: str, flags: list[str], sources: list[pathlib.Path], libraries: list[str], temp: str) -> tuple[int, str]:
+    if '-flto' not in flags or can_link_bitcode(cc):
+        return source_tree.run(cc, *flags, *sources, *libraries, '-o', f'{temp}/program')
+    quiet = '-Wno-unused-command-line-argument'
+    for source in sources:
+        status, said = source_tree.run(cc, *flags, quiet, '-c', source, *libraries, '-o', f'{temp}/{source.stem}.bc')
+        if status or said:
+            return status, said
+    return source_tree.run(cc, *flags, quiet, '-fno-lto', *pathlib.Path(temp).glob('*.bc'), *libraries, '-o', f'{temp}/program')
+
+
 def build_library(root: pathlib.Path, build: pathlib.Path, cc: str, cflags: str, ldflags: str) -> str:
     """What is wrong, or ''."""
     tls = 'enabled' if can_link(cc, 'openssl/ssl.h', '-lssl') else 'disabled'
+    cflags = cflags if can_link_bitcode(cc) else cflags.replace(' -flto', '')
     env = user_build.environment(CC=cc, CFLAGS=cflags, LDFLAGS=ldflags)
     status, said = source_tree.run('meson', 'setup', build, root, '--buildtype=plain', '-Dauto_features=disabled', f'-Dtls={tls}',
                                    '-Db_lundef=false', env=env)
@@ -66,7 +88,7 @@ def try_example(root: pathlib.Path, build: pathlib.Path, cc: str, flags: list[st
         if source.stem in CONTRACTS:
             source_tree.run(build / 'src/cli/engset', 'contract', '-o', temp, root / f'examples/{CONTRACTS[source.stem]}.contract')
             sources += pathlib.Path(temp).glob('*.c')
-        status, said = source_tree.run(cc, '-Wall', '-Wextra', *flags, f'-I{temp}', *sources, *libraries, '-o', f'{temp}/program')
+        status, said = build_program(cc, ['-Wall', '-Wextra', *flags, f'-I{temp}'], sources, libraries, temp)
         if status == 0 and not said and '/* Prints' in source.read_text():
             free.bind(('127.0.0.1', 0))
             env = user_build.environment_for(build, HOME=temp, ERL_EPMD_PORT=str(free.getsockname()[1]))
@@ -91,6 +113,7 @@ def try_compiler(root: pathlib.Path, cc: str, names: list[str], temp: pathlib.Pa
         found += source_tree.in_parallel(lambda source: try_example(root, builds[cflags], cc, flags, source), sources)
         found = [f'{cc}, {name}: {fault}' for fault in found if fault]
         print(f'{source_tree.run(cc, "--version")[1].splitlines()[0]}, {name}: {len(sources)} examples, {len(found)} faults', flush=True)
+        print(*found, sep='\n', end='\n' if found else '', flush=True)  # the whole run is long
         faults += found
     return faults
 
