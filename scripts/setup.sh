@@ -48,6 +48,7 @@ test-all|wrk|cmd wrk|optional|asks the HTTP example in scripts/http-soak
 test-all|zlib1g-dev|file /usr/include/zlib.h|optional|a library that must work in a confined child
 test-all|libpng-dev|file /usr/include/png.h|optional|a library that must work in a confined child
 test-all|libsqlite3-dev|file /usr/include/sqlite3.h|optional|a library that must work in a confined child
+test-all|erlang-dev|file /usr/lib/erlang/usr/include/ei.h|optional|erl_interface, a peer in the tests of clusters
 test-all|mmdebstrap|cmd mmdebstrap|optional|installs another release of Erlang beside it, for the tests of clusters
 demo|libssl-dev|file /usr/include/openssl/ssl.h|required|digests of the telephone exchange's passwords
 demo|libosip2-dev|file /usr/include/osip2/osip.h|required|parses SIP in the telephone exchange example

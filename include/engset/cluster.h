@@ -104,8 +104,8 @@ typedef struct es_discovery {
     const char *file;         /* a file with one name a line; `#` begins a comment */
     /* "name@host": each address of `host` is the node name@ADDRESS, as for a headless service of Kubernetes.
      * If there are both, those of IPv4 count, or of IPv6 if this node has such an address in its name.
-     * "name@_service._tcp.domain": each SRV record is the node name@TARGET. It is called at the record's port if
-     * no port mapper knows it. The search list of resolv.conf applies to both forms. */
+     * "name@_service._tcp.domain": each SRV record is the node name@TARGET. It is called at the record's port
+     * if no port mapper knows it. The search list of resolv.conf applies to both forms. */
     const char *dns;
     int64_t interval_ms;   /* from one look at the file and the name server to the next; 0: 5,000 */
     int64_t pause_most_ms; /* see es_discover(); 0: 60,000 */

@@ -10,9 +10,10 @@
  *         es_send(pid, news);
  *     es_drop(members);
  *
- * Names and groups are terms. Erlang's modules global and pg have the same ones. The node must have joined a
- * cluster (engset/cluster.h); when it leaves, its global names are gone. Names and groups of this node alone
- * are in engset/link.h. */
+ * Names and groups are terms: "journal" is the binary <<"journal">>, not an atom. Erlang's modules global and
+ * pg have the same ones. The node must have joined a cluster (engset/cluster.h); when it leaves, its global
+ * names are gone. Those of a hidden node are its own. Names and groups of this node alone are in
+ * engset/link.h. */
 #ifndef ENGSET_GLOBAL_H
 #define ENGSET_GLOBAL_H
 
@@ -37,8 +38,9 @@ typedef struct es_global_options {
     int64_t timeout_ms; /* how long es_global_register() waits for the other nodes; 0: no limit */
 } es_global_options;
 
-/* Waits until this node and all connected visible nodes have exchanged their global names. Call it after a
- * connection is made, and before a name is looked up. `timeout_ms` may be ES_INFINITY.
+/* Waits until this node and all connected visible nodes have exchanged their global names. It first waits
+ * until es_discover() has called each node once. Call it before a name is looked up or registered for the
+ * first time. `timeout_ms` may be ES_INFINITY.
  *   ES_ETIMEOUT  a node does not answer, or shares no global names
  *   ES_ECLOSED   this node is in no cluster
  *   ES_EINVAL    `timeout_ms` is negative
@@ -57,7 +59,7 @@ ES_API es_pid esi_global_whereis(es_term name);
  *   ES_ETAKEN   the name is taken, or the process has a global name already
  *   ES_ECLOSED  this node is in no cluster
  *   ES_ETIMEOUT .timeout_ms is over. If the registration has begun, it is taken back when all nodes answer
- *   ES_EINVAL   .timeout_ms is negative
+ *   ES_EINVAL   `pid` is ES_NO_PID, or .timeout_ms is negative
  *   ES_ENOMEM
  *
  * Any thread. Source: global:register_name/3. */
@@ -98,8 +100,8 @@ ES_API es_err es_pg_start(es_atom scope);
 #define es_pg_leave(scope, group, pid) esi_pg_leave((scope), esi_lend(ES_T(group)), (pid))
 
 /* Returns the list of the members of a group, on all nodes or on this one. A process is in it as often as it
- * has joined. The caller owns the list until es_drop(). Any thread. Source: pg:get_members/2,
- * get_local_members/2. */
+ * has joined. The members of other nodes come a moment after the scope has started. The caller owns the list
+ * until es_drop(). Any thread. Source: pg:get_members/2, get_local_members/2. */
 #define es_pg_members(scope, group)       esi_pg_members((scope), esi_lend(ES_T(group)), false)
 #define es_pg_local_members(scope, group) esi_pg_members((scope), esi_lend(ES_T(group)), true)
 #endif

@@ -48,11 +48,19 @@ void esi_request_abandon(es_request request)
     es_demonitor(request.ref, ES_DEMONITOR_FLUSH);
 }
 
+/* An answer to the alias has removed the monitor. One to the pid, as erl_interface sends it, has not. */
+static es_term request_answered(es_request request, es_term answer)
+{
+    const es_term kept = esi_keep_answer(answer);
+    esi_request_abandon(request);
+    return kept;
+}
+
 es_err esi_check_response(es_term message, es_request request, es_term *out)
 {
     es_term answer;
     if (es_match(message, ES_TUPLE(ES_CONS(es_am_alias, request.ref), &answer))) {
-        *out = esi_keep_answer(answer);
+        *out = request_answered(request, answer);
         return ES_OK;
     }
     if (es_match(message, ES_TUPLE(es_am_DOWN, request.ref, es_am_process, ES_ANY, &answer))) {
@@ -68,7 +76,7 @@ static es_err wait(es_request request, int64_t timeout_ms, es_term *out)
     es_err error = ES_OK;
     es_receive {
         es_case(ES_TUPLE(ES_CONS(es_am_alias, request.ref), &answer))
-            *out = esi_keep_answer(answer);
+            *out = request_answered(request, answer);
         es_case(ES_TUPLE(es_am_DOWN, request.ref, es_am_process, ES_ANY, &answer)) {
             *out = esi_keep_answer(answer);
             error = es_fail(ES_ECLOSED, "response: the process that was asked does not exist, or ended");

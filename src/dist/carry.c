@@ -218,8 +218,10 @@ static es_err carry_call(es_term label, es_term to, es_term request, int64_t tim
     if (timeout_ms != ES_INFINITY)
         left_ms -= (es_now_ns() - from_ns) / NS_PER_MS;
     es_receive {
-        es_case(ES_TUPLE(ES_CONS(es_am_alias, ref), &answer))
+        es_case(ES_TUPLE(ES_CONS(es_am_alias, ref), &answer)) {
             *out = esi_keep_answer(answer);
+            es_demonitor(ref, ES_DEMONITOR_FLUSH); /* an answer to the pid, not to the alias, leaves it */
+        }
         es_case(ES_TUPLE(es_am_DOWN, ref, ES_ANY, ES_ANY, &answer)) {
             error = ES_ECLOSED;
             *out = es_is(answer, es_am_noconnection) ? es_keep(ES_TUPLE(es_am_nodedown, node_of(to)))

@@ -179,8 +179,8 @@ static void carry(struct connection *c)
 
 /* ---- calling another node ---- */
 
-/* Returns a connection to the node `name` at one address of its host; < 0: an es_err. `known_port` 0: the port
- * mapper knows it. */
+/* Returns a connection to the node `name` at one address of its host; < 0: an es_err. `known_port` 0: the
+ * port mapper knows it. */
 static int64_t reach_at(es_address address, const char *name, int known_port, int64_t deadline_ns)
 {
     int64_t port = known_port ? known_port : esi_epmd_find(address, name, deadline_ns);
@@ -210,8 +210,8 @@ static int64_t reach_any(const struct esi_addresses *addresses, const char *name
     return es_fail(error, "%s", detail);
 }
 
-/* The port of an SRV record comes second, since many records name that of the port mapper. Without such a port
- * the result is `error`, that of the first try. */
+/* The port of an SRV record comes second, since many records name that of the port mapper. Without such a
+ * port the result is `error`, that of the first try. */
 static int64_t reach_by_record(const struct esi_addresses *addresses, const char *node, es_err error)
 {
     enum { ASK_MS = 1000 };

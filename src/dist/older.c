@@ -5,9 +5,9 @@
 #include <engset/process.h>
 #include <engset/send.h>
 #include "behaviour/retry.h"
-#include "dist/attach.h"
 #include "dist/handshake.h"
 #include "dist/protocol.h"
+#include "dist/tie.h"
 
 ES_ATOMS(spawn_reply, notsup);
 
@@ -19,12 +19,12 @@ uint64_t esi_older_lacks(uint64_t flags)
     return flags & (ESI_NODE_DEMANDED | ESI_NODE_ALL_OF_25) ? all & ~flags : 0;
 }
 
-static uint64_t older_ability_for(int64_t number, es_term control)
+static uint64_t older_ability_for(int64_t number)
 {
     switch (number) {
     case ESI_CONTROL_MONITOR:
     case ESI_CONTROL_DEMONITOR:
-        return es_is_atom(es_tuple_get(control, 2)) ? ESI_NODE_MONITOR_NAME : ESI_NODE_MONITOR;
+        return ESI_NODE_MONITOR | ESI_NODE_MONITOR_NAME; /* erl_interface offers the first, and reads none */
     case ESI_CONTROL_UNLINK:
     case ESI_CONTROL_UNLINK_ACK:
         return ESI_NODE_UNLINK_ID;
@@ -44,11 +44,11 @@ bool esi_older_replace(uint64_t lacks, es_term control, struct esi_outgoing *out
     es_pid from, to;
     es_ref request;
     es_get_int64(es_tuple_get(control, 0), &number);
-    if (!(lacks & older_ability_for(number, control)))
+    if (!(lacks & older_ability_for(number)))
         return false;
     if (es_match(control, ES_TUPLE(ESI_CONTROL_UNLINK, &id, &from, &to))) {
         esi_outgoing_add(out, es_lend(ES_TUPLE(ESI_CONTROL_OLD_UNLINK, from, to)), es_none(), 0);
-        ESI_RETRY(esi_attach_unlink_ack(es_self(), to, from.id, id));
+        ESI_RETRY(esi_tie_answer_unlink(from.id, to, id));
     } else if (es_match(control,
                         ES_TUPLE(ESI_CONTROL_SPAWN_REQUEST, &request, &from, ES_ANY, ES_ANY, ES_ANY))) {
         ESI_RETRY(es_send(from, ES_TUPLE(spawn_reply, request, notsup)));

@@ -134,12 +134,14 @@ static bool expects_wrapped_state(es_atom node)
     es_term found = es_none(), character, rest;
     int64_t value = 0, parts[2] = {0, 0};
     int at = 0;
-    if (esi_rpc(node, erlang, system_info, es_lend(ES_LIST(version)), SPAWN_MS, &found) == ES_OK)
-        for (rest = found; at < 2 && es_get_cons(rest, &character, &rest) && es_get_int64(character, &value);)
-            if (value < '0' || value > '9' || parts[at] > 999)
-                at++;
-            else
-                parts[at] = 10 * parts[at] + value - '0';
+    const es_err error = esi_rpc(node, erlang, system_info, es_lend(ES_LIST(version)), SPAWN_MS, &found);
+    rest = error == ES_OK ? found : es_nil();
+    while (at < 2 && es_get_cons(rest, &character, &rest) && es_get_int64(character, &value)) {
+        if (value < '0' || value > '9' || parts[at] > 999)
+            at++;
+        else
+            parts[at] = 10 * parts[at] + value - '0';
+    }
     es_drop(found);
     return parts[0] > 14 || (parts[0] == 14 && parts[1] >= 1);
 }

@@ -1,7 +1,8 @@
-/* dist/services.h - the processes that serve a node of a cluster, and how their supervisor net_sup starts them.
+/* dist/services.h - the processes that serve a node of a cluster, and how their supervisor net_sup starts
+ * them.
  *
- * Each is linked to net_sup, and ends with it. One that ends alone is logged and started again, however often.
- * All functions: net_sup, which traps exits. */
+ * Each is linked to net_sup, and ends with it. One that ends alone is logged and started again, however
+ * often. All functions: net_sup, which traps exits. */
 #ifndef DIST_SERVICES_H
 #define DIST_SERVICES_H
 
@@ -25,8 +26,8 @@ bool esi_services_note_end(es_pid pid, es_term reason);
 /* Starts those that have ended. False: one is still missing. */
 bool esi_services_restart(void);
 
-/* Ends the process of es_discover(), and starts one with the argument `about`, unless that is the atom `none`.
- * Errors as esi_services_start(). */
+/* Ends the process of es_discover(), and starts one with the argument `about`, unless that is the atom
+ * `none`. Errors as esi_services_start(). */
 es_err esi_services_discover(es_term about);
 
 #endif

@@ -136,6 +136,16 @@ static void tie_note(struct esi_process *self, const struct note *note)
     }
 }
 
+es_err esi_tie_answer_unlink(uint64_t from, es_pid to, uint64_t id)
+{
+    struct esi_process *self = esi_enter();
+    const es_err error = esi_far_unlink_ack_arrives(to, from, id);
+    if (error == ES_OK)
+        tie_note(self, &(struct note){ESI_FAR_UNLINK_ACK, from, id, to, true});
+    esi_leave();
+    return error;
+}
+
 static void note_arrives(struct esi_process *self, struct esi_message *signal)
 {
     tie_note(self, (const struct note *)(const void *)signal->words);

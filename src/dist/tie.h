@@ -20,6 +20,10 @@ void esi_tie_noted(uint64_t carrier, enum esi_far_link what, es_pid from, uint64
  * before another carrier can take the place: a link that the other node then makes is a new one. */
 void esi_tie_end_all(void);
 
+/* The connection process answers an unlink of the local process `from` in place of the other node.
+ * ES_ENOMEM. */
+ES_CHECKED es_err esi_tie_answer_unlink(uint64_t from, es_pid to, uint64_t id);
+
 /* Forgets each unlink that has waited for its answer since before the last call. The connection process calls
  * it once in a tick time, so a node that never answers costs no memory. */
 void esi_tie_expire_unlinks(void);

@@ -296,6 +296,12 @@ class Certificates(InFolder):
             finally:
                 node.kill()
 
+    def test_a_node_listens_at_the_address_that_is_given(self) -> None:
+        self.environment |= {'HOME': str(self.folder)}
+        subprocess.run(['sh', '-c', 'mkdir -p app/1 && cd app/1 && cp "$0" app.so && sha256sum app.so > SHA256SUMS', MODULE],
+                       cwd=self.folder, umask=0o022, check=True)
+        self.assertIn('192.0.2.1', self.engset(1, 'run', 'app', '--listen', '192.0.2.1', '--insecure-cleartext')[1])  # no address of this machine
+
     def test_misuse_makes_no_file(self) -> None:
         for name in 'a', '@b', 'a@', 'a@b@c', 'x/a@b', 'a b@c', 'a@' + 'b' * 254:
             self.assertIn("is no node's name", self.engset(2, 'certs', 'right@host', name)[1])

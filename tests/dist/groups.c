@@ -43,6 +43,7 @@ SHORT_STORY(a_scope_starts_when_its_name_is_free)
     join();
     const es_pid other = es_spawn_opt(ES_WITH(.name = "scope"), waits);
     EXPECT(es_pg_start(scope) == ES_ETAKEN && strstr(es_last_detail(), "has the name scope") != NULL);
+    EXPECT(es_pg_join(scope, red, es_self()) == ES_ETAKEN);
     es_send_exit(other, es_am_kill);
     settle();
     EXPECT(es_pg_start(scope) == ES_OK && es_pg_start(scope) == ES_OK);

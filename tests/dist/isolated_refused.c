@@ -1,7 +1,8 @@
 /* isolated_refused.c - a program that cannot have isolated children is told why.
  *
  *     isolated_refused TEXT                the start fails, and its reason has TEXT; "": it succeeds
- *     isolated_refused TEXT --set-user-id  the same with more rights than its user, which only root can try */
+ *     isolated_refused TEXT --set-user-id  the same with more rights than its user, which only root can
+ * try */
 #include <engset.h>
 #include <stdio.h>
 #include <string.h>

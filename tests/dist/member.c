@@ -248,7 +248,8 @@ static void counts_last_fragments(es_term about)
     es_send(parent, count);
 }
 
-/* The peer reads only after the leave has begun, and the messages have more fragments than one write takes. */
+/* The peer reads only after the leave has begun, and the messages have more fragments than one write
+ * takes. */
 SHORT_STORY(messages_in_fragments_that_are_sent_just_before_a_leave_arrive)
 {
     static uint8_t much[3 << 20];

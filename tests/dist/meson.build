@@ -83,6 +83,16 @@ foreach rows, suites : {'quick': ['dist', 'erlang'], 'rest': ['dist', 'erlang', 
     depends: engset_node, suite: suites, env: test_env, timeout: 900)
 endforeach
 
+erl_interface = cc.find_library('ei', dirs: '/usr/lib/erlang/usr/lib', static: true, required: false)
+if erl_interface.found()
+  test('dist/erl_interface', executable('test_dist_erl_interface', 'erl_interface.c', include_directories: [source_include, test_support_include],
+      c_args: [test_args, '-isystem', '/usr/lib/erlang/usr/include'], link_args: test_link_args,
+      dependencies: [module_dependencies['dist'], cmocka, erl_interface], override_options: unoptimized),
+    suite: ['dist', 'all'], env: test_env, timeout: test_timeout)
+else
+  test('dist/erl_interface', find_program('sh'), suite: ['dist', 'all'], args: ['-c', 'echo "skipped: erlang-dev is not installed"; exit 77'])
+endif
+
 # The sandbox of isolated children.
 confined = executable('test_dist_confined', 'confined.c', include_directories: [source_include, test_support_include],
   c_args: test_args, link_args: test_link_args, dependencies: [module_dependencies['dist'], cmocka], override_options: unoptimized)

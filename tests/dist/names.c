@@ -76,7 +76,26 @@ SHORT_STORY(a_registration_ends_at_its_time_limit_and_is_not_made_later)
     es_sleep(20000);
     EXPECT(es_pid_is_none(es_global_whereis(red)));
     EXPECT(es_global_register(red, es_self(), &(es_global_options){.timeout_ms = -7}) == ES_EINVAL);
+    EXPECT(es_global_register(red, ES_NO_PID, NULL) == ES_EINVAL);
     EXPECT(es_global_register(red, es_self(), &(es_global_options){.timeout_ms = 500}) == ES_OK);
+}
+
+static void registers_red(es_term owner)
+{
+    es_pid pid;
+    EXPECT(es_get_pid(owner, &pid) && es_global_register(red, pid, NULL) == ES_OK);
+}
+
+SHORT_STORY(a_timeout_does_not_take_back_the_registration_of_another_caller)
+{
+    join();
+    es_spawn(holds_the_lock);
+    settle();
+    es_spawn(registers_red, es_self());
+    settle();
+    EXPECT(es_global_register(red, es_self(), &(es_global_options){.timeout_ms = 500}) == ES_ETIMEOUT);
+    es_sleep(20000);
+    EXPECT(es_pid_equal(es_global_whereis(red), es_self()));
 }
 
 SHORT_STORY(a_sync_waits_for_a_visible_node_until_it_is_gone)
@@ -584,6 +603,7 @@ int main(void)
         cmocka_unit_test(names_change_only_for_a_caller_that_holds_the_lock),
         cmocka_unit_test(a_registration_waits_until_the_holder_of_the_lock_has_ended),
         cmocka_unit_test(a_registration_ends_at_its_time_limit_and_is_not_made_later),
+        cmocka_unit_test(a_timeout_does_not_take_back_the_registration_of_another_caller),
         cmocka_unit_test(a_sync_waits_for_a_visible_node_until_it_is_gone),
         cmocka_unit_test(a_new_server_of_names_meets_the_visible_nodes_again),
         cmocka_unit_test(the_node_with_the_greatest_name_is_locked_first_and_released_last),

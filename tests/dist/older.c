@@ -11,14 +11,13 @@ static int meet_without(uint64_t flags)
     return fd;
 }
 
-SHORT_STORY(a_monitor_by_name_at_erl_interface_watches_only_the_connection)
+SHORT_STORY(a_monitor_at_erl_interface_watches_only_the_connection)
 {
     const int fd = meet_without(ESI_NODE_MONITOR_NAME);
     es_demonitor(es_monitor(ES_AT(echo, peer_name)), 0);
     const es_ref ref = es_monitor(ES_AT(echo, peer_name));
+    es_demonitor(es_monitor(pid_there()), 0);
     EXPECT(es_is_none(next_signal(fd)));
-    es_monitor(pid_there());
-    EXPECT(reads(fd, ES_TUPLE(19, es_self(), pid_there(), ES_ANY), no_payload));
     es_close(fd);
     EXPECT(got_down(ref, ES_TUPLE(echo, peer_name), es_am_noconnection));
 }
@@ -80,7 +79,7 @@ int main(void)
     be_quiet();
     choose_mapper_port();
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_monitor_by_name_at_erl_interface_watches_only_the_connection),
+        cmocka_unit_test(a_monitor_at_erl_interface_watches_only_the_connection),
         cmocka_unit_test(a_peer_without_monitors_aliases_and_spawns_gets_none),
         cmocka_unit_test(the_old_unlink_works_in_both_directions),
         cmocka_unit_test(an_unlink_without_an_answer_is_forgotten_after_some_tick_times),

@@ -1,5 +1,5 @@
-/* replaced.c - proves which behaviour an isolated child runs if that is in a shared library. The arguments are
- * the three releases of replaced_library.c. */
+/* replaced.c - proves which behaviour an isolated child runs if that is in a shared library. The arguments
+ * are the three releases of replaced_library.c. */
 #include <engset.h>
 #include <dlfcn.h>
 #include "story.h"

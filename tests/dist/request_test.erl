@@ -204,6 +204,8 @@ sys_debug(N) ->
     ok = sys:statistics(Counter, false),
     {ok, no_statistics} = sys:statistics(Counter, get),
     unknown_debug = sys:install(Counter, {fun(S, _, _) -> S end, state}), % C cannot run a fun
+    unknown_debug = sys:log_to_file(Counter, "log"),
+    {badrpc, {'EXIT', {undef, _}}} = rpc:call(N, shell, start, []), % what -remsh calls
     {ok, unknown_debug} = gen:call(Counter, system, {debug, what}),
     ok = sys:no_debug(Counter),
     {ok, []} = sys:log(Counter, get).

@@ -252,6 +252,13 @@ def a_command_is_no_port_mapper() -> None:
         await_true(lambda: not box.peers(), "the connection stays")
 
 
+def a_node_listens_at_16_addresses_of_its_name() -> None:
+    box = Host("box", LOCALHOST + "".join(f"127.0.2.{i} box\n" for i in range(1, 21)))
+    Path("host.conf").write_text("multi on\n")
+    engset_node(box, "c1@box", {"RESOLV_HOST_CONF": "host.conf"}, "4370")
+    expect(len(box.listening(4370)) == 16, f"c1 listens at {box.listening(4370)}")
+
+
 def discovery_reads_the_name_server() -> None:
     """No route leads to the thousand addresses before the last. c3 has no port mapper: only its record tells its port."""
     surroundings_dns.serve({"many": [f"198.18.{i // 250}.{i % 250 + 1}" for i in range(1000)] + ["192.0.2.3"],
@@ -259,9 +266,9 @@ def discovery_reads_the_name_server() -> None:
     box = Host("box", DOCKER, (*ONE, "2001:db8::2/64"), has_dns=True)
     remote = Host("remote", LOCALHOST, ("192.0.2.3/24", "2001:db8::3/64"), has_dns=True)
     node = engset_node(box, "c1@192.0.2.2", {})
-    for what, name, env, port in (("c3@_erl._tcp.nodes", "c3@p3.shop.svc.test", {"PEER_PORT": "4371"}, "4371"),
-                                  ("c2@many", "c2@192.0.2.3", {}, "0"), ("c4@six", "c4@2001:db8::3", {}, "0")):
-        found = engset_node(remote, name, env, port, "network")
+    for what, name, port in (("c3@_erl._tcp.nodes", "c3@p3.shop.svc.test", "4371"), ("c2@many", "c2@192.0.2.3", "0"),
+                             ("c4@six", "c4@2001:db8::3", "0")):
+        found = engset_node(remote, name, {"PEER_PORT": port}, port, "network")
         expect(node.does(f"discover {what}"), f"{what} is refused")
         await_true(partial(node.does, f"has {found.name}"), f"{found.name} is not found")
 
@@ -270,7 +277,8 @@ CASES: dict[str, Callable[[], None]] = {case.__name__: case for case in (
     a_name_at_127_0_1_1_is_warned_of, a_name_with_outside_addresses_opens_no_port_in_cleartext, a_silent_address_does_not_hide_the_next,
     a_variable_forbids_epmd, an_address_is_served_as_long_as_a_node_listens_there, erl_epmd_address_limits_both_port_mappers,
     an_epmd_that_fails_is_logged_and_replaced, a_node_that_leaves_passes_the_port_mapper_on,
-    another_host_lists_the_nodes_and_registers_none, a_command_is_no_port_mapper, discovery_reads_the_name_server)}
+    another_host_lists_the_nodes_and_registers_none, a_command_is_no_port_mapper, discovery_reads_the_name_server,
+    a_node_listens_at_16_addresses_of_its_name)}
 
 
 # ---- outside the namespaces ----

@@ -1,5 +1,5 @@
-/* services.c - proves that a cluster heals after faults in the library's own processes. The program spares none
- * of them, and has only its first processes, which no fault hits. */
+/* services.c - proves that a cluster heals after faults in the library's own processes. The program spares
+ * none of them, and has only its first processes, which no fault hits. */
 #include <engset.h>
 #include <engset/simulate.h>
 #include "case.h"
@@ -67,10 +67,8 @@ static void syncs_and_registers(void *unused)
         es_sleep(ES_INFINITY);
     }
     es_sleep(1000);
-    expect(es_monitor_nodes(true) == ES_OK && es_monitor_node(node_of(1), true) == ES_OK, "no monitor");
-    es_receive
-        es_case(ES_TUPLE(es_am_nodeup, ES_ANY)) {
-        }
+    const es_discovery where = {.nodes = (const char *[]){name_of(1), NULL}, .interval_ms = INT64_MAX};
+    expect(es_discover(&where) == ES_OK, "no discovery");
     expect(es_global_sync(15000) == ES_OK && !es_pid_is_none(es_global_whereis(leader)),
            "the name is not known after the sync");
     es_sleep(20000);

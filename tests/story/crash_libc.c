@@ -213,7 +213,8 @@ static void follow_record(void *unused)
 }
 
 /* Leaves a record in the thread's list, as a process does that waits or ends in a once routine. longjmp()
- * follows one on the stack of a process only in some layouts of memory, and one on the thread's stack always. */
+ * follows one on the stack of a process only in some layouts of memory, and one on the thread's stack
+ * always. */
 static void fault_with_a_stale_record(void)
 {
     pthread_attr_t attributes;

@@ -18,7 +18,7 @@
 #include "dist/route.h"
 #include "dist/self.h"
 
-ES_ATOMS(net_sup, discover, port);
+ES_ATOMS(net_sup, discover, port, await_sync);
 
 enum { INTERVAL_MS = 5000, PAUSE_MS = 1000, PAUSE_MOST_MS = 60000, NS_PER_MS = 1000000 };
 
@@ -31,6 +31,7 @@ struct known {
     bool is_named;   /* by a source, at the last look */
     bool is_watched; /* it is connected, or called just now: `nodedown` comes when it is not */
     bool is_called;  /* and the connection was not up at the last check */
+    bool is_tried;   /* its first call has ended */
     uint16_t port;   /* of its SRV record, or 0 */
     int64_t called_ns, next_ns;
     int64_t pause_ms;
@@ -78,7 +79,10 @@ static void find_node(void *state, const char *name, uint16_t srv_port)
         d->known = larger;
     }
     d->known[d->count++] =
-        (struct known){.name = atom, .is_named = true, .port = srv_port, .pause_ms = PAUSE_MS};
+        (struct known){.name = atom,
+                       .is_named = true,
+                       .port = srv_port,
+                       .pause_ms = PAUSE_MS < d->pause_most_ms ? PAUSE_MS : d->pause_most_ms};
 }
 
 /* Says once what is wrong with a source, and once that it is right again. */
@@ -134,7 +138,10 @@ static int64_t count_calls(struct discovery *d, int64_t now_ns)
     int64_t calls = 0;
     for (int64_t i = 0; i < d->count; i++) {
         struct known *node = &d->known[i];
-        node->is_called = node->is_called && !(checks && esi_route_is_up(node->name));
+        if (node->is_called && checks && esi_route_is_up(node->name)) {
+            node->is_called = false;
+            node->is_tried = true;
+        }
         calls += node->is_called;
     }
     if (checks)
@@ -155,6 +162,19 @@ static bool call_nodes(struct discovery *d)
         calls++;
     }
     return calls < CALLS_MAX;
+}
+
+static bool are_all_tried(const struct discovery *d)
+{
+    for (int64_t i = 0; i < d->count; i++)
+        if (d->known[i].is_named && !d->known[i].is_tried)
+            return false;
+    return true;
+}
+
+static bool is_sync_request(es_term message)
+{
+    return es_match(message, ES_TUPLE(es_am_gen_call, ES_ANY, ES_TUPLE(await_sync, ES_ANY)));
 }
 
 static int port_of(const struct discovery *d, es_atom name)
@@ -179,6 +199,7 @@ static void note_down(struct discovery *d, es_atom name)
         node->next_ns = now + pause_ns - (int64_t)(es_random() % (uint64_t)(pause_ns / 4 + 1));
         node->pause_ms = 2 * node->pause_ms < d->pause_most_ms ? 2 * node->pause_ms : d->pause_most_ms;
         node->is_called = node->is_watched = false;
+        node->is_tried = true;
     }
 }
 
@@ -212,16 +233,19 @@ void esi_discovery_main(es_term about)
     d.dns = discover_text(dns);
     for (;;) {
         es_atom node;
-        es_term from;
+        es_term from, other;
         if (es_now_ns() >= d.look_ns)
             look(&d);
-        const int64_t wait_ms = call_nodes(&d) ? next_ms(&d) : CALLS_CHECK_MS;
+        const bool has_called_all = call_nodes(&d), is_settled = are_all_tried(&d);
+        const int64_t wait_ms = has_called_all && is_settled ? next_ms(&d) : CALLS_CHECK_MS;
         es_receive {
             es_case(ES_TUPLE(es_am_nodedown, &node))
                 note_down(&d, node);
             es_case_call(from, ES_TUPLE(port, &node))
                 ESI_RETRY(es_reply_to(from, port_of(&d, node)));
-            es_case(ES_ANY) {
+            es_case_when(ES_TUPLE(es_am_gen_call, &from, ES_TUPLE(await_sync, ES_ANY)), is_settled)
+                ESI_RETRY(es_reply_to(from, true));
+            es_case_when(&other, !is_sync_request(other)) {
             }
             es_after(wait_ms) {
             }
@@ -243,6 +267,13 @@ static es_err discover_check(const es_discovery *where)
     if (where->interval_ms < 0 || where->pause_most_ms < 0)
         return es_fail(ES_EINVAL, "discover: a time is negative");
     return ES_OK;
+}
+
+/* At most a hundred years, whose nanoseconds fit into 63 bits. */
+static int64_t discover_time_ms(int64_t given_ms, int64_t default_ms)
+{
+    const int64_t limit_ms = INT64_C(100) * 365 * 24 * 3600 * 1000;
+    return given_ms == 0 ? default_ms : given_ms < limit_ms ? given_ms : limit_ms;
 }
 
 static es_err discover_ask(es_literal about)
@@ -274,8 +305,8 @@ es_err es_discover(const es_discovery *where)
     es_build_end(list);
     es_term nodes = es_builder_finish(list);
     error = discover_ask(ES_TUPLE(nodes, where->file ? where->file : "", where->dns ? where->dns : "",
-                                  where->interval_ms ? where->interval_ms : INTERVAL_MS,
-                                  where->pause_most_ms ? where->pause_most_ms : PAUSE_MOST_MS));
+                                  discover_time_ms(where->interval_ms, INTERVAL_MS),
+                                  discover_time_ms(where->pause_most_ms, PAUSE_MOST_MS)));
     es_drop(nodes);
     return error;
 }

@@ -1,5 +1,6 @@
-/* dist/discover/discover.h - the process node_discovery, which keeps this node connected to the nodes of which
- * it hears. It answers the call {port, Node} with the port of that node's SRV record, or 0. */
+/* dist/discover/discover.h - the process node_discovery, which keeps this node connected to the nodes of
+ * which it hears. It answers the call {port, Node} with the port of that node's SRV record, or 0; and the
+ * call {await_sync, _} when it has called each node once. */
 #ifndef DIST_DISCOVER_DISCOVER_H
 #define DIST_DISCOVER_DISCOVER_H
 

@@ -14,7 +14,7 @@
 #include "dist/global/transaction.h"
 
 ES_ATOMS(global, global_name_server, global_registrar, register_, unregister, where, random_exit_name,
-         withdraw, await_sync);
+         withdraw, await_sync, node_discovery);
 
 enum { NS_PER_MS = 1000000 };
 
@@ -53,23 +53,37 @@ static bool change(es_term request, int64_t deadline_ns, bool *is_made)
     return true;
 }
 
+/* The caller of the registration `request` has got ES_ETIMEOUT. */
+static void take_back(es_term request)
+{
+    es_term name;
+    es_pid pid;
+    bool is_made;
+    if (es_match(request, ES_TUPLE(register_, &name, &pid, ES_ANY)) &&
+        es_pid_equal(esi_global_whereis(name), pid))
+        change(es_lend(ES_TUPLE(unregister, name)), INT64_MAX, &is_made);
+}
+
 void esi_registrar_of_names_main(es_term unused)
 {
-    es_term from, request, name;
-    es_pid pid;
-    int64_t deadline_ns;
+    es_term from, request;
+    int64_t deadline_ns, made_ns = 0; /* the deadline of the last timed change, which identifies it */
     bool is_made;
     (void)unused;
     for (;;)
         es_receive {
             es_case_call(from, ES_TUPLE(&request, &deadline_ns)) {
-                if (change(request, deadline_ns, &is_made))
+                const bool is_done = change(request, deadline_ns, &is_made),
+                           is_late = es_now_ns() >= deadline_ns;
+                if (is_done && !is_late)
                     ESI_RETRY(es_reply_to(from, is_made));
+                if (is_done && is_made && is_late)
+                    take_back(request);
+                else if (is_done && is_made && deadline_ns != INT64_MAX)
+                    made_ns = deadline_ns;
             }
-            es_case(ES_TUPLE(withdraw, &name, &pid)) {
-                if (es_pid_equal(esi_global_whereis(name), pid))
-                    change(es_lend(ES_TUPLE(unregister, name)), INT64_MAX, &is_made);
-            }
+            es_case(ES_TUPLE(withdraw, &request, made_ns)) /* the answer was on its way at the deadline */
+                take_back(request);
             es_case(ES_ANY) {
             }
         }
@@ -86,21 +100,29 @@ static int64_t register_deadline(int64_t timeout_ms)
                : now_ns + timeout_ms * NS_PER_MS;
 }
 
-static es_err ask(es_atom server, es_term request, int64_t timeout_ms, bool *may)
+/* Sends {Request, DeadlineNs}. */
+static es_err ask(es_atom server, es_term request, int64_t deadline_ns, bool *may)
 {
-    if (timeout_ms < 0 && timeout_ms != ES_INFINITY)
-        return es_fail(ES_EINVAL, "global names: the timeout is negative");
-    es_err error = es_try_ask(server, ES_TUPLE(request, register_deadline(timeout_ms)), timeout_ms, may);
+    const int64_t left_ns = deadline_ns - es_now_ns();
+    const int64_t timeout_ms = deadline_ns == INT64_MAX ? ES_INFINITY
+                               : left_ns > 0            ? left_ns / NS_PER_MS + 1
+                                                        : 1;
+    es_err error = es_try_ask(server, ES_TUPLE(request, deadline_ns), timeout_ms, may);
     if (error == ES_ETIMEOUT)
-        return es_fail(error, "global names: another node has not answered within %lld ms, or holds the lock",
-                       (long long)timeout_ms);
+        return es_fail(error, "global names: another node has not answered in time, or holds the lock");
     return error == ES_ECLOSED ? es_fail(ES_ECLOSED, "global names: this node is in no cluster") : error;
 }
 
 es_err es_global_sync(int64_t timeout_ms)
 {
     bool is_done;
-    return ask(global_name_server, es_from_atom(await_sync), timeout_ms, &is_done);
+    if (timeout_ms < 0 && timeout_ms != ES_INFINITY)
+        return es_fail(ES_EINVAL, "global names: the timeout is negative");
+    const int64_t deadline_ns = register_deadline(timeout_ms);
+    const es_err error = ask(node_discovery, es_from_atom(await_sync), deadline_ns, &is_done);
+    if (error != ES_OK && error != ES_ECLOSED) /* a program need not use es_discover() */
+        return error;
+    return ask(global_name_server, es_from_atom(await_sync), deadline_ns, &is_done);
 }
 
 es_err esi_global_register(es_term name, es_pid pid, const es_global_options *options)
@@ -111,12 +133,13 @@ es_err esi_global_register(es_term name, es_pid pid, const es_global_options *op
     const uint64_t method[] = {ESI_HEADER(ESI_EXPORT, 3), module.w, function.w, esi_word_of_small(3)};
     bool may = false;
     const int64_t timeout_ms = options && options->timeout_ms ? options->timeout_ms : ES_INFINITY;
-    const bool had_name = timeout_ms != ES_INFINITY && es_pid_equal(esi_global_whereis(name), pid);
-    es_err error =
-        ask(global_registrar, es_lend(ES_TUPLE(register_, name, pid, (es_term){esi_word_of_box(method)})),
-            timeout_ms, &may);
-    if (error == ES_ETIMEOUT && !had_name) /* a registration that has begun goes on */
-        (void)!es_send(global_registrar, ES_TUPLE(withdraw, name, pid));
+    if (es_pid_is_none(pid) || (timeout_ms < 0 && timeout_ms != ES_INFINITY))
+        return es_fail(ES_EINVAL, "global names: the pid is ES_NO_PID, or the timeout is negative");
+    const int64_t deadline_ns = register_deadline(timeout_ms);
+    es_literal request = ES_TUPLE(register_, name, pid, (es_term){esi_word_of_box(method)});
+    es_err error = ask(global_registrar, es_lend(request), deadline_ns, &may);
+    if (error == ES_ETIMEOUT)
+        (void)!es_send(global_registrar, ES_TUPLE(withdraw, request, deadline_ns));
     return error == ES_OK && !may
                ? es_fail(ES_ETAKEN, "global names: the name is taken, or the process has another one")
                : error;
@@ -125,7 +148,7 @@ es_err esi_global_register(es_term name, es_pid pid, const es_global_options *op
 es_err esi_global_unregister(es_term name)
 {
     bool may;
-    return ask(global_registrar, es_lend(ES_TUPLE(unregister, name)), ES_INFINITY, &may);
+    return ask(global_registrar, es_lend(ES_TUPLE(unregister, name)), INT64_MAX, &may);
 }
 
 es_pid esi_global_whereis(es_term name)

@@ -33,8 +33,8 @@ void esi_sync_down(struct esi_sync *s, es_atom node);
 /* Acts on a message of the protocol, without the label of a cast. False: it is none. */
 bool esi_sync_take(struct esi_sync *s, es_term message);
 
-/* A monitor of the calling process has fired. If it is that of a resolver without a result, the resolver starts
- * again: the names stay locked until it is done. */
+/* A monitor of the calling process has fired. If it is that of a resolver without a result, the resolver
+ * starts again: the names stay locked until it is done. */
 void esi_sync_process_ended(struct esi_sync *s, es_ref monitor, es_term reason);
 
 /* Have all connected visible nodes the names of this one? */

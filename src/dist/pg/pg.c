@@ -81,9 +81,19 @@ static void keeper(es_term about)
 
 /* ---- the public functions ---- */
 
+enum { KEEPER_NAME_BYTES = 256 * 4 + 8 };
+
+static bool has_keeper(es_atom scope)
+{
+    char name[KEEPER_NAME_BYTES];
+    es_atom atom;
+    const int length = snprintf(name, sizeof name, "%s.keeper", es_atom_text(scope));
+    return es_atom_find(name, (size_t)length, &atom) == ES_OK && !es_pid_is_none(es_whereis(atom));
+}
+
 es_err es_pg_start(es_atom scope)
 {
-    char name[256 * 4 + 8];
+    char name[KEEPER_NAME_BYTES];
     es_atom keeper_name;
     int status = ES_OK;
     int length = snprintf(name, sizeof name, "%s.keeper", es_atom_text(scope));
@@ -104,7 +114,8 @@ es_err es_pg_start(es_atom scope)
 /* Calls the process of the scope, which may have to be started. */
 static es_err ask(es_atom scope, es_literal request, es_term *out)
 {
-    es_err error = es_try_call(scope, request, ES_INFINITY, out);
+    /* Without a keeper, a process with that name is no scope, and may never answer. */
+    es_err error = has_keeper(scope) ? es_try_call(scope, request, ES_INFINITY, out) : ES_ECLOSED;
     if (error != ES_ECLOSED)
         return error;
     es_drop(*out);

@@ -210,7 +210,8 @@ static void discovered(struct scope *s, es_pid peer, int64_t version)
         tell(peer, version ? ES_TUPLE(discover, es_self(), 1) : ES_TUPLE(discover, es_self()));
 }
 
-/* The scope of OTP 25 crashes at a message with a version. That of a node with the flag of OTP 28 does not. */
+/* The scope of OTP 25 crashes at a message with a version. That of a node with the flag of OTP 28 does
+ * not. */
 static void discover_at(const struct scope *s, es_atom node)
 {
     const bool takes_version = esi_route_flags(node) & ESI_NODE_ALTERNATIVE;
