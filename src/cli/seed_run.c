@@ -261,7 +261,7 @@ static void listen_to_all(struct esi_seed_run *runs, int count)
     struct pollfd polled[JOBS_MOST];
     for (int i = 0; i < count; i++)
         polled[i] = (struct pollfd){.fd = runs[i].pid ? runs[i].said_fd : -1, .events = POLLIN};
-    if (poll(polled, (nfds_t)count, 1) <= 0)
+    if (count <= 0 || poll(polled, (nfds_t)count, 1) <= 0)
         return;
     for (int i = 0; i < count; i++)
         if (polled[i].revents)

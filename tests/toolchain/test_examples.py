@@ -18,7 +18,7 @@ import user_build
 CET = ' -fcf-protection' if platform.machine() == 'x86_64' else ' -mbranch-protection=standard'
 HARDENING = '-O2 -g -fstack-protector-strong -fstack-clash-protection -Wformat -Werror=format-security' + CET
 DEBIAN = HARDENING + ' -Werror=implicit-function-declaration -Wdate-time -D_FORTIFY_SOURCE=2'
-FEDORA = (HARDENING + ' -flto -fexceptions -Wall -Wp,-U_FORTIFY_SOURCE,-D_FORTIFY_SOURCE=3 -Wp,-D_GLIBCXX_ASSERTIONS'
+FEDORA = (HARDENING + ' -flto=auto -fexceptions -Wall -Wp,-U_FORTIFY_SOURCE,-D_FORTIFY_SOURCE=3 -Wp,-D_GLIBCXX_ASSERTIONS'
           ' -fasynchronous-unwind-tables -fno-omit-frame-pointer -mno-omit-leaf-frame-pointer')
 UBSAN = '-O1 -fsanitize=undefined -fno-sanitize=pointer-overflow -fno-sanitize-recover=all'
 # name: flags of the library, flags of a program, flags of the linker
@@ -53,11 +53,11 @@ def can_link_bitcode(cc: str) -> bool:
 
 
 def build_program(cc: str, flags: list[str], sources: list[pathlib.Path], libraries: list[str], temp: str) -> tuple[int, str]:
-    if '-flto' not in flags or can_link_bitcode(cc):
+    if not {'-flto', '-flto=auto'} & set(flags) or can_link_bitcode(cc):
         return source_tree.run(cc, *flags, *sources, *libraries, '-o', f'{temp}/program')
     quiet = '-Wno-unused-command-line-argument'
-    for source in sources:
-        status, said = source_tree.run(cc, *flags, quiet, '-c', source, *libraries, '-o', f'{temp}/{source.stem}.bc')
+    for i, source in enumerate(sources):
+        status, said = source_tree.run(cc, *flags, quiet, '-c', source, *libraries, '-o', f'{temp}/{i}.bc')
         if status or said:
             return status, said
     return source_tree.run(cc, *flags, quiet, '-fno-lto', *pathlib.Path(temp).glob('*.bc'), *libraries, '-o', f'{temp}/program')
@@ -66,7 +66,7 @@ def build_program(cc: str, flags: list[str], sources: list[pathlib.Path], librar
 def build_library(root: pathlib.Path, build: pathlib.Path, cc: str, cflags: str, ldflags: str) -> str:
     """What is wrong, or ''."""
     tls = 'enabled' if can_link(cc, 'openssl/ssl.h', '-lssl') else 'disabled'
-    cflags = cflags if can_link_bitcode(cc) else cflags.replace(' -flto', '')
+    cflags = cflags if can_link_bitcode(cc) else cflags.replace(' -flto=auto', '')
     env = user_build.environment(CC=cc, CFLAGS=cflags, LDFLAGS=ldflags)
     status, said = source_tree.run('meson', 'setup', build, root, '--buildtype=plain', '-Dauto_features=disabled', f'-Dtls={tls}',
                                    '-Db_lundef=false', env=env)
