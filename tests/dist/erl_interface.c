@@ -66,7 +66,7 @@ static void *peer_main(void *unused)
 REAL_STORY(it_is_called_by_pid_and_by_name_and_no_monitor_is_left, 1, "")
 {
     pthread_t thread;
-    es_address address;
+    es_address address = {0};
     es_pid pid;
     es_term answer = es_none();
     EXPECT(es_node_join("node@127.0.0.1", &(es_join_options){.cookie = "secret"}) == ES_OK);
