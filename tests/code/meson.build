@@ -62,8 +62,8 @@ if get_option('b_sanitize') == 'none'
     command_modules += shared_module('relay_' + version, 'relay.c', c_args: '-DVERSION="@0@"'.format(version),
       dependencies: engset_module_dep, kwargs: code_module_options)
   endforeach
-  test('code/command', find_program('test_command.py'), args: [engset_command, command_modules], depends: engset_node,
-    suite: 'code', env: test_env, timeout: 3 * test_timeout)
+  test('code/command', find_program('test_command.py'), args: [meson.project_build_root(), command_modules],
+    depends: [engset_command, engset_node], suite: 'code', env: test_env, timeout: 3 * test_timeout)
 endif
 
 foreach name : ['edges', 'orders', 'commands', 'holds']

@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
-"""test_command.py ENGSET COUNTER_1 COUNTER_2 COUNTER_3 RELAY_1 RELAY_2 - `engset run` and the verbs for a node, as an operator uses them."""
-import ctypes
+"""test_command.py BUILD COUNTER_1 COUNTER_2 COUNTER_3 RELAY_1 RELAY_2 - `engset run` and the verbs for a node, as an operator uses them."""
 import os
 import pathlib
 import random
@@ -9,15 +8,13 @@ import signal
 import socket
 import subprocess
 import sys
-import tempfile
 import time
 import unittest
-from typing import Callable, Optional
 
-ENGSET, *MODULES = (str(pathlib.Path(a).resolve()) for a in sys.argv[1:7])
+from release_node import ENGSET, PATIENCE_S, Node, main
+
+MODULES = [str(pathlib.Path(a).resolve()) for a in sys.argv[2:7]]
 COUNTERS, RELAYS = MODULES[:3], MODULES[3:]
-PATIENCE_S = 60
-PR_SET_CHILD_SUBREAPER = 36
 
 
 def free_udp_port() -> int:
@@ -33,58 +30,9 @@ def proves(case: str, test: unittest.TestCase) -> None:
             file.write(f'{case}\t{test.id().split(".")[-1]}\t1\tpassed\n')
 
 
-class Node(unittest.TestCase):
-    """A release folder `app`, and the node that runs it."""
+class Commands(Node):
     modules = COUNTERS
 
-    def setUp(self) -> None:
-        self.home = pathlib.Path(tempfile.mkdtemp())
-        self.addCleanup(shutil.rmtree, self.home)
-        holder = socket.socket()  # keeps the port from other programs; it does not listen, so the node can
-        self.addCleanup(holder.close)
-        holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        holder.bind(('127.0.0.1', 0))
-        self.env = {**os.environ, 'HOME': str(self.home), 'ERL_EPMD_PORT': str(holder.getsockname()[1])}
-        self.node: Optional[subprocess.Popen[bytes]] = None
-        self.addCleanup(self.kill)
-        os.umask(0o022)
-        for version, module in enumerate(self.modules, 1):
-            self.put(version, module)
-
-    def put(self, version: int, module: str) -> None:
-        folder = self.home / 'app' / str(version)
-        folder.mkdir(parents=True)
-        shutil.copy(module, folder / 'app.so')
-        subprocess.run('sha256sum app.so > SHA256SUMS', shell=True, cwd=folder, check=True)
-
-    def kill(self) -> None:
-        if self.node:
-            self.node.kill()
-            self.node.wait()
-
-    def engset(self, *arguments: str, status: Optional[int] = 0) -> str:
-        done = subprocess.run([ENGSET, *arguments], cwd=self.home, env=self.env, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-                              timeout=PATIENCE_S, check=False)
-        if status is not None:
-            self.assertEqual(done.returncode, status, done.stdout + self.log())
-        return done.stdout
-
-    def log(self) -> str:
-        return (self.home / 'log').read_text(errors='replace') if (self.home / 'log').exists() else ''
-
-    def soon(self, condition: Callable[[], object]) -> None:
-        deadline = time.monotonic() + PATIENCE_S
-        while not condition():
-            self.assertLess(time.monotonic(), deadline, self.log())
-            time.sleep(0.005)
-
-    def start(self, *options: str, within: tuple[str, ...] = ()) -> None:
-        with open(self.home / 'log', 'w') as log:
-            self.node = subprocess.Popen([*within, ENGSET, 'run', 'app', '--version', '1', *options], cwd=self.home, env=self.env, stderr=log)
-        self.soon(lambda: 'takes commands' in self.log() and (self.home / 'app/record').exists())
-
-
-class Commands(Node):
     def test_the_tutorial_upgrades_and_comes_back_from_the_bad_version(self) -> None:
         self.start()
         self.assertIn('nothing has changed', self.engset('upgrade', 'app', '2', '--dry-run'))
@@ -292,5 +240,4 @@ class Restarts(Node):
 
 
 if __name__ == '__main__':
-    ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
-    unittest.main(argv=[sys.argv[0], *sys.argv[7:]])
+    main(sys.argv[7:])
