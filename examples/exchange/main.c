@@ -77,8 +77,10 @@ int main(int argc, char **argv)
 {
     static struct command c = {.count = 1};
     c.arguments[0] = argv[0];
-    for (int i = 1; i < argc; i += 2)
-        read_option(&c, argv[i], argv[i + 1]);
+    for (int i = 1; i < argc; i++) {
+        char *value = argv[i], *name = strsep(&value, "=");
+        read_option(&c, name, value ? value : argv[++i]);
+    }
     if (c.user)
         return c.folder ? add_user(c.folder, c.user) : (refuse("--add-user needs", "--folder FOLDER"), 2);
     return es_application_run(&exchange_application, (es_args){c.count, c.arguments},

@@ -7,10 +7,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include "behaviour/retry.h"
 #include "proc/node/hooks.h"
 #include "proc/node/node.h"
+#include "proc/process/memory.h"
 #include "proc/process/process.h"
+#include "proc/schedule/schedule.h"
+#include "term/parse.h"
 
 ES_ATOMS(already_loaded, env, set_env, runs, stop_all, start_up, of, not_running, give_up, node_ends,
          start_failed, renew);
@@ -309,27 +313,76 @@ static ES_NORETURN void application_leave(const char *what)
     es_exit(es_am_error);
 }
 
-/* Reads NAME.KEY=TERM. */
-static void set_one(char *text)
+/* As es_parse_term(), by the rules of esi_parse_settings(). */
+static es_err settings_parse(const char *text, size_t length, es_term *out)
 {
-    char *dot = strchr(text, '.'), *is = dot ? strchr(dot, '=') : NULL;
-    es_term value;
-    if (!is) {
-        es_fail(ES_ESYNTAX, "'%s' is not NAME.KEY=TERM", text);
-        application_leave("--set");
-    }
-    *dot = *is = '\0';
-    if (es_parse_term(is + 1, &value) != ES_OK ||
-        esi_application_set_env(text, application_atom_of(dot + 1), value) != ES_OK)
-        application_leave("--set");
+    struct esi_parse_result result;
+    *out = es_none();
+    esi_enter();
+    es_err error = esi_parse_settings(text, length, &result);
+    esi_leave();
+    if (error != ES_OK)
+        return es_fail(error, "error[%s]: term, line %zu, column %zu: %s", result.code, result.line,
+                       result.column, result.expected);
+    if (!es_is_none(result.term))
+        error = esi_keep_try(result.term, out);
+    esi_enter();
+    esi_parse_free(&result);
+    esi_leave();
+    return error == ES_OK ? ES_OK : es_fail(error, "%s", es_strerror(error));
 }
 
-/* Reads a file of any length, also a pipe, and adds a zero byte. */
+static ES_NORETURN void settings_refuse_form(const char *text)
+{
+    es_fail(ES_ESYNTAX, "'%s' is not NAME.KEY=TERM", text);
+    application_leave("--set");
+}
+
+/* Reads the NAME or KEY of `text` that is from `at` to below `end`. It is an atom as in a file, but needs no
+ * quotes. */
+static es_atom settings_read_name(const char *text, const char *at, const char *end)
+{
+    es_term term;
+    es_atom name;
+    while (at < end && (unsigned char)*at <= ' ')
+        at++;
+    while (at < end && (unsigned char)end[-1] <= ' ')
+        end--;
+    const size_t length = (size_t)(end - at);
+    if (length == 0)
+        settings_refuse_form(text);
+    if (!memchr(at, '%', length) && settings_parse(at, length, &term) == ES_OK && es_get_atom(term, &name))
+        return name;
+    if (es_atom_make(at, length, &name) != ES_OK) {
+        es_fail(ES_EINVAL, "'%.40s': NAME and KEY are atoms, of at most 255 characters in UTF-8", text);
+        application_leave("--set");
+    }
+    return name;
+}
+
+/* Reads NAME.KEY=TERM. */
+static void set_one(const char *text)
+{
+    const char *dot = strchr(text, '.'), *is = dot ? strchr(dot, '=') : NULL;
+    es_term value;
+    if (!is)
+        settings_refuse_form(text);
+    const es_atom name = settings_read_name(text, text, dot), key = settings_read_name(text, dot + 1, is);
+    es_err error = settings_parse(is + 1, strlen(is + 1), &value);
+    if (error == ES_OK && es_is_none(value))
+        error = es_fail(ES_ESYNTAX, "expected a term after '%s'", text);
+    if (error != ES_OK || esi_application_set_env(es_atom_text(name), key, value) != ES_OK)
+        application_leave("--set");
+    es_drop(value);
+}
+
+/* Reads a file, also a pipe, and adds a zero byte. It stops when it has more than ESI_SETTINGS_BYTES_MAX. */
 static char *read_whole(FILE *file, size_t *length)
 {
     size_t room = 4096;
     char *text = es_alloc(room);
-    for (*length = 0; (*length += fread(text + *length, 1, room - 1 - *length, file)) == room - 1;) {
+    for (*length = 0; (*length += fread(text + *length, 1, room - 1 - *length, file)) == room - 1 &&
+                      *length <= ESI_SETTINGS_BYTES_MAX;) {
         char *larger = es_alloc(2 * room);
         memcpy(larger, text, *length);
         es_free(text);
@@ -359,6 +412,19 @@ static void refuse_zeros(const char *path, const char *text, size_t length)
     application_leave(path);
 }
 
+/* A pipe is empty if its writer has failed, or if the OS process before a restart has read it. */
+static void settings_check_length(const char *path, FILE *file, size_t length)
+{
+    struct stat about;
+    if (length > ESI_SETTINGS_BYTES_MAX)
+        es_fail(ES_ELIMIT, "it has more than 16 MiB: keep large data in files of their own");
+    else if (length == 0 && fstat(fileno(file), &about) == 0 && S_ISFIFO(about.st_mode))
+        es_fail(ES_EINVAL, "the pipe is empty: check its writer, or use a file");
+    else
+        return;
+    application_leave(path);
+}
+
 /* Reads the file and removes the byte order mark that some editors write. */
 static char *contents_of(const char *path)
 {
@@ -370,6 +436,7 @@ static char *contents_of(const char *path)
     char *text = read_whole(file, &length);
     if (ferror(file))
         cannot_read(path);
+    settings_check_length(path, file, length);
     (void)fclose(file); /* opened for reading only: nothing to lose */
     refuse_zeros(path, text, length);
     if (strncmp(text, mark, strlen(mark)) == 0)
@@ -407,23 +474,28 @@ static void read_config(const char *path)
 {
     char *text = contents_of(path);
     es_term all, name, settings;
-    if (es_parse_term(text, &all) != ES_OK)
+    if (settings_parse(text, strlen(text), &all) != ES_OK)
         application_leave(path);
+    es_free(text);
+    if (es_is_none(all))
+        return;
     if (!es_is_map(all))
         expected(path, "#{Application => #{Key => Value}}", all);
     for (size_t i = 0; es_map_at(all, i, &name, &settings); i++)
         read_settings(path, name, settings);
     es_drop(all);
-    es_free(text);
 }
 
-/* True: the option is the library's, and `value` belongs to it. Other arguments are the program's. */
-static bool read_argument(const char *option, char *value)
+/* Reads `argument` if it is an option of the library. Others are the program's. True: it has used `next`. */
+static bool read_argument(const char *argument, const char *next)
 {
-    bool is_set = strcmp(option, "--set") == 0;
-    if (!is_set && strcmp(option, "--config") != 0)
+    const bool is_set = strncmp(argument, "--set", strlen("--set")) == 0;
+    const char *option = is_set ? "--set" : "--config";
+    const size_t length = strcspn(argument, "=");
+    if (length != strlen(option) || strncmp(argument, option, length) != 0)
         return false;
-    if (!value) {
+    const char *value = argument[length] ? argument + length + 1 : next;
+    if (!value || !*value) {
         es_fail(ES_EINVAL, is_set ? "NAME.KEY=TERM is missing behind it" : "a file is missing behind it");
         application_leave(option);
     }
@@ -431,7 +503,7 @@ static bool read_argument(const char *option, char *value)
         set_one(value);
     else
         read_config(value);
-    return true;
+    return !argument[length];
 }
 
 static void read_arguments(es_args args)

@@ -21,6 +21,9 @@ struct parser {
     struct esi_builder builder;
     char *bytes; /* the text of the token without escapes, as UTF-8; or a bitstring */
     size_t byte_count, byte_size;
+    bool is_settings;
+    bool is_bytewise;    /* each byte of the text counts as a character */
+    size_t binary_bytes; /* of all binaries so far */
 };
 
 /* ---- failing ---- */
@@ -140,7 +143,8 @@ static void skip_space(struct parser *p)
     for (; p->at < p->length; p->at++) {
         int c = peek(p);
         if (c == '%')
-            while (p->at + 1 < p->length && p->text[p->at + 1] != '\n')
+            while (p->at + 1 < p->length && p->text[p->at + 1] != '\n' &&
+                   !(p->is_settings && p->text[p->at + 1] == '\r'))
                 p->at++;
         /* U+0080 to U+00A0 are blanks, as in Erlang, and occur in text copied from web pages */
         else if (c == 0xc2 && peek_at(p, 1) >= 0x80 && peek_at(p, 1) <= 0xa0)
@@ -165,6 +169,10 @@ static int digit_of(int c)
 /* Reads one character without escapes and skips its bytes. */
 static bool parse_read_plain(struct parser *p, uint32_t *out)
 {
+    if (p->is_bytewise && p->at < p->length) {
+        *out = (uint8_t)p->text[p->at++];
+        return true;
+    }
     unsigned count = esi_utf8_decode(p->text + p->at, p->length - p->at, out);
     if (count == 0)
         return fail_here(p, p->at < p->length ? "expected UTF-8" : "expected a character before the end");
@@ -277,11 +285,13 @@ static bool read_atom(struct parser *p, es_term *out)
 /* Reads digits of that base, with single underscores between them, as an integer of any size. */
 static bool read_digits(struct parser *p, unsigned base, bool minus, es_term *out)
 {
-    size_t start = p->at, room, count = 0;
+    size_t start = p->at, room, count = 0, digits = 0;
     uint64_t *words;
     while (digit_of(peek(p)) < (int)base ||
            (p->at > start && peek(p) == '_' && digit_of(peek_at(p, 1)) < (int)base))
-        p->at++;
+        digits += p->text[p->at++] != '_';
+    if (p->is_settings && digits > ESI_SETTINGS_DIGITS_MAX)
+        return fail_as(p, ES_ELIMIT, "E0705", "an integer of more than 10000 digits", NULL);
     if (p->at == start)
         return fail_here(p, "expected a digit");
     /* A digit has less than 6 bits. */
@@ -289,13 +299,15 @@ static bool read_digits(struct parser *p, unsigned base, bool minus, es_term *ou
     words = need_words(p, room);
     if (words == NULL)
         return false;
-    for (size_t i = start; i < p->at; i++) {
-        uint64_t carry;
-        if (p->text[i] == '_')
-            continue;
-        carry = (uint64_t)digit_of(p->text[i]);
+    for (size_t i = start; i < p->at;) {
+        uint64_t carry = 0, scale = 1;
+        for (; i < p->at && scale < UINT64_MAX / 36; i++) /* as many digits as fit a word */
+            if (p->text[i] != '_') {
+                carry = carry * base + (uint64_t)digit_of(p->text[i]);
+                scale *= base;
+            }
         for (size_t j = 1; j <= count; j++) {
-            unsigned __int128 part = (unsigned __int128)words[j] * base + carry;
+            unsigned __int128 part = (unsigned __int128)words[j] * scale + carry;
             words[j] = (uint64_t)part;
             carry = (uint64_t)(part >> 64);
         }
@@ -441,6 +453,8 @@ struct bits {
 /* Adds one byte, with the value 0. */
 static bool begin_byte(struct bits *b)
 {
+    if (b->p->is_settings && ++b->p->binary_bytes > ESI_SETTINGS_BYTES_MAX)
+        return fail_as(b->p, ES_ELIMIT, "E0705", "binaries of more than 16 MiB in all", NULL);
     if (b->count / 8 == b->size) {
         void *memory = b->bytes;
         if (!parse_grow(b->p, &memory, &b->size, 1))
@@ -561,6 +575,18 @@ static bool push_code_point(struct bits *b, es_term value)
     return push_character(p, (uint32_t)c) && push_string(b, true);
 }
 
+/* Reads the string at p->start again, so that its characters keep the bytes that they have in the text. */
+static bool parse_reread_bytewise(struct parser *p)
+{
+    const size_t end = p->at;
+    p->at = p->start + 1;
+    p->is_bytewise = true;
+    const bool good = read_quoted(p, '"', "expected \" at the end of a string");
+    p->is_bytewise = false;
+    p->at = end;
+    return good;
+}
+
 static bool read_segment(struct parser *p, struct bits *b)
 {
     struct segment_type type = {false, false};
@@ -588,6 +614,8 @@ static bool read_segment(struct parser *p, struct bits *b)
     if (accept(p, "/") && !read_segment_type(p, &type))
         return false;
     p->start = start;
+    if (is_string && p->is_settings && !type.utf8 && !parse_reread_bytewise(p))
+        return false;
     if (is_string)
         return push_string(b, type.utf8);
     return type.utf8 ? push_code_point(b, value) : push_integer(b, value, (uint64_t)size, type.little);
@@ -819,15 +847,28 @@ static bool parse_finish(struct parser *p, struct esi_parse_result *out)
     return no_memory(p);
 }
 
-es_err esi_parse(const char *text, size_t length, struct esi_parse_result *out)
+static es_err parse_text(const char *text, size_t length, bool is_settings, struct esi_parse_result *out)
 {
-    struct parser p = {.text = text, .length = length, .last = "nothing"};
+    struct parser p = {.text = text, .length = length, .last = "nothing", .is_settings = is_settings};
     memset(out, 0, sizeof *out);
-    if (!read_term(&p) || !parse_finish(&p, out))
+    skip_space(&p);
+    if (is_settings && p.at == length)
+        out->term = es_none();
+    else if (!read_term(&p) || !parse_finish(&p, out))
         parse_find_place(out, &p);
     esi_builder_fini(&p.builder);
     esi_free(p.bytes);
     return p.err;
+}
+
+es_err esi_parse(const char *text, size_t length, struct esi_parse_result *out)
+{
+    return parse_text(text, length, false, out);
+}
+
+es_err esi_parse_settings(const char *text, size_t length, struct esi_parse_result *out)
+{
+    return parse_text(text, length, true, out);
 }
 
 void esi_parse_free(struct esi_parse_result *result)

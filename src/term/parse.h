@@ -12,7 +12,7 @@
 
 struct esi_offheap;
 
-enum { ESI_PARSE_DEPTH_MAX = 10000 };
+enum { ESI_PARSE_DEPTH_MAX = 10000, ESI_SETTINGS_DIGITS_MAX = 10000, ESI_SETTINGS_BYTES_MAX = 16 << 20 };
 
 struct esi_parse_result {
     es_term term;    /* on ES_OK; it is in `words` */
@@ -33,6 +33,14 @@ struct esi_parse_result {
  *
  * Any thread. */
 ES_CHECKED es_err esi_parse(const char *text, size_t length, struct esi_parse_result *out);
+
+/* As esi_parse(), for settings that a user has typed:
+ *   - Text in a binary is UTF-8 also without /utf8. An escape such as \xff is still one byte there.
+ *   - A carriage return ends a comment.
+ *   - A text of only blanks and comments gives es_none().
+ *   - ES_ELIMIT (E0705): an integer has more than ESI_SETTINGS_DIGITS_MAX digits, or all binaries together
+ *     have more than ESI_SETTINGS_BYTES_MAX. */
+ES_CHECKED es_err esi_parse_settings(const char *text, size_t length, struct esi_parse_result *out);
 
 /* Frees the term. After a failed parse the call is optional. */
 void esi_parse_free(struct esi_parse_result *result);

@@ -14,6 +14,8 @@
 /* <<1:16777216>> has 15 bytes, and some megabytes when it is printed. Other texts find more in that time. */
 enum { PRINTED_MAX = 65536 };
 
+typedef es_err parser(const char *text, size_t length, struct esi_parse_result *out);
+
 /* Prints `term`, parses that text and compares. The term holds no pids or references. */
 static void check_round_trip(es_term term)
 {
@@ -32,35 +34,42 @@ static void check_round_trip(es_term term)
 
 /* Parses the same text while one allocation fails. The text selects which one. AddressSanitizer reports
  * blocks that are lost. */
-static void check_without_memory(const uint8_t *data, size_t size)
+static void check_without_memory(parser *parse, const uint8_t *data, size_t size)
 {
     struct esi_parse_result result;
     unsigned sum = 0;
     for (size_t i = 0; i < size; i++)
         sum += data[i];
     esi_fail_after(1 + sum % 24);
-    es_err error = esi_parse((const char *)data, size, &result);
+    es_err error = parse((const char *)data, size, &result);
     if (esi_fail_stop())
         esi_assert(error == ES_ENOMEM);
     esi_parse_free(&result);
 }
 
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+static void check_parser(parser *parse, const uint8_t *data, size_t size)
 {
     struct esi_parse_result result;
     char explained[1024];
     struct esi_text text;
-    if (size > 65536)
-        return 0;
-    if (esi_parse((const char *)data, size, &result) == ES_OK) {
-        check_round_trip(result.term);
+    if (parse((const char *)data, size, &result) == ES_OK) {
+        if (parse == esi_parse || !es_is_none(result.term))
+            check_round_trip(result.term);
     } else {
         esi_assert(result.offset <= size);
         esi_text_init(&text, explained, sizeof explained);
         esi_parse_explain(&text, &result, (const char *)data, size);
     }
     esi_parse_free(&result);
-    check_without_memory(data, size);
+    check_without_memory(parse, data, size);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    if (size > 65536)
+        return 0;
+    check_parser(esi_parse, data, size);
+    check_parser(esi_parse_settings, data, size);
     return 0;
 }
