@@ -6,10 +6,11 @@
 #include <stdio.h>
 #include <string.h>
 #include "code/order.h"
+#include "dist/self.h"
 
-ES_ATOMS(engset_release, command, confirm, line, done, moves);
+ES_ATOMS(engset_release, command, confirm, line, done, moves, engset_successor, awaits);
 
-enum { LINE_BYTES = 600, MOVE_MS = 60000 };
+enum { LINE_BYTES = 600, MOVE_MS = 60000, CALL_AGAIN_MS = 100 };
 
 static void command_say(const es_release_command *c, es_bin text)
 {
@@ -27,14 +28,14 @@ static es_err command_lost(const char *node, es_term reason)
     return es_fail(ES_ECLOSED, "%s cannot be reached, or has ended: check its name and its cookie", node);
 }
 
-static es_err command_await(const es_release_command *c, es_ref tag)
+static es_err command_await(const es_release_command *c, es_atom name, es_ref tag)
 {
     const char *node = c->node ? c->node : "this node";
     es_term reason, secret;
     es_pid asker;
     es_bin text;
     int code;
-    for (int64_t timeout_ms = ES_INFINITY;;)
+    for (int64_t timeout_ms = ES_INFINITY, waited_ms = 0;;)
         es_receive {
             es_case(ES_TUPLE(tag, ES_TUPLE(confirm, &asker, &secret)))
                 es_send(asker, ES_TUPLE(confirm, secret));
@@ -45,13 +46,17 @@ static es_err command_await(const es_release_command *c, es_ref tag)
                                      : es_fail((es_err)code, "%.*s", (int)text.size, (const char *)text.data);
             es_case(ES_TUPLE(tag, moves)) {
                 es_demonitor(tag, ES_DEMONITOR_FLUSH);
-                timeout_ms = MOVE_MS;
+                timeout_ms = esi_self()->peer_port ? CALL_AGAIN_MS : MOVE_MS;
             }
             es_case(ES_TUPLE(es_am_DOWN, tag, ES_ANY, ES_ANY, &reason))
                 return command_lost(node, reason);
-            es_after(timeout_ms)
-                return es_fail(ES_ECLOSED, "%s has not told how its restart has ended: ask for its status",
-                               node);
+            es_after(timeout_ms) {
+                if ((waited_ms += timeout_ms) >= MOVE_MS)
+                    return es_fail(ES_ECLOSED,
+                                   "%s has not told how its restart has ended: ask for its status", node);
+                /* No port mapper knows this node, so it connects to the OS process that has the name now. */
+                es_send(ES_AT(engset_successor, name), ES_TUPLE(awaits, es_self()));
+            }
         }
 }
 
@@ -69,7 +74,7 @@ es_err es_release_do(const es_release_command *c)
     const es_ref tag = es_monitor(ES_AT(engset_release, node));
     error = es_send(ES_AT(engset_release, node), ES_TUPLE(command, es_self(), tag, map));
     es_drop(map);
-    error = error == ES_ENOMEM ? es_fail(error, "there is no memory") : command_await(c, tag);
+    error = error == ES_ENOMEM ? es_fail(error, "there is no memory") : command_await(c, node, tag);
     es_demonitor(tag, ES_DEMONITOR_FLUSH);
     return error;
 }

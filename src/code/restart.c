@@ -1,10 +1,11 @@
 /* restart.c - starts the program again as a new OS process, gives it the node's name, and drains. successor.h has
  * the protocol. */
 #include <engset/blocking.h>
-#include <engset/file.h>
 #include <engset/link.h>
+#include <engset/logger.h>
 #include <engset/stream.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
@@ -14,6 +15,7 @@
 #include "code/commands.h"
 #include "code/successor.h"
 #include "dist/ready.h"
+#include "platform/program.h"
 #include "proc/process/process.h"
 #include "proc/schedule/worker.h"
 
@@ -30,26 +32,75 @@ enum {
     NODE_BYTES = 256
 };
 
-static char program[PATH_MAX];
 static struct {
     bool has_begun, is_over;
     es_pid process;
     es_pid session; /* of the command: it ends when its client has the result */
     int64_t deadline_ns;
+    pid_t successor; /* 0: it has ended */
+    bool has_fallen_back;
 } drain;
+
+/* ---- how this OS process was started ---- */
+
+static struct {
+    char program[PATH_MAX];
+    char *arguments; /* each ends in a zero byte */
+    size_t size;     /* 0: they could not be read */
+} start;
+
+static void start_read_arguments(void)
+{
+    const int fd = open("/proc/self/cmdline", O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return;
+    for (ssize_t got = 1; got > 0;) {
+        char *larger = realloc(start.arguments, start.size + BUFSIZ);
+        start.arguments = larger ? larger : start.arguments;
+        got = larger ? read(fd, larger + start.size, BUFSIZ) : -1;
+        start.size = got < 0 ? 0 : start.size + (size_t)got;
+    }
+    close(fd);
+}
+
+/* Before main(), which may write into its arguments and change the working directory. */
+__attribute__((constructor(150))) static void start_init(void)
+{
+    const char *program = secure_getenv("ES_PROGRAM");
+    if (program)
+        snprintf(start.program, sizeof start.program, "%s", program);
+    else
+        esi_program_start_path(start.program);
+    (void)unsetenv("ES_PROGRAM"); /* it fails only for an invalid name */
+    start_read_arguments();
+}
+
+__attribute__((destructor)) static void start_fini(void)
+{
+    start.size = 0;
+    free(start.arguments);
+}
+
+static bool start_has_name_from_stdin(void)
+{
+    const char *name = getenv("ENGSET_NODE");
+    return name && strcmp(name, "stdin") == 0;
+}
 
 void esi_restart_init(void)
 {
-    const ssize_t length = readlink("/proc/self/exe", program, sizeof program - 1);
-    program[length > 0 ? length : 0] = '\0';
-    drain.has_begun = drain.is_over = false;
+    const char *name = getenv("ENGSET_NODE");
+    if (esi_release.options.node && name && *name && !start_has_name_from_stdin())
+        esi_release.options.node = name;
+    drain.has_begun = drain.is_over = drain.has_fallen_back = false;
 }
 
 /* ---- the new OS process ---- */
 
 struct launch {
     char **arguments, **environment;
-    const char *version, *node;
+    const char *version; /* NULL: the known good one */
+    const char *node;
     int socket;
     pid_t pid;
     int failure; /* an errno */
@@ -59,12 +110,17 @@ struct launch {
 static void launch_spawn(void *block)
 {
     struct launch *l = block;
-    char variable[ESI_SUCCESSOR_VARIABLE_BYTES];
+    char variable[ESI_SUCCESSOR_VARIABLE_BYTES], program[sizeof "ES_PROGRAM=" + PATH_MAX], running[PATH_MAX];
     posix_spawn_file_actions_t actions;
     posix_spawnattr_t how;
     sigset_t none;
     sigemptyset(&none);
+    /* A fall-back takes the file that runs, if that still exists: the new file may be the cause. */
+    esi_program_real_path(running);
+    const char *path = !l->version && access(running, X_OK) == 0 ? running : start.program;
+    snprintf(program, sizeof program, "ES_PROGRAM=%s", start.program);
     l->environment[0] = variable;
+    l->environment[1] = program;
     l->failure = ENOMEM;
     if (posix_spawn_file_actions_init(&actions) != 0)
         return;
@@ -72,7 +128,7 @@ static void launch_spawn(void *block)
         if (posix_spawnattr_setsigmask(&how, &none) == 0 &&
             posix_spawnattr_setflags(&how, POSIX_SPAWN_SETSIGMASK) == 0 &&
             esi_successor_describe(l->version, l->socket, l->node, &actions, variable))
-            l->failure = posix_spawn(&l->pid, program, &actions, &how, l->arguments, l->environment);
+            l->failure = posix_spawn(&l->pid, path, &actions, &how, l->arguments, l->environment);
         (void)posix_spawnattr_destroy(&how); /* only frees */
     }
     (void)posix_spawn_file_actions_destroy(&actions); /* only frees */
@@ -85,33 +141,29 @@ static void launch_kill(void *block)
         (void)waitpid(pid, NULL, 0); /* at worst a zombie stays */
 }
 
-/* Both lists are memory of the caller. The first variable is left for launch_spawn(). */
-static void launch_make_lists(struct launch *l, es_bin command_line)
+/* Both lists are memory of the caller. The first two variables are left for launch_spawn(). */
+static void launch_make_lists(struct launch *l)
 {
     size_t count = 0, variables = 0;
-    for (size_t i = 0; i < command_line.size; i++)
-        count += ((const char *)command_line.data)[i] == '\0';
+    for (size_t i = 0; i < start.size; i++)
+        count += start.arguments[i] == '\0';
     l->arguments = (char **)es_alloc((count + 1) * sizeof(char *));
     for (size_t i = 0, at = 0; i < count; at += strlen(l->arguments[i++]) + 1)
-        l->arguments[i] = (char *)(uintptr_t)command_line.data + at;
+        l->arguments[i] = start.arguments + at;
     while (environ[variables])
         variables++;
-    l->environment = (char **)es_alloc((variables + 2) * sizeof(char *));
-    memcpy((void *)(l->environment + 1), (const void *)environ, variables * sizeof(char *));
+    l->environment = (char **)es_alloc((variables + 3) * sizeof(char *));
+    memcpy((void *)(l->environment + 2), (const void *)environ, variables * sizeof(char *));
 }
 
 /* Returns the socket to it, which belongs to no process: it closes when this OS process ends. */
 static int64_t launch(struct launch *l)
 {
     char why[96];
-    es_term command_line;
-    es_bin bytes = {0};
     int pair[2];
-    es_err error = es_file_read_all("/proc/self/cmdline", &command_line);
-    if (error != ES_OK)
-        return error;
-    (void)es_get_bin(command_line, &bytes);
-    launch_make_lists(l, bytes);
+    if (start.size == 0)
+        return es_fail(ES_EOS, "/proc/self/cmdline could not be read at the start of this node");
+    launch_make_lists(l);
     l->failure =
         socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, pair) == 0 ? 0 : *es_errno();
     if (l->failure == 0) {
@@ -124,10 +176,9 @@ static int64_t launch(struct launch *l)
     }
     es_free((void *)l->arguments);
     es_free((void *)l->environment);
-    es_drop(command_line);
-    return l->failure
-               ? es_fail(ES_EOS, "%s cannot be started: %s", program, strerror_r(l->failure, why, sizeof why))
-               : pair[0];
+    return l->failure ? es_fail(ES_EOS, "%s cannot be started: %s", start.program,
+                                strerror_r(l->failure, why, sizeof why))
+                      : pair[0];
 }
 
 static es_err restart_await(int socket, char wanted)
@@ -148,7 +199,61 @@ static es_err restart_await(int socket, char wanted)
                : es_fail(ES_EINVAL, "the new OS process has ended during its start: see its log");
 }
 
+/* Lets the new OS process take the name, and waits until its application runs. */
+static es_err restart_go(int socket)
+{
+    return send(socket, (const char[]){ESI_SUCCESSOR_GO}, 1, MSG_NOSIGNAL) == 1
+               ? restart_await(socket, ESI_SUCCESSOR_UP)
+               : es_fail(ES_EINVAL, "the new OS process has ended during its start: see its log");
+}
+
 /* ---- draining ---- */
+
+static void drain_set_successor(pid_t pid)
+{
+    drain.successor = pid;
+    if (esi_ready_hand_over(pid) != ES_OK)
+        esi_release_tell("systemd cannot be told of the new main process");
+}
+
+/* An application cannot take its drain back, so a third OS process takes the name. False: it has failed. */
+static bool drain_fall_back(void)
+{
+    struct launch l = {.node = es_atom_text(es_node_name())};
+    drain.has_fallen_back = true;
+    const int socket = (int)launch(&l);
+    if (socket >= 0 && restart_await(socket, ESI_SUCCESSOR_LOADED) == ES_OK && restart_go(socket) == ES_OK) {
+        drain_set_successor(l.pid);
+        /* This call connects the two: without a port mapper the new one cannot. */
+        (void)esi_successor_relay(esi_release.options.node, es_self(), esi_release.tag, "");
+        esi_release_tell("the known good version runs in the OS process %d", (int)l.pid);
+        return true;
+    }
+    esi_release_tell("the known good version does not start: %s", es_last_detail());
+    if (socket >= 0)
+        (void)!es_blocking(launch_kill, &l.pid, sizeof l.pid, ES_INFINITY);
+    return false;
+}
+
+static void drain_check_successor(void)
+{
+    const pid_t pid = drain.successor;
+    int status = 0; /* stays if the program reaps its children itself */
+    if (!pid || waitpid(pid, &status, WNOHANG) == 0)
+        return;
+    drain.successor = 0;
+    if (status == 0 || (WIFSIGNALED(status) && WTERMSIG(status) == SIGTERM)) {
+        esi_release_tell("the new OS process %d has stopped; this one drains, and then ends", (int)pid);
+        return;
+    }
+    es_log(ES_LOG_ERROR, "release: the new OS process %d has ended %s %d while this one drains", (int)pid,
+           WIFSIGNALED(status) ? "by signal" : "with status",
+           WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status));
+    if (drain.has_fallen_back || !drain_fall_back()) {
+        es_log(ES_LOG_ERROR, "release: no OS process takes new work, so this one ends: start the node again");
+        es_halt(1);
+    }
+}
 
 static void drain_main(void)
 {
@@ -162,6 +267,7 @@ bool esi_restart_drains(void)
     es_info info;
     if (!drain.has_begun || drain.is_over)
         return drain.has_begun;
+    drain_check_successor();
     if (es_process_info(drain.session, &info))
         return true;
     const bool is_late = es_now_ns() >= drain.deadline_ns;
@@ -186,6 +292,10 @@ static es_err restart_check(const struct esi_order *order)
     if (!esi_release.options.node || esi_node.is_sim)
         return es_fail(ES_EINVAL, "this node cannot pass on its name: start it by engset run, or with .node "
                                   "in its release options");
+    if (start_has_name_from_stdin())
+        return es_fail(ES_EINVAL,
+                       "with ENGSET_NODE=stdin this node belongs to the program that has started it: "
+                       "let that program start it again");
     if (es_release_predecessor().w)
         return es_fail(ES_EBUSY, "the OS process before this one still drains");
     return esi_version_name_is_valid(order->version)
@@ -194,12 +304,19 @@ static es_err restart_check(const struct esi_order *order)
 }
 
 /* The connection to the client has ended with the name. The client may not be in the port mapper for a moment,
- * and a line that is sent then is lost. */
-static void restart_await_client(void)
+ * and a line that is sent then is lost. If the client calls the new OS process instead, that one ends the
+ * command with the line `result` (NULL: there is no new one), and the session here has nothing left to do. */
+static void restart_await_client(const char *result)
 {
     const int64_t give_up_ns = es_now_ns() + REACH_MS * (int64_t)NS_PER_MS;
-    while (!esi_release_reaches(esi_release.client) && es_now_ns() < give_up_ns)
+    while (!result ||
+           !esi_successor_relay(esi_release.options.node, esi_release.client, esi_release.tag, result)) {
+        if (esi_release_reaches(esi_release.client) || es_now_ns() >= give_up_ns)
+            return;
         es_sleep(REACH_AGAIN_MS);
+    }
+    esi_release.client = ES_NO_PID;
+    es_send_exit(drain.session, es_am_shutdown);
 }
 
 /* Gives up the name, and takes it back if the new OS process does not come up. */
@@ -210,9 +327,7 @@ static es_err restart_hand_over(int socket, struct launch *l)
         es_send(esi_release.client, ES_TUPLE(esi_release.tag, moves));
     (void)!es_node_leave(LEAVE_MS);
     es_err error = esi_release_join(&esi_release.options, l->node, true);
-    if (error == ES_OK && send(socket, (const char[]){ESI_SUCCESSOR_GO}, 1, MSG_NOSIGNAL) != 1)
-        error = es_fail(ES_EINVAL, "the new OS process has ended during its start: see its log");
-    if (error == ES_OK && (error = restart_await(socket, ESI_SUCCESSOR_UP)) == ES_OK)
+    if (error == ES_OK && (error = restart_go(socket)) == ES_OK)
         return ES_OK;
     snprintf(why, sizeof why, "%s", es_last_detail());
     (void)!es_blocking(launch_kill, &l->pid, sizeof l->pid, ES_INFINITY);
@@ -222,14 +337,14 @@ static es_err restart_hand_over(int socket, struct launch *l)
          tries < 20 && esi_release_join(&esi_release.options, esi_release.options.node, false) != ES_OK;
          tries++)
         es_sleep(DRAIN_LOOK_MS); /* the port mapper may still know the other one */
-    restart_await_client();
+    restart_await_client(NULL);
     return es_fail(error, "%s", why);
 }
 
 es_err esi_restart(const struct esi_order *order)
 {
     const char *node = esi_release.options.node;
-    char old_name[NODE_BYTES], why[ESI_DETAIL_BYTES];
+    char old_name[NODE_BYTES], result[2 * NODE_BYTES], why[ESI_DETAIL_BYTES];
     es_err error = restart_check(order);
     if (error != ES_OK)
         return error;
@@ -256,10 +371,10 @@ es_err esi_restart(const struct esi_order *order)
         es_now_ns() + (order->command.timeout_ms ? order->command.timeout_ms : DRAIN_MS) * NS_PER_MS;
     esi_release.crashes_fd = -1; /* the files are the successor's */
     esi_release.is_on_trial = false;
-    if (esi_ready_hand_over(l.pid) != ES_OK)
-        esi_release_tell("systemd cannot be told of the new main process");
-    restart_await_client();
-    esi_release_tell("version %s runs in the OS process %d; the old one, %d, drains as %s", order->version,
-                     (int)l.pid, (int)getpid(), old_name);
+    drain_set_successor(l.pid);
+    snprintf(result, sizeof result, "version %s runs in the OS process %d; the old one, %d, drains as %s",
+             order->version, (int)l.pid, (int)getpid(), old_name);
+    restart_await_client(result);
+    esi_release_tell("%s", result);
     return ES_OK;
 }

@@ -1,6 +1,9 @@
 /* successor.c - see successor.h. */
 #include "code/successor.h"
 
+#include <engset/call.h>
+#include <engset/link.h>
+#include <engset/receive.h>
 #include <engset/stream.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -10,16 +13,21 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include "base/uninterrupted.h"
 #include "code/folder.h"
+#include "dist/join.h"
 
-enum { NAME_BYTES = 32, FDS_MOST = 16, NODE_BYTES = 256 };
+ES_ATOMS(engset_successor, awaits, line, done);
+
+enum { NAME_BYTES = 32, FDS_MOST = 16, NODE_BYTES = 256, RELAY_MS = 10000 };
 
 struct descriptors {
     int count;
     struct {
         char name[NAME_BYTES];
         int fd;
+        ino_t inode; /* shows that the number has been closed, or used again */
     } all[FDS_MOST];
 };
 
@@ -33,6 +41,12 @@ static int old_socket = -1;
 static _Atomic uint64_t predecessor; /* an atom */
 
 /* ---- descriptors ---- */
+
+static ino_t descriptor_inode(int fd)
+{
+    struct stat file;
+    return fstat(fd, &file) == 0 ? file.st_ino : 0;
+}
 
 /* Returns -1 if there is none. */
 static int descriptors_take(struct descriptors *list, const char *name)
@@ -51,6 +65,7 @@ static bool descriptors_add(struct descriptors *list, const char *name, int fd)
     if (list->count == FDS_MOST)
         return false;
     snprintf(list->all[list->count].name, NAME_BYTES, "%s", name);
+    list->all[list->count].inode = descriptor_inode(fd);
     list->all[list->count++].fd = fd;
     return true;
 }
@@ -114,11 +129,13 @@ bool esi_successor_describe(const char *to, int socket, const char *node, posix_
     uint32_t before = esi_uninterrupted_lock(&lock);
     const struct descriptors list = to_pass;
     esi_uninterrupted_unlock(&lock, before);
-    size_t length =
-        (size_t)snprintf(out, ESI_SUCCESSOR_VARIABLE_BYTES, "ES_SUCCESSOR=%.47s %d %.255s", to, socket, node);
+    size_t length = (size_t)snprintf(out, ESI_SUCCESSOR_VARIABLE_BYTES, "ES_SUCCESSOR=%.47s %d %.255s",
+                                     to ? to : "*", socket, node);
     /* A copy to the same number clears FD_CLOEXEC. */
     bool is_done = posix_spawn_file_actions_adddup2(actions, socket, socket) == 0;
     for (int i = 0; i < list.count; i++) {
+        if (!to && descriptor_inode(list.all[i].fd) != list.all[i].inode)
+            continue;
         length += (size_t)snprintf(out + length, ESI_SUCCESSOR_VARIABLE_BYTES - length, " %s=%d",
                                    list.all[i].name, list.all[i].fd);
         is_done &= posix_spawn_file_actions_adddup2(actions, list.all[i].fd, list.all[i].fd) == 0;
@@ -131,7 +148,22 @@ es_err esi_release_join(const es_release_options *options, const char *node, boo
     es_join_options how = options->join ? *options->join : (es_join_options){0};
     how.hidden |= is_hidden;
     how.port = is_hidden ? 0 : how.port;
-    return options->join_by ? options->join_by(node, &how) : es_node_join(node, &how);
+    esi_join_override_name(is_hidden ? node : NULL);
+    const es_err error = options->join_by ? options->join_by(node, &how) : es_node_join(node, &how);
+    esi_join_override_name(NULL);
+    return error;
+}
+
+bool esi_successor_relay(const char *node, es_pid client, es_ref tag, const char *text)
+{
+    es_atom name;
+    es_term answer = es_none();
+    const bool is_relayed =
+        es_atom_make(node, strlen(node), &name) == ES_OK &&
+        es_try_call(ES_AT(engset_successor, name), ES_TUPLE(client, tag, text), RELAY_MS, &answer) == ES_OK &&
+        es_is(answer, es_am_true);
+    es_drop(answer);
+    return is_relayed;
 }
 
 /* ---- the new one ---- */
@@ -155,12 +187,14 @@ __attribute__((constructor(150))) static void successor_read_variable(void)
     for (text += used; old_socket >= 0 && sscanf(text, " %31[^=]=%11[0-9]%n", name, number, &used) == 2;
          text += used)
         (void)descriptors_add(&passed, name, keep_from_children(number));
+    if (old_socket >= 0)
+        esi_join_defer();
     (void)unsetenv("ES_SUCCESSOR"); /* it fails only for an invalid name */
 }
 
 const char *esi_successor_version(void)
 {
-    return old_socket >= 0 ? version : NULL;
+    return old_socket >= 0 && *version != '*' ? version : NULL;
 }
 
 es_atom es_release_predecessor(void)
@@ -173,13 +207,37 @@ static void successor_say(const char *text)
     (void)!send(old_socket, text, strlen(text), MSG_NOSIGNAL); /* a closed socket is found at the next read */
 }
 
+static void successor_relay_main(void)
+{
+    es_pid waiting = ES_NO_PID, client;
+    es_term from;
+    es_ref tag;
+    es_bin text;
+    for (;;)
+        es_receive {
+            es_case(ES_TUPLE(awaits, &client))
+                waiting = client;
+            es_case_call(from, ES_TUPLE(&client, &tag, &text)) {
+                const bool is_sent = es_pid_equal(client, waiting) &&
+                                     es_send(client, ES_TUPLE(tag, ES_TUPLE(line, text))) == ES_OK &&
+                                     es_send(client, ES_TUPLE(tag, ES_TUPLE(done, (int)ES_OK, ""))) == ES_OK;
+                es_reply_to(from, is_sent);
+            }
+            es_case(ES_ANY) {
+            }
+        }
+}
+
 static void successor_await_end(void)
 {
     char byte;
     es_set_group_leader(es_self(), es_self());
+    const es_pid relay = es_spawn_opt(ES_WITH(.name = "engset_successor"), successor_relay_main);
     for (int64_t got = 1; got > 0 || got == ES_ENOMEM;)
         got = esi_successor_read(old_socket, &byte, 1, ES_INFINITY);
     predecessor = 0;
+    if (!es_pid_is_none(relay))
+        es_send_exit(relay, es_am_shutdown);
 }
 
 es_err esi_successor_await_name(const char *application)

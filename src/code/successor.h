@@ -8,7 +8,11 @@
  *                       <---GO-----    has given up the node's name
  *   joins, and starts   ----UP---->    drains; the socket closes when it ends
  *
- * The name of the application follows LOADED. FAILED and a text may come in place of LOADED and UP. */
+ * The name of the application follows LOADED. FAILED and a text may come in place of LOADED and UP.
+ * VERSION is * for the known good one.
+ *
+ * Without a port mapper the old one may be unable to call the client of the command. That client sends
+ * {awaits, Pid} to the process engset_successor of the new one, which then passes the result on. */
 #ifndef CODE_SUCCESSOR_H
 #define CODE_SUCCESSOR_H
 
@@ -27,13 +31,18 @@ enum { ESI_SUCCESSOR_VARIABLE_BYTES = 1200, ESI_SUCCESSOR_NAME_LENGTH = 100 };
 /* Reads from the socket, which no process owns. 0: it is closed. ES_ETIMEOUT, ES_ENOMEM. Process only. */
 int64_t esi_successor_read(int socket, char *out, size_t size, int64_t deadline_ns);
 
-/* The old one: writes the variable with its name, and adds the descriptors to `actions`. False: no memory. */
+/* The old one: writes the variable with its name, and adds the descriptors to `actions`. False: no memory.
+ * `version` NULL: the known good one, without the descriptors that the drain has closed. */
 bool esi_successor_describe(const char *version, int socket, const char *node,
                             posix_spawn_file_actions_t *actions,
                             char out[static ESI_SUCCESSOR_VARIABLE_BYTES]);
 
-/* The new one. Returns the version to start in; NULL: this OS process is no successor, and the other functions do
- * nothing. */
+/* The old one: lets the new one, `node`, end the command of `client` with success and the line `text`. False:
+ * that client has not called there. Process only. */
+bool esi_successor_relay(const char *node, es_pid client, es_ref tag, const char *text);
+
+/* The new one. Returns the version to start in; NULL: the known good one. In an OS process that is no
+ * successor it returns NULL, and the other functions do nothing. */
 const char *esi_successor_version(void);
 
 /* Says LOADED, and waits for GO. ES_ECLOSED. Process only. */

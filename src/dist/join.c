@@ -29,6 +29,7 @@
 #include "base/log.h"
 #include "base/log_frame.h"
 #include "base/uninterrupted.h"
+#include "dist/join.h"
 #include "dist/node.h"
 #include "dist/self.h"
 #include "proc/node/hooks.h"
@@ -55,6 +56,19 @@ static struct {
 } environment;
 
 static _Atomic(int) joins_running; /* calls of es_node_join() */
+
+static bool is_deferred;
+static _Atomic(const char *) name_override;
+
+void esi_join_defer(void)
+{
+    is_deferred = true;
+}
+
+void esi_join_override_name(const char *name)
+{
+    name_override = name;
+}
 
 /* Does the environment give this program a node's name? */
 static bool has_name(void)
@@ -143,7 +157,8 @@ static es_err environment_join(es_join_options options, esi_encrypt encrypt)
     options.cookie = environment.cookie;
     options.cookie_file = NULL;
     options.hidden |= client_wants_private();
-    return esi_node_join(environment.name, &options, encrypt);
+    const char *name = name_override;
+    return esi_node_join(name ? name : environment.name, &options, encrypt);
 }
 
 /* Ends the program with the one that has started it. */
@@ -164,7 +179,7 @@ static void environment_main(es_term unused)
     bool is_from_stdin = strcmp(getenv("ENGSET_NODE"), stdin_name) == 0;
     (void)unused;
     environment_read(is_from_stdin);
-    es_err error = environment_join((es_join_options){0}, NULL);
+    es_err error = is_deferred ? ES_OK : environment_join((es_join_options){0}, NULL);
     environment.has_failed = error != ES_OK;
     if (error != ES_OK) {
         char why[DETAIL_BYTES];
