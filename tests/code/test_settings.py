@@ -19,6 +19,7 @@ class Settings(unittest.TestCase):
     def read(self, *arguments: str, status: int = 0) -> bytes:
         done = subprocess.run([compiled('setting.c', package='engset'), *arguments], input=b'', capture_output=True, timeout=PATIENCE_S, check=False)
         self.assertEqual(done.returncode, status, done.stderr)
+        self.stderr = done.stderr
         return done.stderr if status else done.stdout
 
     def value(self, text: str, status: int = 0) -> bytes:
@@ -47,6 +48,7 @@ class Settings(unittest.TestCase):
     def test_a_file_may_have_no_settings(self) -> None:
         for text in '', '\n', '\ufeff% #{shop => #{name => 1}}\r\n%':
             self.assertEqual(self.read('--config', saved(text)), b'default')
+            self.assertEqual(b'the file is empty' in self.stderr, not text)
 
     def test_a_carriage_return_ends_a_comment(self) -> None:
         self.assertEqual(self.read('--config', saved('% the shop\r#{shop => #{name => 1}}\r')), b'1')
