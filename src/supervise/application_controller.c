@@ -20,6 +20,8 @@
 #include <engset/server.h>
 #include <string.h>
 #include "base/assert.h"
+#include "base/list.h"
+#include "base/map.h"
 #include "behaviour/closed.h"
 #include "behaviour/gen.h"
 #include "behaviour/retry.h"
@@ -61,14 +63,13 @@ struct app {
     es_term again;            /* the caller whose start waits until the application has ended */
     es_start_type again_type; /* the start type for `again` */
     es_term env;              /* a map from the application's description; `set` holds later settings */
-    struct setting *set;
+    struct esi_map set;
     struct app *next; /* the latest started comes first */
 };
 
 struct setting {
-    es_atom key;
-    es_term value; /* from es_keep() */
-    struct setting *next;
+    struct esi_map_node node; /* its key is the atom */
+    es_term value;            /* from es_keep() */
 };
 
 typedef struct {
@@ -216,8 +217,9 @@ static void unload(controller *c, struct app *app)
 {
     controller_take_out(c, app);
     es_drop(app->env);
-    for (struct setting *set = app->set, *next; set; set = next) {
-        next = set->next;
+    for (struct esi_map_node *node; (node = esi_map_first(&app->set));) {
+        struct setting *set = ESI_CONTAINER_OF(node, struct setting, node);
+        esi_map_remove(&app->set, node);
         es_drop(set->value);
         es_free(set);
     }
@@ -487,10 +489,8 @@ static void one_ended(controller *c, struct app *app, es_term reason)
 
 static struct setting *set_before(const struct app *app, es_atom key)
 {
-    struct setting *set = app->set;
-    while (set && !es_atom_equal(set->key, key))
-        set = set->next;
-    return set;
+    struct esi_map_node *node = esi_map_find(&app->set, (struct esi_key){key.w, 0});
+    return node ? ESI_CONTAINER_OF(node, struct setting, node) : NULL;
 }
 
 static es_term setting(const struct app *app, es_atom key)
@@ -523,8 +523,7 @@ static es_answer set_setting(controller *c, es_atom name, es_atom key, es_term v
         es_drop(set->value);
     } else {
         set = controller_alloc(sizeof *set);
-        *set = (struct setting){.key = key, .next = app->set};
-        app->set = set;
+        esi_map_insert(&app->set, &set->node, (struct esi_key){key.w, 0});
     }
     set->value = kept;
     return REPLY(es_am_ok);
