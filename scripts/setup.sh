@@ -44,10 +44,12 @@ test-all|shellcheck|cmd shellcheck|optional|checks the scripts
 test-all|spin|cmd spin|optional|checks the models of the lock-free parts
 test-all|tcc|cmd tcc|optional|compiles the search for a bug in a model, in a twentieth of the time
 test-all|valgrind|cmd valgrind|optional|counts the instructions of the paths that must stay short, and checks the memory of simulated worlds
+test-all|gdb|cmd gdb|optional|must find the symbols of each version in a node and in its core file
+test-all|linux-perf|cmd perf|optional|must find the symbols of each version in a profile
 test-all|wrk|cmd wrk|optional|asks the HTTP example in scripts/http-soak
 test-all|zlib1g-dev|file /usr/include/zlib.h|optional|a library that must work in a confined child
 test-all|libpng-dev|file /usr/include/png.h|optional|a library that must work in a confined child
-test-all|libsqlite3-dev|file /usr/include/sqlite3.h|optional|a library that must work in a confined child
+test-all|libsqlite3-dev|file /usr/include/sqlite3.h|optional|a library that must work in a confined child, and through an upgrade
 test-all|erlang-dev|file /usr/lib/erlang/usr/include/ei.h|optional|erl_interface, a peer in the tests of clusters
 test-all|mmdebstrap|cmd mmdebstrap|optional|installs another release of Erlang beside it, for the tests of clusters
 demo|libssl-dev|file /usr/include/openssl/ssl.h|required|digests of the telephone exchange's passwords

@@ -9,6 +9,8 @@
  * A new version is *on trial* until it becomes *known good*. If it crashes too often during the trial, the node
  * goes back to the known good version. A node always starts in that version.
  *
+ * The node *retires* an old version that no process uses. Its code and variables stay in memory until a purge.
+ *
  * `engset run` and the other verbs of the command do what the functions here do. Source: OTP release_handler. */
 #ifndef ENGSET_RELEASE_H
 #define ENGSET_RELEASE_H
@@ -41,6 +43,9 @@ typedef struct es_release_options {
     const es_join_options *join;
     /* What joins in place of es_node_join(), as with es_tls_node_join(). */
     es_err (*join_by)(const char *node, const es_join_options *options);
+    /* The node purges an old version by itself, in place of retiring it. The program vouches for the same
+     * as with ES_RELEASE_PURGE. */
+    bool auto_purge;
 } es_release_options;
 
 /* Runs a node as es_application_run() does, with the application of the known good version. Returns the status
@@ -73,8 +78,8 @@ typedef enum es_release_verb {
     /* Changes over to the known good version, or from that to the one before it. Refuses the version that it
      * leaves. Ends the trial of a proxy. */
     ES_RELEASE_ROLLBACK,
-    /* Unloads `version`, or all that are neither current nor known good; or says what holds them. The node does
-     * that by itself for versions that have run. */
+    /* Unloads `version`, or all that are neither current nor known good; or says what holds them. The caller
+     * vouches that no thread, signal handler, library or memory of malloc() still refers to them. */
     ES_RELEASE_PURGE,
 } es_release_verb;
 

@@ -9,7 +9,7 @@
 #include <stdatomic.h>
 #include <stddef.h>
 #include <string.h>
-#include <unistd.h>
+#include "backtrace/origin.h"
 #include "base/alloc.h"
 
 struct range {
@@ -49,19 +49,6 @@ static void copy_cut(char *to, size_t size, const char *from)
     to[length] = '\0';
 }
 
-/* A module that was loaded from a copy in memory has the name of that copy: the link reads
- * "/memfd:NAME (deleted)". */
-static void name_after_copy(struct esi_module *module)
-{
-    static const char descriptors[] = "/proc/self/fd/", copy[] = "/memfd:";
-    char target[sizeof copy + sizeof module->name] = "";
-    if (strncmp(module->path, descriptors, strlen(descriptors)) != 0 ||
-        readlink(module->path, target, sizeof target - 1) < 0 || strncmp(target, copy, strlen(copy)) != 0)
-        return;
-    target[strcspn(target, " ")] = '\0';
-    copy_cut(module->name, sizeof module->name, target + strlen(copy));
-}
-
 static void add_range(struct table *table, uintptr_t start, size_t bytes, const struct esi_module *module)
 {
     if (table->range_count == table->ranges_max || bytes == 0)
@@ -77,7 +64,9 @@ static void add_range(struct table *table, uintptr_t start, size_t bytes, const 
 static int add_module(struct dl_phdr_info *info, size_t size, void *argument)
 {
     struct table *table = argument;
-    if (size < offsetof(struct dl_phdr_info, dlpi_tls_modid) || table->module_count == table->modules_max)
+    const struct esi_origin *origin = esi_origin_find(info->dlpi_addr, info->dlpi_name);
+    if (size < offsetof(struct dl_phdr_info, dlpi_tls_modid) || table->module_count == table->modules_max ||
+        (origin && origin->is_retired))
         return 0;
     bool is_executable = table->module_count == 0;
     struct esi_module *module = &table->modules[table->module_count++];
@@ -88,10 +77,10 @@ static int add_module(struct dl_phdr_info *info, size_t size, void *argument)
     module->phdrs_hash = esi_phdrs_hash(info->dlpi_phdr, info->dlpi_phnum * sizeof(ElfW(Phdr)));
     module->phdr_count = info->dlpi_phnum;
     module->is_lasting = is_executable;
-    copy_cut(module->path, sizeof module->path, is_executable ? ESI_MODULE_EXECUTABLE : info->dlpi_name);
-    copy_cut(module->name, sizeof module->name,
-             is_executable ? program_invocation_short_name : last_part(info->dlpi_name));
-    name_after_copy(module);
+    const char *path = origin ? esi_origin_path(origin) : info->dlpi_name,
+               *name = origin ? origin->name : last_part(path);
+    copy_cut(module->path, sizeof module->path, is_executable ? ESI_MODULE_EXECUTABLE : path);
+    copy_cut(module->name, sizeof module->name, is_executable ? program_invocation_short_name : name);
     module->is_loader = strncmp(module->name, "ld-linux", 8) == 0;
     for (int i = 0; i < info->dlpi_phnum; i++) {
         const ElfW(Phdr) *p = &info->dlpi_phdr[i];
@@ -108,7 +97,10 @@ static int add_module(struct dl_phdr_info *info, size_t size, void *argument)
 static int count_module(struct dl_phdr_info *info, size_t size, void *argument)
 {
     struct table *table = argument;
+    const struct esi_origin *origin = esi_origin_find(info->dlpi_addr, info->dlpi_name);
     (void)size;
+    if (origin && origin->is_retired)
+        return 0;
     table->modules_max++;
     for (int i = 0; i < info->dlpi_phnum; i++)
         table->ranges_max += info->dlpi_phdr[i].p_type == PT_LOAD && info->dlpi_phdr[i].p_flags & PF_X;
@@ -206,7 +198,29 @@ const struct esi_module *esi_module_of(uintptr_t address)
         else
             return range->module;
     }
-    return NULL;
+    const struct esi_origin *origin = table ? esi_origin_retired_at(address) : NULL;
+    return origin && address >= origin->code_start && address < origin->code_end ? &origin->entry : NULL;
+}
+
+void esi_module_retire_entry(struct esi_origin *origin)
+{
+    /* acquire: as in esi_module_of(). */
+    const struct table *table = atomic_load_explicit(&current, memory_order_acquire);
+    const struct esi_module *entry = NULL;
+    origin->code_start = origin->code_end = 0;
+    for (int i = 0; table && i < table->range_count; i++) {
+        const struct range *range = &table->ranges[i];
+        if (range->module->base != origin->base)
+            continue;
+        origin->code_start = entry ? origin->code_start : range->start;
+        origin->code_end = range->end;
+        entry = range->module;
+    }
+    if (entry) {
+        origin->entry = *entry;
+        copy_cut(origin->entry.path, sizeof origin->entry.path, esi_origin_path(origin));
+    }
+    origin->is_retired = true;
 }
 
 bool esi_module_holds(const struct esi_module *module, uintptr_t address)

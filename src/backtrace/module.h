@@ -41,6 +41,11 @@ void esi_modules_free(void);
 /* Returns the module whose code contains `address`; NULL: none. Async-signal-safe. */
 const struct esi_module *esi_module_of(uintptr_t address);
 
+/* Moves a module's entry, with its kind, to its origin. Later tables leave the module out: all tables are kept,
+ * so their memory would grow with the square of the number of retired modules. */
+struct esi_origin;
+void esi_module_retire_entry(struct esi_origin *origin);
+
 /* Does `address` lie in the module's code or data? Only in an esi_module_describe, or for a module that is
  * never unloaded. Async-signal-safe. */
 bool esi_module_holds(const struct esi_module *module, uintptr_t address);

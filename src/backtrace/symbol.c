@@ -97,8 +97,6 @@ static struct file *file_of(const struct esi_module *module)
         if (files[i].base == module->base && strcmp(files[i].path, module->path) == 0)
             return &files[i];
     }
-    if (file_count == FILES_MAX)
-        return NULL;
     struct file *file = &files[file_count++];
     *file = (struct file){.base = module->base};
     memcpy(file->path, module->path, sizeof file->path);
@@ -249,16 +247,14 @@ void esi_symbol_find(uintptr_t pc, bool wants_line, struct esi_symbol *out)
      * earlier world. */
     if (is_from_earlier_node && esi_fail_is_armed())
         symbol_forget(KEEP_NONE);
-    else if (generation != esi_modules_generation())
+    else if (generation != esi_modules_generation() || file_count == FILES_MAX)
         symbol_forget(KEEP_EXECUTABLE);
     is_from_earlier_node = false;
     generation = esi_modules_generation();
     struct file *file = file_of(module);
-    if (file) {
-        symbol_find_function(file, pc - module->base, out);
-        if (wants_line)
-            symbol_find_line(file, module, pc, out);
-    }
+    symbol_find_function(file, pc - module->base, out);
+    if (wants_line)
+        symbol_find_line(file, module, pc, out);
     pthread_mutex_unlock(&lock);
 }
 

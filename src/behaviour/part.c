@@ -2,6 +2,7 @@
 #include "behaviour/part.h"
 
 #include <pthread.h>
+#include <string.h>
 #include "base/uninterrupted.h"
 #include "behaviour/closed.h"
 #include "proc/schedule/schedule.h"
@@ -14,6 +15,7 @@ static struct esi_part *parts;
 
 void esi_part_add(struct esi_part *part)
 {
+    esi_declares();
     uint32_t before = esi_uninterrupted_lock(&lock);
     part->next = parts;
     parts = part;
@@ -36,11 +38,30 @@ size_t esi_parts_within(uintptr_t start, uintptr_t end, struct esi_part **out, s
     return count;
 }
 
+/* A retired part has its own address as `current`. */
+void esi_part_retire(struct esi_part *part)
+{
+    /* relaxed: a reader goes on under the lock. */
+    __atomic_store_n(&part->current, part, __ATOMIC_RELAXED);
+}
+
+static __attribute__((noinline)) const void *part_find_current(const struct esi_part *retired)
+{
+    uint32_t before = esi_uninterrupted_lock(&lock);
+    const struct esi_part *part = parts;
+    while (part &&
+           (part->kind != retired->kind || strcmp(part->name, retired->name) != 0 || !esi_is_current(part)))
+        part = part->next;
+    const void *what = part ? part->what : retired->what;
+    esi_uninterrupted_unlock(&lock, before);
+    return what;
+}
+
 const void *esi_part_current(const struct esi_part *part)
 {
     /* acquire: pairs with the release in code/version.c, after the other version was loaded. */
     const void *current = __atomic_load_n(&part->current, __ATOMIC_ACQUIRE);
-    return current ? current : part->what;
+    return !current ? part->what : current == part ? part_find_current(part) : current;
 }
 
 const es_behaviour *esi_behaviour_begins(const es_behaviour *behaviour)

@@ -23,7 +23,7 @@ int64_t esi_upgrade_see_to_trial(void);
 
 es_err esi_command_purge(const struct esi_order *order);
 
-/* Unloads the versions that are spent and that nothing holds. False: one is left. */
+/* Retires or unloads the versions that are spent and that nothing holds. False: one is left. */
 bool esi_purge_spent(void);
 
 /* ---- status.c ---- */

@@ -196,7 +196,7 @@ static es_err copy_open(struct esi_copy *copy, const struct place *in, const cha
     es_err error = place_open(in, copy->name, false, is_insecure, &file);
     if (error != ES_OK)
         return error;
-    snprintf(name, sizeof name, "%s@%s", copy->name, version); /* crash reports show it */
+    snprintf(name, sizeof name, "%s@%s", copy->name, version); /* /proc/PID/maps shows it */
     if (file.about.st_size > FILE_MOST_BYTES)
         error = es_fail(ES_ELIMIT, "%s has more than 1 GiB", file.path);
     else if ((copy->fd = memfd_create(name, MFD_CLOEXEC | MFD_ALLOW_SEALING)) < 0)

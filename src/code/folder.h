@@ -11,7 +11,7 @@
 
 enum { ESI_VERSION_BYTES = 48, ESI_FILE_NAME_BYTES = 96, ESI_FILES_MOST = 16 };
 
-/* A copy of a file in memory, which cannot be changed. */
+/* A copy of a file in memory, which cannot be changed. esi_module_load() may replace it by a private file. */
 struct esi_copy {
     char name[ESI_FILE_NAME_BYTES];
     char hash[ESI_HASH_DIGITS + 1];

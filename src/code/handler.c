@@ -18,6 +18,16 @@ enum { NS_PER_MS = 1000000, SOON_MS = 10, PURGE_FIRST_MS = 500, PURGE_MOST_MS = 
 
 /* ---- commands ---- */
 
+/* Commands in quick succession leave the handler no idle time in which it retires versions. */
+static void handler_free_slots(void)
+{
+    int loaded = 0;
+    for (int i = 0; i < ESI_VERSIONS; i++)
+        loaded += esi_versions[i].end != 0;
+    if (loaded > ESI_VERSIONS / 2)
+        (void)esi_purge_spent();
+}
+
 static es_err handler_carry_out(es_term map)
 {
     static es_err (*const commands[])(const struct esi_order *) = {
@@ -31,6 +41,8 @@ static es_err handler_carry_out(es_term map)
     if (given.command.verb != ES_RELEASE_STATUS && esi_restart_drains())
         return es_fail(ES_EBUSY, "this OS process only drains: give the command to %s",
                        esi_release.options.node);
+    if (given.command.verb == ES_RELEASE_LOAD || given.command.verb == ES_RELEASE_UPGRADE)
+        handler_free_slots();
     return commands[given.command.verb](&given);
 }
 

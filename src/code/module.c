@@ -1,24 +1,21 @@
-/* module.c - see module.h.
- *
- * The loader knows an object by its path, /proc/self/fd/N. So the descriptor stays open as long as the object is
- * loaded: another file with that number would be taken for it. */
+/* module.c - loads, retires and unloads the module and the libraries of a version. */
 #include "code/module.h"
 
 #include <dlfcn.h>
+#include <limits.h>
 #include <link.h>
 #include <stdio.h>
 #include <string.h>
-#include <unistd.h>
+#include <sys/stat.h>
+#define ES_NO_MARK /* this file must not mark its module */
+#include <engset/mark.h>
+#include "backtrace/origin.h"
+#include "base/assert.h"
 
-enum { PATH_BYTES = 32, LIBRARIES_MOST = 128 };
-
-static void module_path(int fd, char out[static PATH_BYTES])
-{
-    snprintf(out, PATH_BYTES, "/proc/self/fd/%d", fd);
-}
+enum { LIBRARIES_MOST = 128 };
 
 struct search {
-    const char *path; /* NULL: the first object */
+    const struct esi_origin *origin; /* NULL: the first object */
     struct esi_span span;
 };
 
@@ -26,7 +23,8 @@ static int module_look(struct dl_phdr_info *info, size_t size, void *argument)
 {
     struct search *search = argument;
     (void)size;
-    if (search->path && strcmp(info->dlpi_name, search->path) != 0)
+    if (search->origin && info->dlpi_name != search->origin->file &&
+        strcmp(info->dlpi_name, search->origin->load_path) != 0)
         return 0;
     search->span.start = UINTPTR_MAX;
     for (int i = 0; i < info->dlpi_phnum; i++) {
@@ -40,87 +38,170 @@ static int module_look(struct dl_phdr_info *info, size_t size, void *argument)
     return 1;
 }
 
-struct esi_span esi_module_span(int fd)
+static struct esi_span module_span_of(const struct esi_origin *origin)
 {
-    char path[PATH_BYTES];
-    module_path(fd, path);
-    struct search search = {.path = fd < 0 ? NULL : path};
+    struct search search = {.origin = origin};
     dl_iterate_phdr(module_look, &search);
     return search.span;
 }
 
-static bool module_is_mapped(int fd)
+struct esi_span esi_module_span(const struct esi_loaded *loaded)
 {
-    return esi_module_span(fd).end != 0;
+    const struct esi_origin *origin = loaded ? loaded->objects.origins[loaded->files.count - 1] : NULL;
+    return loaded && !origin ? (struct esi_span){0, 0} : module_span_of(origin);
+}
+
+static bool module_is_mapped(const struct esi_origin *origin)
+{
+    return module_span_of(origin).end == origin->end;
+}
+
+static struct link_map *module_map(void *handle)
+{
+    struct link_map *map = NULL;
+    const int result = dlinfo(handle, RTLD_DI_LINKMAP, (void *)&map);
+    esi_assert(result == 0);
+    return map;
 }
 
 /* Returns the value of an entry in the dynamic section; 0: there is none. */
 static uintptr_t module_entry(void *handle, ElfW(Sxword) tag)
 {
-    struct link_map *map = NULL;
-    if (dlinfo(handle, RTLD_DI_LINKMAP, (void *)&map) != 0)
-        return 0;
+    const struct link_map *map = module_map(handle);
     for (const ElfW(Dyn) *entry = map->l_ld; entry->d_tag != DT_NULL; entry++)
         if (entry->d_tag == tag)
             return tag == DT_SYMBOLIC ? 1 : entry->d_un.d_val;
     return 0;
 }
 
+/* The loader does not relocate a dynamic section that is read-only. */
+static const char *module_strings(void *handle)
+{
+    const uintptr_t strings = module_entry(handle, DT_STRTAB), base = module_map(handle)->l_addr;
+    return (const char *)(strings < base ? base + strings : strings);
+}
+
+/* No dlclose() unloads the object of that name from now on, nor what it needs. */
+static void module_keep_loaded(const char *name)
+{
+    void *handle = dlopen(name, RTLD_LAZY | RTLD_NOLOAD | RTLD_NODELETE);
+    if (handle)
+        dlclose(handle);
+}
+
 /* ---- libraries ---- */
 
 /* The libraries that versions have brought along. One thread at a time is in this file. */
-static struct esi_copy libraries[LIBRARIES_MOST];
+static struct library {
+    struct esi_copy copy; /* its descriptor belongs to a version */
+    struct esi_origin *origin;
+} libraries[LIBRARIES_MOST];
 static int library_count;
 
 static void libraries_forget_unloaded(void)
 {
     for (int i = library_count; i-- > 0;)
-        if (!module_is_mapped(libraries[i].fd)) {
-            close(libraries[i].fd);
+        if (!module_is_mapped(libraries[i].origin)) {
+            esi_origin_free(libraries[i].origin);
             libraries[i] = libraries[--library_count];
         }
 }
 
-static es_err module_open(const struct esi_copy *copy, void **out)
+static const struct library *library_named(const char *name)
 {
-    char path[PATH_BYTES];
-    module_path(copy->fd, path);
-    *out = dlopen(path, RTLD_NOW | RTLD_LOCAL);
-    if (*out)
-        return ES_OK;
-    const char *why = dlerror();
-    if (strncmp(why, path, strlen(path)) == 0)
-        why += strlen(path) + strspn(why + strlen(path), ": ");
-    /* The loader takes back the room for static thread-locals only from the object that it has loaded last. */
-    const char *way_out = strstr(why, "static TLS")
-                              ? "; use --restart, and compile versions without -ftls-model=initial-exec"
-                              : "";
-    return es_fail(ES_EINVAL, "%s cannot be loaded: %s%s", copy->name, why, way_out);
+    for (int i = 0; i < library_count; i++)
+        if (strcmp(libraries[i].copy.name, name) == 0)
+            return &libraries[i];
+    return NULL;
 }
 
-/* The loader gives a module the first library with the soname that it asks for. */
-static es_err library_load(struct esi_copy *copy, void **out)
+/* A library of the system may have threads and handlers of which the operator knows nothing. */
+static void libraries_keep_system(void *handle)
 {
-    if ((*out = dlopen(copy->name, RTLD_NOW | RTLD_NOLOAD))) {
-        for (int i = 0; i < library_count; i++)
-            if (strcmp(libraries[i].name, copy->name) == 0 && strcmp(libraries[i].hash, copy->hash) == 0)
-                return ES_OK;
-        return es_fail(ES_EINVAL,
-                       "another library %s is loaded: give this one a new soname, or upgrade with --restart",
-                       copy->name);
+    const char *strings = module_strings(handle);
+    for (const ElfW(Dyn) *entry = module_map(handle)->l_ld; entry->d_tag != DT_NULL; entry++)
+        if (entry->d_tag == DT_NEEDED && !library_named(strings + entry->d_un.d_val))
+            module_keep_loaded(strings + entry->d_un.d_val);
+}
+
+static es_err module_explain(const char *name, const char *path)
+{
+    const char *cause = dlerror();
+    if (strncmp(cause, path, strlen(path)) == 0)
+        cause += strlen(path) + strspn(cause + strlen(path), ": ");
+    /* The loader takes back the space for static thread-locals only from the object that it has loaded last. */
+    const char *way_out =
+        strstr(cause, "static TLS")
+            ? "; purge old versions or use --restart, and compile versions without -ftls-model=initial-exec"
+        : strstr(cause, " map ") || strstr(cause, " memory") ? "; purge old versions"
+                                                             : "";
+    return es_fail(ES_EINVAL, "%s cannot be loaded: %s%s", name, cause, way_out);
+}
+
+struct source {
+    const char *folder, *version;
+    bool wants_named_copies;
+};
+
+/* Loads the next file. */
+static es_err module_open(struct esi_loaded *loaded, const struct source *source)
+{
+    struct esi_objects *objects = &loaded->objects;
+    struct esi_copy *copy = &loaded->files.all[objects->count];
+    char name[ESI_FILE_NAME_BYTES + ESI_VERSION_BYTES], file[PATH_MAX + sizeof name];
+    struct stat about;
+    snprintf(name, sizeof name, "%s@%s", copy->name, source->version);
+    snprintf(file, sizeof file, "%s/%s/%s", source->folder, source->version, copy->name);
+    struct esi_origin *origin = esi_origin_new(&copy->fd, file, name, source->wants_named_copies);
+    if (!origin)
+        return es_fail(ES_ENOMEM, "there is no memory, or /proc is not mounted");
+    objects->origins[objects->count] = origin;
+    void *handle = dlopen(origin->load_path, RTLD_NOW | RTLD_LOCAL);
+    if (!handle) {
+        const es_err error = module_explain(copy->name, origin->load_path);
+        objects->origins[objects->count] = NULL;
+        esi_origin_free(origin);
+        return error;
+    }
+    const struct esi_span span = module_span_of(origin);
+    esi_origin_set_loaded(origin, module_map(handle), span.start, span.end);
+    libraries_keep_system(handle);
+    objects->handles[objects->count++] = handle;
+    objects->size_bytes += fstat(copy->fd, &about) == 0 ? about.st_size : 0;
+    return ES_OK;
+}
+
+/* Loads the next file. The loader gives a module the first library with the soname that it asks for. */
+static es_err library_load(struct esi_loaded *loaded, const struct source *source)
+{
+    struct esi_objects *objects = &loaded->objects;
+    const int index = objects->count;
+    struct esi_copy *copy = &loaded->files.all[index];
+    const struct library *same = library_named(copy->name);
+    void *handle = dlopen(copy->name, RTLD_NOW | RTLD_NOLOAD);
+    if (handle && same && strcmp(same->copy.hash, copy->hash) == 0) {
+        objects->handles[objects->count++] = handle;
+        return ES_OK;
+    }
+    if (handle) {
+        dlclose(handle);
+        return es_fail(
+            ES_EINVAL,
+            "another library %s is loaded: %sgive this one a new soname, or upgrade with --restart",
+            copy->name, same ? "purge the versions that have it, " : "");
     }
     if (library_count == LIBRARIES_MOST)
         return es_fail(ES_EINVAL, "%d libraries are loaded: purge a version first", LIBRARIES_MOST);
-    es_err error = module_open(copy, out);
+    es_err error = module_open(loaded, source);
     if (error != ES_OK)
         return error;
-    libraries[library_count++] = *copy;
-    copy->fd = -1;
+    libraries[library_count++] = (struct library){*copy, objects->origins[index]};
     void *by_name = dlopen(copy->name, RTLD_NOW | RTLD_NOLOAD);
     if (by_name)
         dlclose(by_name);
-    return by_name == *out ? ES_OK
-                           : es_fail(ES_EINVAL, "%s has another soname: name the file after it", copy->name);
+    return by_name == objects->handles[index]
+               ? ES_OK
+               : es_fail(ES_EINVAL, "%s has another soname: name the file after it", copy->name);
 }
 
 /* `sha256sum *` lists the files in the order of their names. */
@@ -134,56 +215,68 @@ static void library_explain(const struct esi_copy *copy, es_err error)
 
 /* ---- the module ---- */
 
-es_err esi_module_load(struct esi_loaded *loaded)
+es_err esi_module_load(struct esi_loaded *loaded, const char *folder, const char *version,
+                       bool wants_named_copies)
 {
+    const struct source source = {folder, version, wants_named_copies};
     int last = loaded->files.count - 1;
     es_err error = ES_OK;
-    memset((void *)loaded->handles, 0, sizeof loaded->handles);
+    loaded->objects = (struct esi_objects){0};
+    libraries_forget_unloaded();
     for (int i = 0; i < last && error == ES_OK; i++)
-        if ((error = library_load(&loaded->files.all[i], &loaded->handles[i])) != ES_OK)
+        if ((error = library_load(loaded, &source)) != ES_OK)
             library_explain(&loaded->files.all[i], error);
     if (error == ES_OK)
-        error = module_open(&loaded->files.all[last], &loaded->handles[last]);
-    void *module = loaded->handles[last];
+        error = module_open(loaded, &source);
+    loaded->objects.span = esi_module_span(loaded);
+    void *module = loaded->objects.handles[last];
     if (module && !(module_entry(module, DT_FLAGS) & DF_SYMBOLIC) && !module_entry(module, DT_SYMBOLIC))
         error = es_fail(ES_EINVAL,
                         "%s could call the functions of another version: link it with $(pkg-config --libs "
                         "engset-module), which has -Wl,-Bsymbolic",
                         loaded->files.all[last].name);
-    if (error != ES_OK)
-        (void)esi_module_unload(loaded);
     return error;
 }
 
+void esi_module_retire(struct esi_loaded *loaded)
+{
+    const struct esi_objects *objects = &loaded->objects;
+    for (int i = 0; i < objects->count; i++)
+        if (objects->origins[i])
+            esi_origin_detach(objects->origins[i]);
+    if (objects->span.end) {
+        /* The number of marks is limited, and the entry keeps the kind. */
+        esi_module_retire_entry(objects->origins[objects->count - 1]);
+        esi_module_unmark((const void *)objects->span.start);
+    }
+    esi_files_close(&loaded->files);
+}
+
 /* What would keep the module in memory. */
-static const char *module_obstacle(void *handle, struct esi_span span)
+static const char *module_obstacle(void *handle)
 {
     static const char registers_destructor[] = "__cxa_thread_atexit";
-    uintptr_t names = module_entry(handle, DT_STRTAB), size = module_entry(handle, DT_STRSZ);
     if (module_entry(handle, DT_FLAGS_1) & DF_1_NODELETE)
         return "it was linked with -z nodelete";
-    if (esi_span_has(span, names) &&
-        memmem((const void *)names, size, registers_destructor, strlen(registers_destructor)))
+    if (memmem(module_strings(handle), module_entry(handle, DT_STRSZ), registers_destructor,
+               strlen(registers_destructor)))
         return "a thread has one of its thread-local variables that have a destructor";
     return "it has unique symbols (compile C++ with -fno-gnu-unique), or another object uses it";
 }
 
-const char *esi_module_unload(struct esi_loaded *loaded)
+const char *esi_module_unload(struct esi_objects *objects)
 {
-    int last = loaded->files.count - 1;
-    struct esi_copy *module = &loaded->files.all[last];
-    const char *why =
-        loaded->handles[last] ? module_obstacle(loaded->handles[last], esi_module_span(module->fd)) : NULL;
-    for (int i = last; i >= 0; i--) {
-        if (loaded->handles[i])
-            dlclose(loaded->handles[i]);
-        loaded->handles[i] = NULL;
-    }
+    const int last = objects->count - 1;
+    struct esi_origin *module = objects->span.end ? objects->origins[last] : NULL;
+    const char *obstacle = module ? module_obstacle(objects->handles[last]) : NULL;
+    for (int i = last; i >= 0; i--)
+        dlclose(objects->handles[i]);
     libraries_forget_unloaded();
-    if (why && module_is_mapped(module->fd))
-        module->fd = -1;
-    else
-        why = NULL;
-    esi_files_close(&loaded->files);
-    return why;
+    if (module && module_is_mapped(module)) {
+        module_keep_loaded(module->load_path); /* otherwise any later dlclose() might unload it */
+        return obstacle;
+    }
+    if (module)
+        esi_origin_free(module);
+    return NULL;
 }

@@ -11,7 +11,9 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
 #include <unistd.h>
+#include "backtrace/origin.h"
 #include "platform/program.h"
 #include "supervise/application.h"
 
@@ -24,7 +26,7 @@ static const char mark[] = "\nES_PROBE: ";
 es_err esi_probe_application(const struct esi_loaded *loaded, const char *version, const es_application **out)
 {
     const struct esi_copy *module = &loaded->files.all[loaded->files.count - 1];
-    struct esi_span span = esi_module_span(module->fd);
+    struct esi_span span = loaded->objects.span;
     const es_application *application = esi_application_within(span.start, span.end, version);
     if (!application)
         return es_fail(
@@ -60,8 +62,9 @@ static int objects_find_unchecked(struct dl_phdr_info *info, size_t size, void *
     char path[PATH_MAX], sums[PATH_MAX + 16];
     const size_t length = strlen(objects->folder);
     (void)size;
-    if (objects->known-- > 0 || !realpath(info->dlpi_name, path) ||
-        strncmp(path, objects->folder, length) != 0 || path[length] != '/')
+    if (objects->known-- > 0 || esi_origin_find(info->dlpi_addr, info->dlpi_name) ||
+        !realpath(info->dlpi_name, path) || strncmp(path, objects->folder, length) != 0 ||
+        path[length] != '/')
         return ES_OK;
     snprintf(sums, sizeof sums, "%.*s/SHA256SUMS", (int)(strrchr(path, '/') - path), path);
     if (access(sums, F_OK) != 0)
@@ -70,6 +73,13 @@ static int objects_find_unchecked(struct dl_phdr_info *info, size_t size, void *
         ES_EINVAL,
         "it uses %s, which is not checked: put that into its folder and its SHA256SUMS, before the module",
         path + length + 1);
+}
+
+/* Grows with the number of threads. */
+static nlink_t probe_count_tasks(void)
+{
+    struct stat about;
+    return stat("/proc/self/task", &about) == 0 ? about.st_nlink : 0;
 }
 
 static es_err probe_try(const char *wish)
@@ -81,18 +91,21 @@ static es_err probe_try(const char *wish)
     if (sscanf(wish, "%64[^/]/%47[^/]/%n", hash, version, &folder_at) != 2 || folder_at == 0)
         return es_fail(ES_EINVAL, "ES_PROBE is set: unset it");
     struct objects objects = {.folder = wish + folder_at};
+    const nlink_t tasks = probe_count_tasks();
     dl_iterate_phdr(objects_count, &objects);
     es_err error = esi_files_open(objects.folder, version, true, &loaded.files);
     if (error == ES_OK && strcmp(loaded.files.hash, hash) != 0)
         error = es_fail(ES_EINVAL, "its files have changed while they were read");
     if (error == ES_OK)
-        error = esi_module_load(&loaded);
+        error = esi_module_load(&loaded, objects.folder, version, false);
     if (error == ES_OK)
         error = (es_err)dl_iterate_phdr(objects_find_unchecked, &objects);
     if (error == ES_OK)
         error = esi_probe_application(&loaded, version, &application);
-    if (error == ES_OK)
-        (void)esi_module_unload(&loaded);
+    if (error == ES_OK && probe_count_tasks() == tasks) { /* a new thread would lose its code */
+        esi_module_retire(&loaded);
+        (void)esi_module_unload(&loaded.objects);
+    }
     return error;
 }
 

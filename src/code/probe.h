@@ -5,7 +5,8 @@
 #include <engset/release.h>
 #include "code/module.h"
 
-/* Starts this program again, which loads and unloads `version` in place of main(). Its files must have `hash`.
+/* Starts this program again, which loads `version` in place of main(), and unloads it unless it has started a
+ * thread. Its files must have `hash`.
  * ES_EINVAL, ES_ETIMEOUT, and the errors of es_child_start(). Process only. */
 es_err esi_probe(const es_release_options *release, const char *version, const char *hash);
 

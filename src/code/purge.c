@@ -1,4 +1,4 @@
-/* purge.c - unloads versions that nothing holds. */
+/* purge.c - retires and unloads versions that nothing holds. */
 #include <engset/link.h>
 #include <string.h>
 #include "code/changeover.h"
@@ -24,14 +24,24 @@ static bool purge_is_in_use(const struct esi_version *version)
     return version == esi_version_current || strcmp(version->name, esi_release_good()) == 0;
 }
 
-static es_err purge_unload(struct esi_version *version)
+static void purge_log_unloaded(const char *name, const char *stays)
+{
+    if (stays)
+        esi_release_tell("version %s is no longer used, but stays in memory: %s", name, stays);
+    else
+        esi_release_tell("version %s is unloaded", name);
+}
+
+static es_err purge_unload(struct esi_version *version, bool may_unmap)
 {
     const char *stays;
+    version->may_unmap = may_unmap;
     es_err error = esi_version_unload(version, &stays);
-    if (error == ES_OK && stays)
-        esi_release_tell("version %s is no longer used, but stays in memory: %s", version->name, stays);
+    if (error == ES_OK && may_unmap)
+        purge_log_unloaded(version->name, stays);
     else if (error == ES_OK)
-        esi_release_tell("version %s is unloaded", version->name);
+        esi_release_tell("version %s is retired: its code and variables stay in memory until a purge",
+                         version->name);
     return error;
 }
 
@@ -66,16 +76,14 @@ static bool purge_found(es_pid pid, enum esi_hold hold, void *context)
 }
 
 /* Processes that are new or that end need a moment, so there are several rounds. The last one lists. */
-static es_err purge_one(struct esi_version *version, bool kills)
+static es_err purge_check_holders(const char *name, struct esi_span span, bool kills)
 {
     struct purge p = {.kills = kills};
     int64_t holders = 0;
-    if (version->is_builtin)
-        return es_fail(ES_EINVAL, "version %s is in the executable, which cannot be unloaded", version->name);
     for (int round = 1; !p.lists; round++) {
         p.lists = round == ROUNDS || (!kills && holders > p.unknown);
         p.unknown = 0;
-        if ((holders = esi_holders_find(esi_version_span(version), ANSWER_MS, purge_found, &p)) == 0)
+        if ((holders = esi_holders_find(span, ANSWER_MS, purge_found, &p)) == 0)
             break;
         if (!p.lists && (kills || holders == p.unknown))
             es_sleep(ROUND_MS);
@@ -83,33 +91,65 @@ static es_err purge_one(struct esi_version *version, bool kills)
     if (p.count > LISTED_MOST)
         esi_release_say("  and %lld more", (long long)(p.count - LISTED_MOST));
     if (holders == 0)
-        return purge_unload(version);
-    return es_fail(ES_EBUSY, "version %s stays loaded: it has %lld holders%s", version->name,
-                   (long long)holders,
+        return ES_OK;
+    return es_fail(ES_EBUSY, "version %s stays loaded: it has %lld holders%s", name, (long long)holders,
                    kills ? " that were not ended" : "; --kill ends the processes among them");
+}
+
+static es_err purge_loaded(struct esi_version *version, bool kills)
+{
+    const es_err error = purge_check_holders(version->name, esi_version_span(version), kills);
+    return error == ES_OK ? purge_unload(version, true) : error;
+}
+
+/* A thread or a callback may have brought processes into its code again. */
+static es_err purge_retired(struct esi_retired *retired, bool kills)
+{
+    char name[ESI_VERSION_BYTES];
+    const char *stays;
+    memcpy(name, retired->name, sizeof name);
+    es_err error = purge_check_holders(name, retired->objects.span, kills);
+    if (error == ES_OK && (error = esi_version_unload_retired(retired, &stays)) == ES_OK)
+        purge_log_unloaded(name, stays);
+    return error;
+}
+
+/* Is the command meant for that version? Counts those for which it is, and warns before the first. */
+static bool purge_selects(const struct esi_order *order, const char *name, int *count)
+{
+    if (order->command.version && strcmp(order->version, name) != 0)
+        return false;
+    if (++*count == 1)
+        esi_release_say("you vouch that no thread, signal handler, library or memory of malloc() refers to "
+                        "what is purged");
+    return true;
 }
 
 es_err esi_command_purge(const struct esi_order *order)
 {
-    struct esi_version *named = esi_version_named(order->version);
+    const struct esi_version *named = esi_version_named(order->version);
     es_err error = esi_changeover_settle(ANSWER_MS);
     int count = 0;
     if (error != ES_OK)
         return error;
-    if (order->command.version && !named)
-        return es_fail(ES_ENOTFOUND, "version %s is not loaded", order->version);
     if (named && purge_is_in_use(named))
         return es_fail(ES_EINVAL, "version %s is the %s one", named->name,
                        named == esi_version_current ? "current" : "known good");
-    if (named)
-        return purge_one(named, order->command.kill);
+    if (named && named->is_builtin)
+        return es_fail(ES_EINVAL, "version %s is in the executable, which cannot be unloaded", named->name);
     for (struct esi_version *v = esi_versions; v < esi_versions + ESI_VERSIONS; v++) {
-        if (!v->end || v->is_builtin || purge_is_in_use(v))
+        if (!v->end || v->is_builtin || purge_is_in_use(v) || !purge_selects(order, v->name, &count))
             continue;
-        es_err result = purge_one(v, order->command.kill);
+        es_err result = purge_loaded(v, order->command.kill);
         error = result == ES_OK ? error : result;
-        count++;
     }
+    for (struct esi_retired *r = esi_retired_newest(), *older; r; r = older) {
+        older = r->older;
+        es_err result = purge_selects(order, r->name, &count) ? purge_retired(r, order->command.kill) : ES_OK;
+        error = result == ES_OK ? error : result;
+    }
+    if (count == 0 && order->command.version)
+        return es_fail(ES_ENOTFOUND, "version %s is not loaded", order->version);
     if (count == 0)
         esi_release_say("no old version is loaded");
     return error;
@@ -139,6 +179,6 @@ bool esi_purge_spent(void)
     for (struct esi_version *v = esi_versions; v < esi_versions + ESI_VERSIONS; v++)
         if (v->end && v->is_spent && !v->is_builtin && !purge_is_in_use(v) && !purge_is_on_the_way(v))
             is_done &= esi_holders_find(esi_version_span(v), UNASKED_MS, first_is_enough, NULL) == 0 &&
-                       purge_unload(v) == ES_OK;
+                       purge_unload(v, esi_release.options.auto_purge) == ES_OK;
     return is_done;
 }

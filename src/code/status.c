@@ -4,7 +4,7 @@
 #include "code/commands.h"
 #include "code/proxy.h"
 
-enum { PROXIES_MOST = 64 };
+enum { PROXIES_MOST = 64, RETIRED_LISTED_MAX = 10 };
 
 static const char *status_role(const struct esi_version *version)
 {
@@ -40,6 +40,21 @@ static void status_say_versions(void)
     }
 }
 
+/* Lists the last ones, and adds up the others. */
+static void status_list_retired(void)
+{
+    long long count = 0, rest_kib = 0;
+    for (const struct esi_retired *retired = esi_retired_newest(); retired; retired = retired->older) {
+        const long long size_kib = (retired->objects.size_bytes + 1023) / 1024;
+        if (++count <= RETIRED_LISTED_MAX)
+            esi_release_say("  %-12s %-20s %7lld KiB", retired->name, "retired", size_kib);
+        else
+            rest_kib += size_kib;
+    }
+    if (count > RETIRED_LISTED_MAX)
+        esi_release_say("  and %lld more retired, with %lld KiB", count - RETIRED_LISTED_MAX, rest_kib);
+}
+
 static void status_say_proxies(void)
 {
     es_pid proxies[PROXIES_MOST];
@@ -64,6 +79,7 @@ es_err esi_command_status(const struct esi_order *order)
     status_say_versions();
     for (int i = 0; i < record->refused_count; i++)
         esi_release_say("  %-12s refused: %s", record->refused[i].version, record->refused[i].why);
+    status_list_retired();
     status_say_proxies();
     if (es_release_predecessor().w)
         esi_release_say("  the OS process before this one drains as %s",

@@ -74,15 +74,15 @@ bool esi_version_is_current(const void *address)
 bool esi_version_is_in_module(const void *address)
 {
     const struct esi_version *version = esi_version_at((uintptr_t)address);
-    return version && !version->is_builtin;
+    return version ? !version->is_builtin : esi_retired_has(address);
 }
 
 const void *esi_version_current_of(const void *what)
 {
     const struct esi_version *version = esi_version_at((uintptr_t)what);
-    if (!version || version == esi_version_current || version == esi_version_candidate || version == loading)
+    if (version && (version == esi_version_current || version == esi_version_candidate || version == loading))
         return what;
-    const struct esi_part *part = version_part_of(version, what);
+    const struct esi_part *part = version ? version_part_of(version, what) : esi_retired_part_of(what);
     return part ? esi_part_current(part) : what;
 }
 
@@ -165,17 +165,12 @@ static void version_set_span(struct esi_version *version, struct esi_span span)
     version->end = span.end;
 }
 
-static int version_fd(const struct esi_version *version)
-{
-    return version->is_builtin ? -1 : version->loaded.files.all[version->loaded.files.count - 1].fd;
-}
-
 /* The slot gets its span before the runtime's lists get an entry of the module, which is not current. */
 void esi_version_declares(void)
 {
     struct esi_version *version = loading;
     if (version && !version->end)
-        version_set_span(version, esi_module_span(version_fd(version)));
+        version_set_span(version, esi_module_span(version->is_builtin ? NULL : &version->loaded));
 }
 
 static es_err version_list_parts(struct esi_version *version)
@@ -191,13 +186,34 @@ static es_err version_list_parts(struct esi_version *version)
     return ES_OK;
 }
 
+static es_err job_unload_retired(struct job *job)
+{
+    job->stays = esi_retired_unload(job->version->retired);
+    return ES_OK;
+}
+
+static void version_retire(struct esi_version *version)
+{
+    struct esi_retired *retired = version->retired;
+    esi_module_retire(&version->loaded);
+    *retired = (struct esi_retired){
+        .objects = version->loaded.objects, .parts = version->parts, .part_count = version->part_count};
+    memcpy(retired->name, version->name, sizeof retired->name);
+    esi_retired_add(retired);
+}
+
 static es_err job_unload(struct job *job)
 {
     struct esi_version *version = job->version;
-    job->stays = version->is_builtin ? NULL : esi_module_unload(&version->loaded);
+    if (version->is_builtin)
+        esi_free((void *)version->parts);
+    else
+        version_retire(version);
+    /* A size of 0: the load has failed before any constructor ran. */
+    if (!version->is_builtin && (version->may_unmap || version->loaded.objects.size_bytes == 0))
+        job->stays = esi_retired_unload(version->retired);
     version->end = 0;
     version->part_count = 0;
-    esi_free((void *)version->parts);
     version->parts = NULL;
     return ES_OK;
 }
@@ -206,9 +222,14 @@ static es_err job_load(struct job *job)
 {
     struct esi_version *version = job->version;
     const struct esi_version *current = esi_version_current;
+    if (!(version->retired = esi_alloc(sizeof *version->retired))) {
+        esi_files_close(&job->files);
+        return es_fail(ES_ENOMEM, "there is no memory");
+    }
+    version->may_unmap = job->release->auto_purge;
     version->loaded.files = job->files;
     loading = version;
-    es_err error = esi_module_load(&version->loaded);
+    es_err error = esi_module_load(&version->loaded, job->release->folder, version->name, !esi_node.is_sim);
     if (error == ES_OK)
         error = esi_probe_application(&version->loaded, version->name, &version->application);
     if (error == ES_OK && current && strcmp(current->application->name, version->application->name) != 0)
@@ -313,6 +334,17 @@ es_err esi_version_unload(struct esi_version *version, const char **stays)
 {
     struct job job = {.version = version};
     es_err error = job_do(&job, job_unload);
+    *stays = job.stays;
+    return error;
+}
+
+es_err esi_version_unload_retired(struct esi_retired *retired, const char **stays)
+{
+    static struct esi_version in_loader; /* a crash in a destructor must not count for the current version */
+    struct job job = {.version = &in_loader};
+    memcpy(in_loader.name, retired->name, sizeof in_loader.name);
+    in_loader.retired = retired;
+    es_err error = job_do(&job, job_unload_retired);
     *stays = job.stays;
     return error;
 }

@@ -7,7 +7,7 @@
 
 #include <engset/release.h>
 #include <stdatomic.h>
-#include "code/module.h"
+#include "code/retired.h"
 
 enum { ESI_VERSIONS = 8 };
 
@@ -16,11 +16,13 @@ struct esi_version {
     char name[ESI_VERSION_BYTES];
     es_atom atom; /* of the name */
     bool is_builtin;
-    bool is_spent; /* it was needed once: it is unloaded as soon as nothing holds it */
+    bool is_spent;  /* it was needed once: it is retired as soon as nothing holds it */
+    bool may_unmap; /* the operator vouches that nothing outside the runtime refers to it */
     const es_application *application;
     struct esi_part **parts;
     size_t part_count;
     struct esi_loaded loaded;
+    struct esi_retired *retired;     /* allocated before its constructors run, so that retiring cannot fail */
     _Atomic int64_t crashes, starts; /* of its processes, since `since_ns` */
     _Atomic int64_t violations;      /* those of the crashes that broke a contract */
     _Atomic int64_t since_ns;        /* when it became current, or a candidate */
@@ -48,8 +50,12 @@ struct esi_version *esi_version_at(uintptr_t address);
 es_err esi_version_load(const es_release_options *release, const char *name, bool compares,
                         struct esi_version **out);
 
-/* Unloads a version that nothing holds. `*stays` is NULL, or why its module stays in memory. ES_ENOMEM. */
+/* Retires a version that nothing holds, and unloads it if it has `may_unmap`. `*stays` is NULL, or why the
+ * loader keeps its module in spite of that. ES_ENOMEM. */
 es_err esi_version_unload(struct esi_version *version, const char **stays);
+
+/* Unloads a retired version, and frees `retired`. Otherwise as esi_version_unload(). */
+es_err esi_version_unload_retired(struct esi_retired *retired, const char **stays);
 
 /* From now on es_current() and the lists of the runtime give the parts of `version`. Does not wait. */
 void esi_version_make_current(struct esi_version *version);

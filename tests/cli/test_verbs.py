@@ -76,7 +76,7 @@ class Node(InFolder):
         change = ' dry-run extra timeout'
         for verb, own in (('status', ''), ('load', ''), ('promote', ''), ('purge', ' kill'), ('rollback', change), ('admit', ''),
                           ('upgrade', change + ' again restart proxy steps step-seconds step-calls key random idle-seconds'),
-                          ('run', ' version operator trial-seconds trial-reductions insecure-files set config')):
+                          ('run', ' version operator trial-seconds trial-reductions insecure-files auto-purge set config')):
             listed = re.findall(r'^  --(\S+)', self.engset(0, verb, '--help')[0], re.M)
             self.assertEqual(listed, ('name cookie-file certs insecure-cleartext listen' + ('' if verb == 'run' else ' port') + own).split())
         self.refuses('rollback --again', 'rollback has no option --again')

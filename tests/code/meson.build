@@ -64,9 +64,11 @@ if get_option('b_sanitize') == 'none'
   endforeach
   test('code/command', find_program('test_command.py'), args: [meson.project_build_root(), command_modules],
     depends: [engset_command, engset_node], suite: 'code', env: test_env, timeout: 3 * test_timeout)
+  test('code/retire', find_program('test_retire.py'), args: meson.project_build_root(),
+    depends: [engset_command, engset_node], suite: 'code', env: test_env, timeout: 3 * test_timeout)
 endif
 
-foreach name : ['edges', 'orders', 'commands', 'holds']
+foreach name : ['edges', 'orders', 'commands', 'holds', 'retired']
   test('code/' + name, executable('test_code_' + name, name + '.c', name == 'holds' ? receipt_contract : [],
       include_directories: [source_include, test_support_include],
       c_args: code_args,

@@ -2,7 +2,8 @@
  *
  *     RELEASE_STORY(an_upgrade_converts_the_state, "REL-04") { ... }
  *
- * plays the story on a real node and in simulated worlds, each time with a new folder, in which version 1 runs. */
+ * plays the story on a real node and in simulated worlds, each time with a new folder, in which version 1 runs.
+ * The node unloads old versions, so that a pointer which the runtime keeps into one is a fault. */
 #ifndef TESTS_CODE_RELEASE_H
 #define TESTS_CODE_RELEASE_H
 
@@ -86,7 +87,8 @@ static inline void folder_make(void)
     put("2", "shop.so", "shop_2.so");
     put("3", "shop.so", "shop_3.so");
     memset(shop_switches(), 0, sizeof(struct shop_switches));
-    release = (es_release_options){.folder = folder, .version = "1", .trial_ms = ES_INFINITY};
+    release =
+        (es_release_options){.folder = folder, .version = "1", .trial_ms = ES_INFINITY, .auto_purge = true};
 }
 
 static inline bool opens(void)
@@ -137,9 +139,11 @@ static inline bool is_mapped(const char *version)
     char line[512], name[64];
     bool is_there = false;
     FILE *maps = fopen("/proc/self/maps", "r");
-    snprintf(name, sizeof name, "memfd:shop.so@%s ", version);
-    while (maps && fgets(line, sizeof line, maps))
-        is_there |= strstr(line, name) != NULL;
+    snprintf(name, sizeof name, "shop.so@%s", version);
+    while (maps && fgets(line, sizeof line, maps)) {
+        const char *found = strstr(line, name);
+        is_there |= found && strchr(" \n", found[strlen(name)]);
+    }
     if (maps)
         (void)fclose(maps);
     return is_there;

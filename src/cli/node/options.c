@@ -38,8 +38,11 @@ static const struct {
          "Takes the node back to its known good version, or from that to the one before. The version that\n"
          "it leaves is refused from then on.",
          1, 1},
-    [ES_RELEASE_PURGE] = {"purge", "NODE [VERSION]", "Unloads old versions, or lists what still holds them.",
-                          1, 2},
+    [ES_RELEASE_PURGE] =
+        {"purge", "NODE [VERSION]",
+         "Unloads old and retired versions, or lists what still holds them. You vouch that no thread,\n"
+         "signal handler, library or memory of malloc() still refers to their code or variables.",
+         1, 2},
     [RUN] =
         {"run", "FOLDER",
          "Starts the application of a release folder in its known good version. Each version is a folder\n"
@@ -65,6 +68,7 @@ enum option {
     TRIAL,
     TRIAL_REDUCTIONS,
     INSECURE_FILES,
+    AUTO_PURGE,
     SET,
     CONFIG,
     DRY_RUN,
@@ -104,6 +108,8 @@ static const struct {
                           "the least work until then, about one a message (10000)"},
     [INSECURE_FILES] = {"--insecure-files", NULL, OF(RUN),
                         "loads files of other users, and files that everyone may write"},
+    [AUTO_PURGE] = {"--auto-purge", NULL, OF(RUN),
+                    "unloads old versions: you vouch that no thread or library refers to them"},
     [SET] = {"--set", "APP.KEY=TERM", OF(RUN), "a setting of an application"},
     [CONFIG] = {"--config", "FILE", OF(RUN), "a file with settings"},
     [DRY_RUN] = {"--dry-run", NULL, CHANGES, "converts copies of the live states, and changes nothing"},
@@ -210,6 +216,7 @@ static void take_option(enum option option, const char *value, struct esi_wish *
     case TRIAL:            w->release.trial_ms = strcmp(value, "never") == 0 ? ES_INFINITY : scaled(option, value, 1000); break;
     case TRIAL_REDUCTIONS: w->release.trial_reductions = scaled(option, value, 1); break;
     case INSECURE_FILES:   w->release.insecure_files = true; break;
+    case AUTO_PURGE:       w->release.auto_purge = true; break;
     case DRY_RUN:          c->dry_run = true; break;
     case EXTRA:            c->extra = value; break;
     case TIMEOUT:          c->timeout_ms = scaled(option, value, 1000); break;

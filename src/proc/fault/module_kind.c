@@ -56,7 +56,8 @@ static _Atomic uintptr_t foreign_low, foreign_high;
 static bool is_promised(const char *name)
 {
     for (int i = 0; i < promise_count; i++) {
-        if (strcmp(promises[i], name) == 0)
+        size_t length = strlen(promises[i]); /* a version's library has the name SONAME@VERSION */
+        if (strncmp(promises[i], name, length) == 0 && (!name[length] || name[length] == '@'))
             return true;
     }
     return false;

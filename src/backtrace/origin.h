@@ -1,0 +1,56 @@
+/* backtrace/origin.h - the names of a module that is loaded from a descriptor: for the loader, for debuggers
+ * and for backtraces.
+ *
+ * One thread at a time changes origins. Any thread may call the last two functions meanwhile. The list only
+ * grows, and a free entry is used again. A reader uses the plain fields of an entry only after an atomic one
+ * has shown that it is the entry of a loaded module. The atomics are seq_cst. */
+#ifndef BACKTRACE_ORIGIN_H
+#define BACKTRACE_ORIGIN_H
+
+#include <stdatomic.h>
+#include "backtrace/module.h"
+#include "backtrace/named_copy.h"
+
+struct link_map;
+
+struct esi_origin {
+    struct esi_origin *next;
+    _Atomic uintptr_t base, start, end; /* end 0: it is not loaded yet */
+    _Atomic(bool) is_retired, has_descriptor;
+    int number;
+    struct link_map *map;
+    char *file;        /* of which the descriptor is a copy. NULL: the entry is free */
+    char *loader_name; /* what `file` has replaced in `map`. NULL: nothing yet */
+    char name[48];
+    char load_path[112]; /* for dlopen() */
+    char copy_path[ESI_NAMED_COPY_PATH_BYTES];
+    struct esi_module entry; /* of esi_module_retire_entry(), as the next two */
+    uintptr_t code_start, code_end;
+};
+
+/* Prepares the loading of `*fd`, a copy of `file`. Backtraces show `name`. `wants_named_copy`: replaces `*fd`
+ * by a named copy if possible. NULL: there is no memory, or no /proc. */
+struct esi_origin *esi_origin_new(int *fd, const char *file, const char *name, bool wants_named_copy);
+
+/* dlopen() has loaded it, from `start` to below `end`. */
+void esi_origin_set_loaded(struct esi_origin *origin, struct link_map *map, uintptr_t start, uintptr_t end);
+
+/* The caller is about to close the descriptor, and the module is still loaded. */
+void esi_origin_detach(struct esi_origin *origin);
+
+/* dlopen() has failed, or the module is unloaded. */
+void esi_origin_free(struct esi_origin *origin);
+
+/* Returns the path from which the module's symbols can be read now. */
+static inline const char *esi_origin_path(const struct esi_origin *origin)
+{
+    return origin->has_descriptor ? origin->load_path : *origin->copy_path ? origin->copy_path : origin->file;
+}
+
+/* Finds the origin of a module, in a callback of dl_iterate_phdr(). NULL: it has none. */
+const struct esi_origin *esi_origin_find(uintptr_t base, const char *loader_name);
+
+/* Finds the retired module whose code or data contains `address`. NULL: none. Async-signal-safe. */
+const struct esi_origin *esi_origin_retired_at(uintptr_t address);
+
+#endif

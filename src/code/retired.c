@@ -1,0 +1,64 @@
+/* retired.c - the versions that the runtime no longer uses, and whose code stays in memory. */
+#include "code/retired.h"
+
+#include <pthread.h>
+#include "backtrace/origin.h"
+#include "base/alloc.h"
+#include "base/uninterrupted.h"
+#include "behaviour/part.h"
+
+/* `lock` guards the list against other threads than the handler's. No other lock is taken while it is held. */
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+static struct esi_retired *newest;
+
+struct esi_retired *esi_retired_newest(void)
+{
+    return newest;
+}
+
+void esi_retired_add(struct esi_retired *retired)
+{
+    for (size_t i = 0; i < retired->part_count; i++)
+        esi_part_retire(retired->parts[i]);
+    uint32_t before = esi_uninterrupted_lock(&lock);
+    retired->older = newest;
+    newest = retired;
+    esi_uninterrupted_unlock(&lock, before);
+    if (retired->objects.span.end)
+        esi_closes((const void *)retired->objects.span.start);
+}
+
+const char *esi_retired_unload(struct esi_retired *retired)
+{
+    uint32_t before = esi_uninterrupted_lock(&lock);
+    struct esi_retired **link = &newest;
+    while (*link != retired)
+        link = &(*link)->older;
+    *link = retired->older;
+    esi_uninterrupted_unlock(&lock, before);
+    const char *stays = esi_module_unload(&retired->objects);
+    esi_free((void *)retired->parts);
+    esi_free(retired);
+    return stays;
+}
+
+bool esi_retired_has(const void *address)
+{
+    return esi_origin_retired_at((uintptr_t)address);
+}
+
+const struct esi_part *esi_retired_part_of(const void *what)
+{
+    const struct esi_part *part = NULL;
+    if (!esi_retired_has(what))
+        return NULL;
+    uint32_t before = esi_uninterrupted_lock(&lock);
+    const struct esi_retired *retired = newest;
+    while (retired && !esi_span_has(retired->objects.span, (uintptr_t)what))
+        retired = retired->older;
+    for (size_t i = 0; retired && i < retired->part_count && !part; i++)
+        if (retired->parts[i]->what == what)
+            part = retired->parts[i];
+    esi_uninterrupted_unlock(&lock, before);
+    return part;
+}

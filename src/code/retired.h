@@ -1,0 +1,34 @@
+/* code/retired.h - the versions that the runtime no longer uses, and whose code stays in memory.
+ *
+ * Only the release handler and its thread of es_blocking(), unless noted. */
+#ifndef CODE_RETIRED_H
+#define CODE_RETIRED_H
+
+#include <engset/behaviour.h>
+#include "code/module.h"
+
+/* Several may have the same name. */
+struct esi_retired {
+    struct esi_retired *older;
+    char name[ESI_VERSION_BYTES];
+    struct esi_objects objects;
+    struct esi_part **parts;
+    size_t part_count;
+};
+
+/* NULL: no version is retired. */
+struct esi_retired *esi_retired_newest(void);
+
+/* Takes a record and its `parts`, both of esi_alloc(). The runtime's lists lose what the module has declared. */
+void esi_retired_add(struct esi_retired *retired);
+
+/* Unloads the version, and frees its record. Returns as esi_module_unload(). */
+const char *esi_retired_unload(struct esi_retired *retired);
+
+/* Does `address` lie in the module of a retired version? Any thread. */
+bool esi_retired_has(const void *address);
+
+/* Finds the part of a retired version for a behaviour, event handler or function. NULL: none. Any thread. */
+const struct esi_part *esi_retired_part_of(const void *what);
+
+#endif

@@ -1,0 +1,140 @@
+/* tests/code/retired.c - what the runtime keeps of a retired version, and what it forgets. */
+#include <malloc.h>
+#include "backtrace/symbol.h"
+#include "behaviour/part.h"
+#include "dist/export.h"
+#include "proc/fault/module_kind.h"
+#include "release.h"
+#include "code/version.h"
+
+enum { RETIRED_AFTER_MS = 5000 };
+
+static void purges_first(void)
+{
+    if (opens() && EXPECT(DO(PURGE) == ES_OK))
+        release_body();
+}
+
+static void play_retiring(void (*body)(void))
+{
+    release_body = body;
+    folder_make();
+    release.auto_purge = false;
+    (void)story_trace(purges_first, 1);
+    remove_all(folder);
+}
+#define RETIRING_STORY(name) STORY_WITH(name, 1, "", play_retiring)
+
+static void changes_to(const char *version)
+{
+    EXPECT(UPGRADE(version) == ES_OK && DO(PROMOTE) == ES_OK);
+    es_sleep(RETIRED_AFTER_MS);
+}
+
+static const struct esi_part *till_part(void)
+{
+    return esi_version_part(esi_version_current, ESI_PART_SERVER, "till_server");
+}
+
+RETIRING_STORY(the_exports_and_the_application_of_a_retired_version_are_forgotten)
+{
+    es_term answer = es_none();
+    EXPECT(UPGRADE("2") == ES_OK && DO(ROLLBACK) == ES_OK);
+    es_sleep(RETIRED_AFTER_MS);
+    EXPECT(!esi_version_named("2") && is_mapped("2") && DO(STATUS) == ES_OK && SAYS("retired"));
+    EXPECT(esi_export_run(named("shop"), edition, es_nil(), &answer) && es_match(answer, 1));
+    EXPECT(es_application_stop("shop", ES_INFINITY) == ES_OK && es_application_unload("shop") == ES_OK);
+    EXPECT(es_application_start("shop", ES_START_TEMPORARY, ES_INFINITY, NULL) == ES_OK &&
+           ANSWERS(till, edition, 1));
+    EXPECT(DO(PURGE, .version = "2") == ES_OK && SAYS("you vouch") && !is_mapped("2"));
+    EXPECT(DO(PURGE, .version = "2") == ES_ENOTFOUND && DO(STATUS) == ES_OK && !SAYS("retired"));
+}
+
+RETIRING_STORY(retired_code_finds_the_current_version_after_the_next_one_was_purged)
+{
+    const struct esi_part *old = till_part();
+    changes_to("2");
+    changes_to("3");
+    EXPECT(DO(PURGE, .version = "2") == ES_OK && is_mapped("1") && DO(LOAD, .version = "2") == ES_OK);
+    EXPECT(esi_part_current(old) == till_part()->what && esi_current(old->what) == till_part()->what);
+}
+
+static void keeps_pointer(es_term address)
+{
+    EXPECT(es_match(address, (uint64_t *)es_alloc(sizeof(uint64_t))));
+    waits();
+}
+
+RETIRING_STORY(a_purge_finds_the_holders_that_a_retired_version_has_got_since)
+{
+    const uint64_t address = (uintptr_t)till_part();
+    changes_to("2");
+    const es_pid holder = es_spawn(keeps_pointer, address);
+    es_sleep(10);
+    EXPECT(!esi_version_named("1") && DO(PURGE) == ES_EBUSY && SAYS("has a pointer") && is_mapped("1"));
+    EXPECT(DO(PURGE, .kill = true) == ES_OK && !es_is_alive(holder) && !is_mapped("1"));
+}
+
+RETIRING_STORY(a_refused_module_is_retired_if_its_constructors_have_run)
+{
+    put("8", "shop.so", "odd_symbol.so");
+    put("9", "shop.so", "odd_other.so");
+    EXPECT(DO(LOAD, .version = "8") == ES_EINVAL && !esi_retired_newest());
+    EXPECT(DO(LOAD, .version = "9") == ES_EINVAL && is_mapped("9"));
+    EXPECT(es_application_load("another") == ES_ENOTFOUND && DO(PURGE) == ES_OK && !is_mapped("9"));
+}
+
+RETIRING_STORY(a_refusal_for_the_library_of_a_retired_version_names_purge)
+{
+    put("9", "libodd.so", "odd_foreign.so");
+    put("9", "shop.so", "odd_library.so");
+    EXPECT(UPGRADE("9", .dry_run = true) == ES_OK);
+    es_sleep(RETIRED_AFTER_MS);
+    remove_all(path_in("9", ""));
+    put_longer("9", "libodd.so", "odd_foreign.so", 1);
+    put("9", "shop.so", "odd_library.so");
+    EXPECT(DO(LOAD, .version = "9") == ES_EINVAL && SAYS("purge the versions"));
+    EXPECT(DO(PURGE) == ES_OK && DO(LOAD, .version = "9") == ES_OK);
+}
+
+/* Is a fault in this version's code contained, and does its report name a function? */
+static bool is_known_code(struct esi_span span)
+{
+    struct esi_symbol symbol = {0};
+    for (uintptr_t at = span.start; at < span.end && !*symbol.function; at += 64)
+        if (esi_module_kind_of(at) == ESI_MODULE_MARKED)
+            esi_symbol_find(at, false, &symbol);
+    return *symbol.function && strcmp(symbol.module, "shop.so@9") == 0;
+}
+
+/* More than there are marks of modules, and files in the cache of symbols. */
+RETIRING_STORY(hundreds_of_retired_versions_fill_no_table)
+{
+    enum { COUNT = 270, EACH_BYTES_MAX = 32 << 10 };
+    const size_t bytes = mallinfo2().uordblks;
+    put("9", "shop.so", "odd_constructor.so");
+    for (int i = 0; i < COUNT; i++) {
+        if (!EXPECT(DO(LOAD, .version = "9") == ES_OK))
+            return;
+        struct esi_version *version = esi_version_named("9");
+        const struct esi_span span = esi_version_span(version);
+        EXPECT(is_known_code(span) && esi_version_unload(version, &(const char *){NULL}) == ES_OK &&
+               is_known_code(span));
+    }
+    EXPECT(mallinfo2().uordblks <= bytes + (size_t)COUNT * EACH_BYTES_MAX);
+    EXPECT(DO(STATUS) == ES_OK && SAYS("and 260 more retired") && DO(PURGE) == ES_OK && !is_mapped("9"));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_exports_and_the_application_of_a_retired_version_are_forgotten),
+        cmocka_unit_test(retired_code_finds_the_current_version_after_the_next_one_was_purged),
+        cmocka_unit_test(a_purge_finds_the_holders_that_a_retired_version_has_got_since),
+        cmocka_unit_test(a_refused_module_is_retired_if_its_constructors_have_run),
+        cmocka_unit_test(a_refusal_for_the_library_of_a_retired_version_names_purge),
+        cmocka_unit_test(hundreds_of_retired_versions_fill_no_table),
+    };
+    be_quiet();
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,202 @@
+#!/usr/bin/env python3
+"""test_retire.py BUILD [TEST...] - a node outlives what its old versions have left, and tools find the symbols of each version."""
+import os
+import pathlib
+import resource
+import shutil
+import signal
+import subprocess
+
+from release_node import HERE, PATIENCE_S, SCRATCH, Node, compiled, main
+
+DIVISOR = int(os.environ.get('ES_ROUNDS_DIVISOR', '1'))
+PLACEHOLDER = 'v####'
+GDB = ('gdb', '-q', '-nx', '-batch', '-iex', 'set debuginfod enabled off')
+
+
+def can_build(header: str, flag: str) -> bool:
+    return subprocess.run(['cc', '-xc', '-', '-o', f'{SCRATCH.name}/a.out', flag], input=f'#include <{header}>\nint main(void) {{}}', text=True,
+                          stderr=subprocess.DEVNULL, check=False).returncode == 0
+
+
+class Ordinary(Node):
+    """The versions v0001, v0002 and so on of ordinary.c."""
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.tmp = self.home / 'tmp'
+        self.tmp.mkdir()
+        self.env['TMPDIR'] = str(self.tmp)
+        self.flags: list[str] = []
+
+    @property
+    def process(self) -> 'subprocess.Popen[bytes]':
+        assert self.node
+        return self.node
+
+    def make(self, number: int) -> str:
+        """Writes the name into a module that is compiled once."""
+        version = f'v{number:04}'
+        module = pathlib.Path(compiled('ordinary.c', f'-DVERSION="{PLACEHOLDER}"', '-g', '-fno-builtin', *self.flags))
+        (self.home / 'made').write_bytes(module.read_bytes().replace(PLACEHOLDER.encode(), version.encode()))
+        self.put(version, str(self.home / 'made'))
+        return version
+
+    def change_to(self, number: int) -> None:
+        self.engset('upgrade', 'app', self.make(number))
+        self.engset('promote', 'app')
+
+    def logs(self, text: str) -> None:
+        self.soon(lambda: text in self.log() or self.process.poll() is not None)
+        self.assertIsNone(self.process.poll(), self.log())
+
+    def retire_first(self, request: str) -> None:
+        self.start(version=self.make(1))
+        self.ask('keeper', request)
+        self.change_to(2)
+        self.logs('version v0001 is retired')
+
+    def maps(self) -> str:
+        return pathlib.Path(f'/proc/{self.process.pid}/maps').read_text()
+
+    def tool(self, *command: str) -> str:
+        if not shutil.which(command[0]):
+            self.skipTest(f'{command[0]} is not installed')
+        return subprocess.run(command, cwd=self.home, env=self.env, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                              text=True, errors='replace', timeout=PATIENCE_S, check=False).stdout
+
+
+class Retiring(Ordinary):
+    def add_libraries(self) -> None:
+        for name, header, flag in (('SQLITE', 'sqlite3.h', '-lsqlite3'), ('OPENSSL', 'openssl/bio.h', '-lcrypto'), ('OPENMP', 'omp.h', '-fopenmp')):
+            with self.subTest(name):
+                if not can_build(header, flag):
+                    self.skipTest(f'{header} is not installed')
+                self.flags += [f'-DWITH_{name}', flag]
+        with self.subTest('C++'):
+            library = f'{SCRATCH.name}/libordinary.so'
+            self.assertEqual(self.tool('c++', '-shared', '-fPIC', '-o', library, str(HERE / 'ordinary_library.cpp')), '')
+            self.flags += ['-DWITH_CXX', library]
+
+    def test_real_libraries_live_through_upgrade_promotion_rollback_and_idle_time(self) -> None:
+        self.add_libraries()
+        self.retire_first('leave')
+        self.assertEqual(self.ask('keeper', 'leave'), 'v0002: v0002 v0001')
+        self.engset('rollback', 'app')
+        self.logs('version v0002 is retired')
+        with self.assertRaises(subprocess.TimeoutExpired):
+            self.process.wait(30 / DIVISOR)
+        self.process.send_signal(signal.SIGUSR2)
+        self.logs('a signal\n')
+        self.assertEqual(self.ask('keeper', 'use'), 'v0002: v0002 v0001')
+        self.assertNotIn('the destructor', self.log())
+        self.process.terminate()
+        self.assertEqual(self.process.wait(PATIENCE_S), 0, self.log())
+
+    def test_a_version_that_is_loaded_again_has_fresh_variables_and_a_purge_unloads_the_retired_one(self) -> None:
+        self.retire_first('count')
+        size_kib = -(-(self.home / 'made').stat().st_size // 1024)
+        self.assertRegex(self.engset('status', 'app'), rf'v0001 +retired +{size_kib} KiB')
+        self.change_to(1)
+        self.assertEqual(self.ask('keeper', 'count'), '1')
+        self.soon(lambda: 'no old version' in self.engset('purge', 'app', status=None))
+        self.assertEqual(self.log().count('the destructor'), 2)
+        self.assertEqual(self.ask('keeper', 'count'), '2')
+
+    def test_a_fault_in_retired_code_is_contained_and_has_its_line(self) -> None:
+        self.retire_first('leave')
+        shutil.rmtree(self.home / 'app/v0001')
+        self.assertIn('failed', self.ask('keeper', 'crash'))
+        self.soon(lambda: self.ask('keeper', 'count') == '1')
+        self.logs('ordinary.c:')
+        self.assertRegex(self.log(), r'ordinary_crash\S* in app.so@v0001')
+
+    def test_a_constructor_may_start_a_thread(self) -> None:
+        self.start(version=self.make(1))
+        self.flags = ['-DWITH_EARLY_THREAD']
+        self.change_to(2)
+
+    def test_a_purge_unloads_no_library_of_the_system(self) -> None:
+        if not can_build('omp.h', '-fopenmp'):
+            self.skipTest('omp.h is not installed')
+        self.flags = ['-fopenmp']
+        self.start('--auto-purge', version=self.make(1))
+        self.assertEqual(self.ask('keeper', 'parallel'), '30')
+        self.flags = []
+        self.change_to(2)
+        self.logs('version v0001 is unloaded')
+        self.assertRegex(self.maps(), 'libg?omp')
+        self.assertNotIn('@v0001', self.maps())
+
+    def upgrade_often(self, fate: str, *options: str) -> None:
+        last = max(1000 // DIVISOR, 10) + 1
+        self.start(*options, version=self.make(1))
+        for number in range(2, last + 1):
+            self.change_to(number)
+        self.soon(lambda: self.log().count(f' is {fate}') == last - 1)
+        self.assertEqual(self.tool('ls', '-l', f'/proc/{self.process.pid}/fd').count('app.so'), 1)
+        mapped = {line.split('app.so@')[1] for line in self.maps().splitlines() if 'app.so@' in line}
+        self.assertEqual(len(mapped), last if fate == 'retired' else 1)
+        self.ask('keeper', 'crash')
+        self.logs(f' in app.so@v{last:04}')
+        self.engset('purge', 'app')
+        self.assertEqual(len(list(self.tmp.glob('*/*'))), 1)
+
+    def test_a_thousand_upgrades_retire(self) -> None:
+        self.upgrade_often('retired')
+
+    def test_a_thousand_upgrades_purge(self) -> None:
+        self.upgrade_often('unloaded', '--auto-purge')
+
+
+class Tools(Ordinary):
+    def test_gdb_finds_each_version_also_without_a_temporary_directory(self) -> None:
+        self.tmp.rmdir()
+        self.retire_first('leave')
+        self.ask('keeper', 'leave')
+        self.assertIn('memfd:app.so@v0001', self.maps())
+        said = self.tool(*GDB, '-p', str(self.process.pid), '-ex', 'thread apply all bt')
+        if 'ptrace: ' in said:
+            self.skipTest('this user may not attach to an OS process')
+        self.assertEqual(said.count('ordinary_tick (argument='), 2, said)
+        self.assertEqual(self.ask('keeper', 'count'), '1')
+
+    def test_gdb_finds_each_version_in_a_core_file(self) -> None:
+        limit = resource.getrlimit(resource.RLIMIT_CORE)[1]
+        if pathlib.Path('/proc/sys/kernel/core_pattern').read_text() != 'core\n' or limit != resource.RLIM_INFINITY:
+            self.skipTest('core files do not go to the working directory')
+        self.retire_first('leave')
+        self.ask('keeper', 'leave')
+        program = os.readlink(f'/proc/{self.process.pid}/exe')
+        resource.prlimit(self.process.pid, resource.RLIMIT_CORE, (limit, limit))
+        self.process.send_signal(signal.SIGXCPU)
+        self.process.wait(PATIENCE_S)
+        shutil.rmtree(self.tmp)
+        [core] = self.home.glob('core*')
+        said = self.tool(*GDB, program, str(core), '-ex', 'thread apply all bt')
+        self.assertEqual(said.count('ordinary_tick (argument='), 2, said)
+
+    def test_the_next_node_removes_the_copies_of_one_that_was_killed(self) -> None:
+        self.start(version=self.make(1))
+        [stale] = self.tmp.iterdir()
+        self.assertEqual(stale.stat().st_mode & 0o777, 0o700)
+        self.assertIn('is loaded', self.engset('run', 'app', status=1))  # its name is taken
+        self.assertEqual(list(self.tmp.iterdir()), [stale])
+        self.kill()
+        self.start(version='v0001')
+        self.assertFalse(stale.exists())
+
+    def test_perf_finds_a_retired_version(self) -> None:
+        record = ('perf', 'record', '-N', '-o', 'perf.data', '-e', 'cpu-clock:u')
+        if 'Captured' not in self.tool(*record, 'true'):
+            self.skipTest('this user may not take a profile')
+        self.retire_first('spin')
+
+        def profile() -> str:
+            self.tool(*record, '-p', str(self.process.pid), 'sleep', '0.2')
+            return self.tool('perf', 'report', '--stdio')
+        self.soon(lambda: 'ordinary_spin' in profile())
+
+
+if __name__ == '__main__':
+    main()
