@@ -167,7 +167,8 @@ bool esi_record_judge_crashes(struct esi_record *record, const char *text, size_
         if (!*seconds || !esi_version_name_is_valid(line) || esi_record_refusal(record, line))
             continue;
         if (strcmp(line, esi_record_good(record, 0)) == 0) {
-            recent += strtoll(seconds, NULL, 10) >= now_s - LOOP_S;
+            const int64_t time_s = strtoll(seconds, NULL, 10);
+            recent += time_s >= now_s - LOOP_S && time_s <= now_s; /* the clock may be behind */
         } else if (!record_was_good(record, line)) {
             esi_record_refuse(record, line, "the node has crashed during its trial");
             has_refused = true;
