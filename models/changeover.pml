@@ -1,7 +1,7 @@
 /* changeover.pml - processes go from one version to another: all of them, or none (code/member.c, code/changeover.c).
  *
- * Member 0 may call member 1, and both have a state to convert, which may fail. Member 2 is lazy. Member 3 begins at any time. Each
- * step under the lock is atomic here.
+ * Member 0 may call member 1, and both have a state to convert, which may fail. Member 2 is lazy. Member 3 begins at any time. The
+ * leader may make member 0 lazy while it is late. Each step under the lock is atomic here.
  *
  * Proved: no process begins a message in the old version after another one has run the new one; no message is lost to a converted
  * state; all end in one version; the leader and the members do not wait for each other for ever.
@@ -75,6 +75,8 @@ end:
 
 init {
     byte i;
+    bool skips;
+    if :: skips = true :: skips = false fi;
     atomic { run member(0); run member(1); run member(LAZY_ONE); run member(NEW_ONE) }
     has_begun[0] && has_begun[1] && has_begun[LAZY_ONE];
     phase = PREPARED;
@@ -82,6 +84,7 @@ init {
     do
     :: atomic { !has_failed && !are_late && are_free -> each(if :: state[i] == FREE -> state[i] = ASKED; has_flag[i] = true :: else fi) }
     :: atomic { BUG != 1 && !has_failed && is_late(0) && is_called && state[1] == HELD -> state[1] = RELEASED; has_flag[1] = true }
+    :: atomic { !has_failed && skips && state[0] == ASKED -> state[0] = LAZY }
     :: atomic { has_failed ->
            phase = UNDONE;
            each(if :: state[i] == HELD || state[i] == RELEASED -> has_flag[i] = true :: else -> state[i] = DONE fi);

@@ -63,6 +63,11 @@ typedef struct es_application {
     /* Called every 100 ms in an OS process whose successor runs (engset/release.h, `restart`). It lets the
      * application take no new work, and returns true when the old work is done. NULL: it is done at once. */
     bool (*drain)(void);
+    /* The health check. While this version is on trial (engset/release.h), the node calls it about once a
+     * second in a new process, where it may call the application's servers. It fails if it returns an error,
+     * as by es_fail(), crashes, or takes more than 5 s. After three failures in a row the node goes back to
+     * the known good version. A trial ends by itself only while the check passes. NULL: there is none. */
+    es_err (*health)(void);
 } es_application;
 
 /* ------------------------ running */

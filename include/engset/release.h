@@ -5,9 +5,11 @@
  *       1/SHA256SUMS           the output of sha256sum for these files; the module is the last
  *       2/...
  *       record, crashes        written by the node: which versions are good, and which are refused
+ *       starts                 written by the node: which versions have completed a start
  *
- * A new version is *on trial* until it becomes *known good*. If it crashes too often during the trial, the node
- * goes back to the known good version. A node always starts in that version.
+ * A new version is *on trial* until it becomes *known good*. If it crashes or times out too often during the
+ * trial, or fails its health check, the node goes back to the known good version. A node always starts in
+ * that version.
  *
  * The node *retires* an old version that no process uses. Its code and variables stay in memory until a purge.
  *
@@ -33,7 +35,8 @@ typedef struct es_release_options {
      * or a loopback address. */
     const char *const *operators;
     /* A version becomes known good when it has run for `trial_ms` (0: 600,000; ES_INFINITY: only by command), and
-     * its processes have used `trial_reductions`, about one a message (0: 10,000). */
+     * its processes have used `trial_reductions`, about one a message (0: 10,000). The callbacks that run
+     * at that moment must return first. */
     int64_t trial_ms, trial_reductions;
     int64_t probe_ms;    /* the time limit of a module's constructors; 0: 5,000 */
     bool insecure_files; /* takes files of any owner, and files that everyone may write */
@@ -50,7 +53,10 @@ typedef struct es_release_options {
 
 /* Runs a node as es_application_run() does, with the application of the known good version. Returns the status
  * for exit(3). A version is refused if the node has crashed during its trial. The known good version is refused
- * if the node has crashed with it three times within ten minutes, and an earlier one exists. */
+ * if the node has crashed with it three times within ten minutes, and an earlier one exists.
+ *
+ * If the application does not start, and its version has never completed a start in this folder, a new node
+ * tries the good version before it. The newer one is refused only if the older one starts. */
 ES_API int es_release_run(const es_release_options *release, es_args args, const es_options *options);
 
 /* For a program with a first process of its own: loads the known good version, joins the cluster, and takes
@@ -76,7 +82,8 @@ typedef enum es_release_verb {
     /* Makes the current version the known good one. */
     ES_RELEASE_PROMOTE,
     /* Changes over to the known good version, or from that to the one before it. Refuses the version that it
-     * leaves. Ends the trial of a proxy. */
+     * leaves. Ends the trial of a proxy. With `version` it leaves only that one: if another one runs, the
+     * result is ES_OK, and that one stays. */
     ES_RELEASE_ROLLBACK,
     /* Unloads `version`, or all that are neither current nor known good; or says what holds them. The caller
      * vouches that no thread, signal handler, library or memory of malloc() still refers to them. */
@@ -107,7 +114,9 @@ typedef struct es_release_command {
     const char *extra;   /* for conversions: a term as text; NULL: [] */
     bool dry_run;        /* upgrade, rollback: converts copies of the states, and changes nothing */
     bool again;          /* upgrade: also to a version that is refused */
-    bool kill;           /* purge: ends the processes that hold the version */
+    /* purge: ends the processes that hold the version. rollback: as `skip_busy`, and then ends the processes
+     * that are still busy after another `timeout_ms`, except supervisors. */
+    bool kill;
     /* upgrade: starts the program again as a new OS process, in `version`. This one ends when its application has
      * drained, or after `timeout_ms`. */
     bool restart;
@@ -118,6 +127,10 @@ typedef struct es_release_command {
     /* Gets each line of progress and the summary, without its newline. NULL: they are dropped. */
     void (*say)(const char *line, void *context);
     void *context;
+    /* upgrade, rollback: goes on without the processes that have not come between two messages after
+     * `timeout_ms`. Each changes over when its callback returns, and ends if its conversion fails then. One
+     * that is still busy at the next change stays in its version. */
+    bool skip_busy;
 } es_release_command;
 
 /* Gives a command, and waits until it is carried out. It goes on if the caller ends. After an error the node runs

@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <string.h>
 #include "base/alloc.h"
+#include "code/describe.h"
 #include "code/member.h"
 #include "code/state.h"
 #include "platform/clock.h"
@@ -22,10 +23,15 @@ enum {
     FIRST_PAUSE_NS = 8 * MS_NS, /* for the first round; it doubles with each */
     BATCH = 256,
     HOPS = 16,
+    SKIP_ROUNDS = 3,
+    LISTED_MAX = 20,
+    RESTARTS_MS = 5000, /* for supervisors to restart the children that were killed */
 };
 
 static struct esi_change *const change = &esi_change;
 static uint64_t overdue_ns; /* from then on a conversion counts as one that does not return */
+static int64_t timeout_ms;
+static const struct esi_version *left_version; /* by the last change */
 
 static void lock(void)
 {
@@ -62,8 +68,11 @@ static void follow_arrive(struct esi_process *self, struct esi_message *signal)
     const uint64_t server = self->call && !self->call->is_answered ? self->call->server : 0;
     lock();
     const bool is_prepared = change->phase == ESI_CHANGE_PREPARED;
-    struct esi_member *member = is_prepared && server ? esi_member_find(server) : NULL;
-    const bool is_found = member && member->state == ESI_MEMBER_HELD;
+    struct esi_member *member = change->phase != ESI_CHANGE_NONE && server ? esi_member_find(server) : NULL;
+    struct esi_member *caller = change->phase == ESI_CHANGE_COMMITTED ? esi_member_find(self->id) : NULL;
+    if (caller)
+        caller->is_blocked = member && member->state == ESI_MEMBER_LAZY;
+    const bool is_found = is_prepared && member && member->state == ESI_MEMBER_HELD;
     if (is_found)
         release(member);
     unlock();
@@ -144,6 +153,8 @@ static es_err changeover_begin(const struct esi_changeover *changeover, struct e
     change->phase = changeover->mode == ESI_CHANGEOVER_DRY ? ESI_CHANGE_TRIED : ESI_CHANGE_PREPARED;
     unlock();
     overdue_ns = esi_deadline_in_ms(changeover->timeout_ms);
+    timeout_ms = changeover->timeout_ms;
+    left_version = esi_version_current;
     return ES_OK;
 }
 
@@ -184,11 +195,21 @@ static struct esi_member *first_unfinished(void)
 static void fail_for_time(void)
 {
     const struct esi_member *late = first_unfinished();
-    esi_member_fail(
-        esi_member_id(late), ES_ETIMEOUT,
-        late->state == ESI_MEMBER_WORKING
-            ? "its conversion has not returned in time"
-            : "it has not come between two messages in time: it is suspended, or in a long callback");
+    esi_member_fail(esi_member_id(late), ES_ETIMEOUT,
+                    late->state == ESI_MEMBER_WORKING
+                        ? "its conversion has not returned in time"
+                        : "it has not come between two messages in time: it is suspended, or in a long "
+                          "callback. --skip-busy goes on without it");
+}
+
+/* With the lock held. The other members get the whole time once more. */
+static void skip_asked(void)
+{
+    for (struct esi_member *member; (member = first_in(ESI_MEMBER_ASKED));) {
+        member->is_lazy = true;
+        esi_member_go(member, ESI_MEMBER_LAZY);
+    }
+    overdue_ns = esi_deadline_in_ms(timeout_ms);
 }
 
 static void fail_for_ended_supervisors(void)
@@ -199,15 +220,17 @@ static void fail_for_ended_supervisors(void)
 }
 
 /* Returns with the lock held, when all members that are not lazy are held or done, or one has failed. */
-static void prepare_all(struct esi_process *self, uint64_t deadline_ns)
+static void prepare_all(struct esi_process *self, int skip_rounds)
 {
     uint64_t pause_ns = FIRST_PAUSE_NS, stalled_ns = 0, steps = 0, looked_ns = esi_clock_now_ns();
     for (;;) {
         const uint64_t now_ns = esi_clock_now_ns();
         lock();
+        if (now_ns >= overdue_ns && skip_rounds-- > 0)
+            skip_asked();
         const bool are_late = late_count() > 0, are_free = change->count[ESI_MEMBER_FREE] > 0;
         const bool are_held = change->count[ESI_MEMBER_HELD] > 0, moves = steps != change->steps;
-        if (now_ns >= deadline_ns && (are_late || are_free))
+        if (now_ns >= overdue_ns && (are_late || are_free))
             fail_for_time();
         if (change->error != ES_OK || (!are_late && !are_free))
             return;
@@ -286,7 +309,8 @@ static void note_ended_members(void)
 static bool is_hurried(void)
 {
     return change->phase == ESI_CHANGE_COMMITTED && !change->is_forced &&
-           (esi_release.trouble == ESI_TROUBLE_CRASHES || esi_release.trouble == ESI_TROUBLE_INTENSITY);
+           (esi_release.trouble == ESI_TROUBLE_CRASHES || esi_release.trouble == ESI_TROUBLE_INTENSITY ||
+            esi_release.trouble == ESI_TROUBLE_TIMEOUTS);
 }
 
 /* Waits as long as members finish. One that is in a long callback is left behind. */
@@ -312,13 +336,56 @@ static void kill_working(void)
     for (const struct esi_member *member = change->newest; member; member = member->older) {
         esi_enter();
         lock();
-        const bool is_working = member->state == ESI_MEMBER_WORKING &&
-                                !(member->is_supervisor && change->phase == ESI_CHANGE_COMMITTED);
+        const bool is_working =
+            member->state == ESI_MEMBER_WORKING &&
+            (!member->is_lazy || (int64_t)(esi_clock_now_ns() - member->begun_ns) / MS_NS >= timeout_ms) &&
+            !(member->is_supervisor && change->phase == ESI_CHANGE_COMMITTED);
         unlock();
         esi_leave();
         if (is_working)
             es_send_exit((es_pid){.id = esi_member_id(member)}, es_am_kill);
     }
+}
+
+/* ---- members that are late after the commit; outside the runtime ---- */
+
+enum late_action { LATE_LIST, LATE_KILL_UNBLOCKED, LATE_KILL };
+
+static bool late_is_chosen(const struct esi_member *member, enum late_action action)
+{
+    es_info info;
+    esi_enter();
+    lock();
+    const bool is_late = member->state == ESI_MEMBER_LAZY, is_blocked = member->is_blocked;
+    unlock();
+    esi_leave();
+    if (!is_late || !es_process_info((es_pid){.id = esi_member_id(member)}, &info))
+        return false;
+    /* Any other process without a stack only waits for its turn. */
+    return action == LATE_LIST ||
+           (!member->is_supervisor && (info.has_stack || info.state == ES_STATE_SUSPENDED) &&
+            (action == LATE_KILL || !is_blocked));
+}
+
+static void late_act(enum late_action action, const char *outcome)
+{
+    char process[ESI_DESCRIPTION_BYTES];
+    int64_t count = 0;
+    for (const struct esi_member *member = change->newest; member; member = member->older) {
+        const es_pid pid = {.id = esi_member_id(member)};
+        if (!late_is_chosen(member, action))
+            continue;
+        if (++count <= LISTED_MAX) {
+            esi_process_describe(pid, process, sizeof process);
+            esi_release_tell("  %s is busy in version %s%s", process, left_version->name, outcome);
+        }
+        if (action != LATE_LIST) {
+            esi_release.killing_until_ns = (int64_t)esi_deadline_in_ms(RESTARTS_MS);
+            es_send_exit(pid, es_am_kill);
+        }
+    }
+    if (count > LISTED_MAX)
+        esi_release_tell("  and %lld more", (long long)(count - LISTED_MAX));
 }
 
 /* ---- for the handler ---- */
@@ -343,7 +410,7 @@ void esi_changeover_clear(void)
 
 static es_err changeover_try_to_settle(bool leaves_late)
 {
-    char whom[96];
+    char process[ESI_DESCRIPTION_BYTES];
     if (change->phase == ESI_CHANGE_NONE)
         return ES_OK;
     if (esi_clock_now_ns() >= overdue_ns)
@@ -355,14 +422,14 @@ static es_err changeover_try_to_settle(bool leaves_late)
         finish_all_in(ESI_MEMBER_LAZY);
     const struct esi_member *late = first_unfinished();
     unlock();
-    if (late)
-        esi_print_whom(whom, sizeof whom, esi_from_local_pid(esi_member_id(late)));
-    else
+    if (!late)
         esi_changeover_clear();
     esi_leave();
-    return late ? es_fail(ES_EBUSY,
-                          "%s has not finished the last change: it is suspended, or in a long callback", whom)
-                : ES_OK;
+    if (!late)
+        return ES_OK;
+    esi_process_describe((es_pid){.id = esi_member_id(late)}, process, sizeof process);
+    return es_fail(ES_EBUSY, "%s has not finished the last change: it is suspended, or in a long callback",
+                   process);
 }
 
 es_err esi_changeover_settle(int64_t wait_ms)
@@ -373,6 +440,23 @@ es_err esi_changeover_settle(int64_t wait_ms)
            !is_hurried())
         es_sleep(1);
     return error;
+}
+
+/* A process that only waits for the answer of a late one gets the time to go on without it. */
+void esi_changeover_kill_late(const struct esi_version *version, int64_t wait_ms)
+{
+    if (change->phase != ESI_CHANGE_COMMITTED || version != left_version ||
+        esi_changeover_settle(wait_ms / 2) == ES_OK)
+        return;
+    esi_enter();
+    for (int64_t left = unfinished_count(); left > 0; left -= BATCH)
+        look_at_late(ESI_MEMBER_LAZY, true);
+    esi_leave();
+    if (esi_changeover_settle(wait_ms - wait_ms / 2) != ES_OK)
+        late_act(LATE_KILL_UNBLOCKED, ": killed");
+    if (esi_changeover_settle(wait_ms) != ES_OK)
+        late_act(LATE_KILL, ": killed");
+    (void)!esi_changeover_settle(wait_ms); /* otherwise later */
 }
 
 void esi_changeover_abandon(void)
@@ -389,15 +473,16 @@ void esi_changeover_abandon(void)
     esi_leave();
 }
 
-/* Runs both phases, and writes the cause of a failure to `why`. */
-static es_err changeover_lead(struct esi_process *self, struct esi_changeover *changeover,
+/* Runs both phases. After a failure `*failed` is the process, and `why` the cause. */
+static es_err changeover_lead(struct esi_process *self, struct esi_changeover *changeover, es_pid *failed,
                               char why[ESI_DETAIL_BYTES])
 {
     enum { PATIENCE_NS = 250 * MS_NS };
     find_members(self);
-    prepare_all(self, overdue_ns);
+    prepare_all(self, changeover->skips ? SKIP_ROUNDS : 0);
     fail_for_ended_supervisors();
     const es_err error = change->error;
+    failed->id = change->failed;
     memcpy(why, change->why, sizeof change->why);
     decide(error == ES_OK && changeover->mode != ESI_CHANGEOVER_DRY ? changeover->to : NULL);
     const bool is_committed = change->phase == ESI_CHANGE_COMMITTED;
@@ -414,11 +499,28 @@ static es_err changeover_lead(struct esi_process *self, struct esi_changeover *c
     return error;
 }
 
+static es_err changeover_finish_last(const struct esi_changeover *next)
+{
+    char cause[ESI_DETAIL_BYTES];
+    const bool is_dry = next->mode == ESI_CHANGEOVER_DRY;
+    if (esi_changeover_settle(next->mode == ESI_CHANGEOVER_FORCED ? 0 : next->timeout_ms) == ES_OK)
+        return ES_OK;
+    snprintf(cause, sizeof cause, "%s", es_last_detail());
+    if (is_dry || (next->mode != ESI_CHANGEOVER_FORCED && !next->skips))
+        return es_fail(ES_EBUSY, "%s. --skip-busy goes on without it%s", cause,
+                       is_dry ? ", but not in a dry run" : "");
+    if (left_version != next->to && next->kills && (next->skips || esi_clock_now_ns() >= overdue_ns))
+        late_act(LATE_KILL, ": killed");
+    else if (left_version != next->to)
+        late_act(LATE_LIST, ", and stays there until it ends");
+    return changeover_try_to_settle(true);
+}
+
 es_err esi_changeover_run(struct esi_changeover *changeover, struct esi_routes *routes)
 {
-    char why[ESI_DETAIL_BYTES] = "there is no memory";
-    es_err error = changeover->mode == ESI_CHANGEOVER_FORCED ? changeover_try_to_settle(true)
-                                                             : esi_changeover_settle(changeover->timeout_ms);
+    char why[ESI_DETAIL_BYTES], process[ESI_DESCRIPTION_BYTES] = "";
+    es_pid failed = ES_NO_PID;
+    es_err error = changeover_finish_last(changeover);
     if (error != ES_OK) {
         esi_routes_close(routes);
         return error;
@@ -427,12 +529,17 @@ es_err esi_changeover_run(struct esi_changeover *changeover, struct esi_routes *
     error = changeover_begin(changeover, routes, self->id);
     const bool has_begun = error == ES_OK;
     if (has_begun)
-        error = changeover_lead(self, changeover, why);
+        error = changeover_lead(self, changeover, &failed, why);
     esi_leave();
-    for (size_t i = 0; has_begun && changeover->tell && i <= change->routes.count; i++)
+    if (!has_begun)
+        return es_fail(error, "there is no memory");
+    if (error != ES_OK)
+        esi_process_describe(failed, process, sizeof process);
+    for (size_t i = 0; changeover->tell && i <= change->routes.count; i++)
         if (change->count_of_route[i] > 0)
             changeover->tell(i < change->routes.count ? &change->routes.all[i] : NULL,
                              change->count_of_route[i]);
-    (void)!esi_changeover_settle(0); /* otherwise later */
-    return error == ES_OK ? ES_OK : es_fail(error, "%s", why);
+    if (esi_changeover_settle(0) != ES_OK && !changeover->kills)
+        late_act(LATE_LIST, "");
+    return error == ES_OK ? ES_OK : es_fail(error, "%s: %s", process, why);
 }

@@ -13,6 +13,8 @@ struct esi_changeover {
     } mode;
     struct esi_version *to;
     int64_t timeout_ms;
+    bool skips; /* a process that has not come after `timeout_ms` becomes lazy */
+    bool kills; /* ends the processes that are late from the last change, unless they run `to` */
     /* Gets the number of processes for each route; `route` NULL: of the event managers. May be NULL. */
     void (*tell)(const struct esi_route *route, int64_t processes);
 
@@ -29,6 +31,9 @@ es_err esi_changeover_run(struct esi_changeover *changeover, struct esi_routes *
 /* Frees what is left of the last change, and kills a process whose conversion is overdue. ES_EBUSY: a process is
  * still late after `wait_ms`, and es_last_detail() names it. */
 es_err esi_changeover_settle(int64_t wait_ms);
+
+/* Kills the processes that have not left `version` in the last change after `wait_ms`, except supervisors. */
+void esi_changeover_kill_late(const struct esi_version *version, int64_t wait_ms);
 
 /* Ends a change whose leader has ended. Does not wait. */
 void esi_changeover_abandon(void);

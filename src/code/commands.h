@@ -16,7 +16,7 @@ es_err esi_command_rollback(const struct esi_order *order);
 /* Goes back to the known good version for esi_release.trouble. */
 void esi_upgrade_go_back(void);
 
-/* Promotes the current version if its trial is over. Returns the time until the next look. */
+/* Checks the version on trial, and promotes it if it has passed. Returns the time until the next look. */
 int64_t esi_upgrade_see_to_trial(void);
 
 /* ---- purge.c ---- */

@@ -353,6 +353,13 @@ void esi_conversations_add_unanswered(struct esi_conversations *table, enum esi_
     conversations_unlock();
 }
 
+void esi_conversations_timed_out(struct esi_conversations *table, enum esi_side side)
+{
+    conversations_lock();
+    table->of[side].timeouts++;
+    conversations_unlock();
+}
+
 void esi_conversations_answered(struct esi_conversations *table, enum esi_side side, es_term answer,
                                 bool is_refused, int64_t time_ns)
 {

@@ -15,7 +15,7 @@ enum esi_side { ESI_OLD, ESI_NEW, ESI_SIDES };
 enum { ESI_CONVERSATIONS_TICK_MS = 100 };
 
 struct esi_side_counts {
-    int64_t calls, errors;
+    int64_t calls, errors, timeouts;
     int64_t times[ESI_TIME_CLASSES]; /* a sample of the calls, scaled to all of them */
     int64_t conversations, unanswered;
 };
@@ -69,6 +69,7 @@ void esi_conversations_tick(struct esi_conversations *table);
 /* ---- calls through the proxy's process ---- */
 
 void esi_conversations_add_unanswered(struct esi_conversations *table, enum esi_side side, int more);
+void esi_conversations_timed_out(struct esi_conversations *table, enum esi_side side);
 void esi_conversations_answered(struct esi_conversations *table, enum esi_side side, es_term answer,
                                 bool is_refused, int64_t time_ns);
 

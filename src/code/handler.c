@@ -8,6 +8,9 @@
 #include "behaviour/retry.h"
 #include "code/changeover.h"
 #include "code/commands.h"
+#include "code/health.h"
+#include "code/promotion.h"
+#include "code/starts.h"
 #include "code/successor.h"
 #include "proc/process/process.h"
 #include "supervise/application.h"
@@ -43,6 +46,8 @@ static es_err handler_carry_out(es_term map)
                        esi_release.options.node);
     if (given.command.verb == ES_RELEASE_LOAD || given.command.verb == ES_RELEASE_UPGRADE)
         handler_free_slots();
+    if (given.command.verb != ES_RELEASE_STATUS)
+        esi_release_follow_link();
     return commands[given.command.verb](&given);
 }
 
@@ -92,6 +97,12 @@ static bool handler_sees_start(void)
 {
     if (esi_release.was_up || !es_application_runs(esi_version_current->application->name))
         return esi_release.was_up;
+    if (esi_release.started == esi_version_current)
+        esi_starts_add(esi_version_current);
+    for (int i = 0; i < esi_release.failed_count; i++)
+        es_log(ES_LOG_ERROR,
+               "release: version %s is refused: its start has failed, and version %s has started",
+               esi_release.failed[i], esi_version_current->name);
     if (!esi_release.is_recorded && esi_release_save() != ES_OK)
         es_log(ES_LOG_WARNING, "release: %s/record cannot be written: no upgrade is possible",
                esi_release.folder);
@@ -142,6 +153,7 @@ static void handler_take_over(void)
     if (esi_restart_drains())
         return;
     esi_changeover_abandon();
+    esi_promotion_reset();
     esi_proxy_trial_end(esi_version_candidate == esi_version_current);
     esi_release.is_on_trial = strcmp(esi_version_current->name, esi_release_good()) != 0;
     if (esi_release.was_up)
@@ -151,7 +163,8 @@ static void handler_take_over(void)
 void esi_release_handler_main(void)
 {
     struct times t;
-    es_term from, map;
+    es_term from, map, reason;
+    es_ref monitor;
     es_pid caller;
     es_label("release handler");
     esi_release.client = ES_NO_PID;
@@ -164,6 +177,8 @@ void esi_release_handler_main(void)
                 esi_release.client = ES_NO_PID;
                 times_reset(&t);
             }
+            es_case(ES_TUPLE(es_am_DOWN, &monitor, ES_ANY, ES_ANY, &reason))
+                esi_health_on_down(monitor, reason);
             es_case(ES_ANY) {
             }
             es_after(handler_see_to_all(&t)) {

@@ -25,12 +25,11 @@ struct esi_member *esi_member_find(uint64_t id)
 
 void esi_member_fail(uint64_t id, es_err error, const char *text)
 {
-    char whom[96];
     if (esi_change.error != ES_OK)
         return;
-    esi_print_whom(whom, sizeof whom, esi_from_local_pid(id));
+    esi_change.failed = id;
     esi_change.error = error;
-    snprintf(esi_change.why, sizeof esi_change.why, "%s: %.150s", whom, text);
+    snprintf(esi_change.why, sizeof esi_change.why, "%s", text);
     esi_wake(esi_process_slot(esi_change.leader));
 }
 
@@ -84,6 +83,7 @@ void esi_member_go(struct esi_member *member, enum esi_member_state state)
         [ESI_MEMBER_ASKED][ESI_MEMBER_WORKING] = true, [ESI_MEMBER_WORKING][ESI_MEMBER_HELD] = true,
         [ESI_MEMBER_WORKING][ESI_MEMBER_FREE] = true,  [ESI_MEMBER_HELD][ESI_MEMBER_WORKING] = true,
         [ESI_MEMBER_HELD][ESI_MEMBER_RELEASED] = true, [ESI_MEMBER_RELEASED][ESI_MEMBER_WORKING] = true,
+        [ESI_MEMBER_ASKED][ESI_MEMBER_LAZY] = true,
     };
     esi_assert(may[member->state][state] || state == ESI_MEMBER_DONE); /* its process may end in any state */
     esi_list_remove(&member->in_state);
@@ -242,6 +242,8 @@ bool esi_member_interlude(struct esi_process *self)
     if (deed != NOTHING && deed != STAY) {
         if (deed != GIVE_UP)
             esi_member_go(member, ESI_MEMBER_WORKING);
+        if (deed == CHANGE)
+            member->begun_ns = esi_clock_now_ns();
         self->is_held = false;
         pthread_mutex_unlock(&esi_change.lock);
         esi_leave();

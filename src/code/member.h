@@ -8,7 +8,8 @@
  *    |                                   DONE                                             |
  *    +------------------------------------ WORKING <-----------------undoes---------------+
  *
- * A *lazy* member is not asked before the commit. It prepares and commits in one interlude after it.
+ * A *lazy* member is not asked before the commit. It prepares and commits in one interlude after it. The
+ * leader may make a member lazy that is ASKED and does not come.
  *
  * I1  The change is committed only while all members that are not lazy are HELD.
  * I2  A member that is HELD handles no message, so its converted state is up to date.
@@ -48,8 +49,10 @@ struct esi_member {
     struct esi_list in_state;
     struct esi_member *older; /* all members; does not change, so it is read without the lock */
     uint8_t state;
-    bool is_supervisor, is_lazy; /* do not change, as the next one */
+    bool is_supervisor, is_lazy; /* only the leader changes `is_lazy` */
     bool is_needed;              /* the change fails if it ends before the commit */
+    bool is_blocked;             /* after the commit: it calls a member that is late */
+    uint64_t begun_ns;           /* when it began its change as a lazy member */
     /* The member's own. */
     bool has_crashed;
     struct esi_move *move;
@@ -72,6 +75,7 @@ struct esi_change {
     uint64_t longest_pause_ns;
     uint64_t leader; /* the pid id of the process to wake */
     es_err error;    /* of the first member that has failed */
+    uint64_t failed; /* its pid id */
     char why[ESI_DETAIL_BYTES];
 };
 extern struct esi_change esi_change;
@@ -92,7 +96,7 @@ struct esi_member *esi_member_find(uint64_t id);
 /* The only function that changes `state`. */
 void esi_member_go(struct esi_member *member, enum esi_member_state state);
 
-/* Notes the first failure: "PROCESS: TEXT". */
+/* Notes the first failure. */
 void esi_member_fail(uint64_t id, es_err error, const char *text);
 
 /* ---- with or without it ---- */

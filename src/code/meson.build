@@ -5,6 +5,8 @@ module_sources = files(
   'describe.c', 'holders.c', 'layout.c', 'persistent.c', 'retired.c', 'route.c', 'trial.c', 'version.c',
   # from one version to another
   'changeover.c', 'conversations.c', 'member.c', 'proxy.c', 'proxy_trial.c', 'restart.c', 'successor.c',
+  # the trial
+  'hang.c', 'health.c', 'promotion.c', 'starts.c',
   # commands
   'command.c', 'handler.c', 'open.c', 'purge.c', 'order.c', 'server.c', 'state.c', 'status.c', 'upgrade.c',
 )

@@ -15,7 +15,9 @@
 #include "code/handler.h"
 #include "code/layout.h"
 #include "code/member.h"
+#include "code/starts.h"
 #include "code/successor.h"
+#include "proc/call/timeout.h"
 #include "proc/node/hooks.h"
 #include "proc/node/node.h"
 #include "supervise/application.h"
@@ -28,6 +30,7 @@ enum { TRIAL_MS = 600000, TRIAL_REDUCTIONS = 10000 };
 
 static struct esi_release *const release = &esi_release;
 static _Atomic(bool) is_open;
+static bool may_try_older; /* if the start of this node fails */
 
 static const struct esi_version_hooks version_hooks = {
     .declares = esi_version_declares,
@@ -72,6 +75,16 @@ static es_err open_load_good(struct esi_version **out)
     return error;
 }
 
+/* The handler writes the record only when the application has started. */
+static void open_refuse_failed(void)
+{
+    for (int i = 0; i < release->failed_count && release->record.good_count > 1; i++) {
+        esi_record_refuse(&release->record, release->failed[i],
+                          "its start has failed, and an earlier version has started");
+        release->is_recorded = false;
+    }
+}
+
 static es_err open_load_first(void)
 {
     char name[ESI_VERSION_BYTES];
@@ -81,11 +94,15 @@ static es_err open_load_first(void)
         esi_record_promote(&release->record, name);
     if (error != ES_OK)
         return error;
+    open_refuse_failed();
     error = esi_successor_version()
                 ? esi_version_load(&release->options, esi_successor_version(), false, &version)
                 : open_load_good(&version);
     if (error != ES_OK)
         return error;
+    may_try_older = !esi_successor_version() && release->record.good_count > 1 && !esi_starts_has(version);
+    release->started = version;
+    release->timeouts[version - esi_versions] = 0;
     version->since_ns = es_now_ns();
     release->is_on_trial = strcmp(version->name, esi_release_good()) != 0;
     esi_version_make_current(version);
@@ -95,7 +112,8 @@ static es_err open_load_first(void)
 
 /* ---- opening ---- */
 
-/* An earlier node of this OS process has left its versions loaded: threads might still have run their code. */
+/* An earlier node of this OS process has left its versions loaded: threads might still have run their code.
+ * A version whose start has just failed is left to the handler, as any old one. */
 static es_err open_clear(void)
 {
     const char *stays;
@@ -103,7 +121,7 @@ static es_err open_clear(void)
     esi_changeover_clear();
     esi_version_current = NULL;
     esi_version_candidate = NULL;
-    for (int i = 0; i < ESI_VERSIONS && error == ES_OK; i++)
+    for (int i = 0; i < ESI_VERSIONS && error == ES_OK && release->failed_count == 0; i++)
         error = esi_versions[i].end ? esi_version_unload(&esi_versions[i], &stays) : ES_OK;
     if (release->crashes_fd >= 0)
         close(release->crashes_fd);
@@ -112,7 +130,10 @@ static es_err open_clear(void)
     release->was_up = false;
     release->is_on_trial = false;
     release->trouble = ESI_TROUBLE_NONE;
+    release->has_good_rates = false;
     release->good_crashes = 0;
+    release->good_timeouts = 0;
+    release->killing_until_ns = 0;
     release->good_time_ns = 0;
     release->reductions = 0;
     return error;
@@ -120,14 +141,15 @@ static es_err open_clear(void)
 
 static es_err open_take_options(const es_release_options *o)
 {
-    char why[96];
+    char why[96], directory[PATH_MAX] = "";
     if (!o->folder ||
         (o->builtin && (!o->builtin->version || !esi_version_name_is_valid(o->builtin->version))))
         return es_fail(
             ES_EINVAL,
             "a release needs a .folder, and its .builtin a .version of letters, digits and . _ + -");
-    if (!realpath(o->folder, release->folder))
+    if (!realpath(o->folder, release->folder) || (*o->folder != '/' && !getcwd(directory, sizeof directory)))
         return es_fail(ES_ENOTFOUND, "%s: %s", o->folder, strerror_r(*es_errno(), why, sizeof why));
+    snprintf(release->given_folder, sizeof release->given_folder, "%s/%s", directory, o->folder);
     release->options = *o;
     release->options.folder = release->folder;
     release->options.trial_ms = o->trial_ms ? o->trial_ms : TRIAL_MS;
@@ -142,6 +164,20 @@ static void open_close(void)
     is_open = false;
 }
 
+/* A successor takes the name that its predecessor had before NAME_oldPID@HOST. The name in its options is
+ * another one if that comes from the folder, and a link to the folder was moved. */
+static void open_inherit_name(void)
+{
+    static char name[256];
+    const es_atom predecessor = es_release_predecessor();
+    const char *old = predecessor.w ? es_atom_text(predecessor) : "";
+    const char *host = strchrnul(old, '@'), *suffix = memrchr(old, '_', (size_t)(host - old));
+    if (!suffix || !release->options.node)
+        return;
+    snprintf(name, sizeof name, "%.*s%s", (int)(suffix - old), old, host);
+    release->options.node = name;
+}
+
 static es_err open_all(const es_release_options *options)
 {
     es_err error = open_clear();
@@ -153,8 +189,10 @@ static es_err open_all(const es_release_options *options)
     if ((error = open_load_first()) != ES_OK ||
         (error = esi_successor_await_name(esi_version_current->application->name)) != ES_OK)
         return error;
-    if (options->node && (error = esi_release_join(options, options->node, false)) == ES_OK)
-        es_log(ES_LOG_NOTICE, "release: the node %s takes commands", options->node);
+    open_inherit_name();
+    const char *node = release->options.node;
+    if (node && (error = esi_release_join(options, node, false)) == ES_OK)
+        es_log(ES_LOG_NOTICE, "release: the node %s takes commands", node);
     return error;
 }
 
@@ -223,10 +261,31 @@ static void run_main(void *argument)
     esi_program_main(&run->program);
 }
 
+/* The node has ended with an error. True: another one is to try the good version before. */
+static bool run_tries_older(const struct run *run)
+{
+    if (!run->program.application || release->was_up || !may_try_older ||
+        release->started != esi_version_current || release->failed_count == ESI_GOOD_MOST)
+        return false;
+    struct esi_version *version = esi_version_current;
+    fprintf(
+        stderr,
+        "engset: version %s has never started in this folder: the node tries the good version before it\n",
+        version->name);
+    memcpy(release->failed[release->failed_count++], version->name, ESI_VERSION_BYTES);
+    version->is_spent = true;
+    return true;
+}
+
 int es_release_run(const es_release_options *options, es_args args, const es_options *node_options)
 {
-    struct run run = {options, {NULL, args}};
-    const int status = esi_run_to_the_end(run_main, &run, node_options);
+    struct run run;
+    int status;
+    do {
+        run = (struct run){options, {NULL, args}};
+        status = esi_run_to_the_end(run_main, &run, node_options);
+    } while (status != 0 && run_tries_older(&run));
+    release->failed_count = 0;
     /* A good version that does not start says more of the machine than of itself. */
     if (status != 0 && run.program.application && (release->was_up || release->is_on_trial))
         esi_release_node_crashes();
@@ -238,6 +297,7 @@ __attribute__((constructor(150))) static void open_register(void)
     static struct esi_node_hooks hooks = {.without_processes = open_close};
     esi_node_hooks_add(&hooks);
     esi_behaviour_hooks.interlude = esi_member_interlude;
+    esi_timeout_hook = esi_release_timed_out;
     esi_code_hooks.crashed = esi_release_crashed;
     esi_code_hooks.node_crashes = esi_release_node_crashes;
     esi_code_hooks.convert_struct = esi_layout_convert;

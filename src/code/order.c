@@ -6,7 +6,7 @@
 #include "code/version.h"
 
 ES_ATOMS(verb, version, extra, dry_run, again, kill_, restart, timeout_ms, service, steps, step_ms,
-         step_calls, key, at_random, idle_ms);
+         step_calls, key, at_random, idle_ms, skip_busy);
 
 enum { STEP_MS = 10000, STEP_CALLS = 20, IDLE_MS = 30000, WHOLE = 100 };
 /* Ten years: a sum of such times in nanoseconds still fits. */
@@ -46,7 +46,7 @@ es_err esi_order_write(const es_release_command *c, es_term *out)
                           again, c->again, kill_, c->kill, restart, c->restart, timeout_ms, c->timeout_ms,
                           service, c->proxy.service ? c->proxy.service : "", steps, es_bytes(shares, count),
                           step_ms, c->proxy.step_ms, step_calls, c->proxy.step_calls, key, c->proxy.key,
-                          at_random, c->proxy.at_random, idle_ms, c->proxy.idle_ms));
+                          at_random, c->proxy.at_random, idle_ms, c->proxy.idle_ms, skip_busy, c->skip_busy));
     es_drop(more);
     return ES_OK;
 }
@@ -137,5 +137,6 @@ es_err esi_order_read(es_term map, struct esi_order *out)
     c->again = is_on(map, again);
     c->kill = is_on(map, kill_);
     c->restart = is_on(map, restart);
+    c->skip_busy = is_on(map, skip_busy);
     return ES_OK;
 }

@@ -12,7 +12,7 @@ ES_ATOM(proxy_tag, "$proxy");
 ES_ATOM(tick, "$proxy_tick");
 ES_ATOMS(engset_proxies);
 
-enum { NO_SIDE = -1 };
+enum { NO_SIDE = -1, NS_PER_MS = 1000000 };
 #define UNANSWERED_MOST_NS (INT64_C(3600) * 1000000000) /* then the proxy forgets a call */
 
 struct call {
@@ -21,6 +21,7 @@ struct call {
     es_ref alias;
     es_term from; /* es_keep() */
     enum esi_side side;
+    bool has_timed_out;
     int64_t begun_ns;
 };
 
@@ -153,9 +154,13 @@ static void proxy_tick(struct proxy *p)
     ESI_LIST_EACH_SAFE(it, &p->order)
     {
         struct call *call = ESI_CONTAINER_OF(it, struct call, in_order);
-        if (now_ns - call->begun_ns < UNANSWERED_MOST_NS)
+        if (now_ns - call->begun_ns < ESI_TRIAL_TIMEOUT_MS * (int64_t)NS_PER_MS)
             break;
-        call_forget(p, call);
+        if (!call->has_timed_out)
+            esi_conversations_timed_out(p->table, call->side);
+        call->has_timed_out = true;
+        if (now_ns - call->begun_ns >= UNANSWERED_MOST_NS)
+            call_forget(p, call);
     }
     const bool has_clients = esi_conversations_callers(p->table) > 0 || !es_process_info(es_self(), &info) ||
                              info.links > 0 || info.monitored_by > 0 || info.messages > 0;

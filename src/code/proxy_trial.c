@@ -27,8 +27,12 @@ static struct esi_figures figures_of(enum esi_side side)
 {
     const struct esi_side_counts counts = counts_of(side);
     const struct esi_version *version = side == ESI_OLD ? esi_version_current : esi_version_candidate;
-    return (struct esi_figures){counts.calls, counts.errors, esi_trial_latency_of(counts.times),
-                                version->violations, esi_release_crashes_of(version)};
+    return (struct esi_figures){counts.calls,
+                                counts.errors,
+                                esi_trial_latency_of(counts.times),
+                                version->violations,
+                                esi_release_crashes_of(version),
+                                counts.timeouts};
 }
 
 /* ---- the beginning ---- */
@@ -101,6 +105,13 @@ static void trial_say_side(enum esi_side side, const struct esi_version *version
                     (double)f.latency_ns / NS_PER_MS);
 }
 
+/* Callers without a time limit wait for ever, so they cause too few timeouts for a comparison. */
+static bool trial_seems_to_hang(void)
+{
+    const struct esi_side_counts counts = counts_of(ESI_NEW);
+    return counts.timeouts > 0 && counts.unanswered > 0;
+}
+
 static es_err trial_step(const es_release_proxy *how, int share, int64_t limit_ms)
 {
     const int64_t begun_ns = es_now_ns(),
@@ -111,6 +122,9 @@ static es_err trial_step(const es_release_proxy *how, int share, int64_t limit_m
                      esi_version_candidate->name);
     for (int64_t passed_ms = 0;
          error == ES_OK && (passed_ms < how->step_ms || counts_of(ESI_NEW).calls < calls);) {
+        if (passed_ms >= how->step_ms + limit_ms && trial_seems_to_hang() && counts_of(ESI_OLD).timeouts == 0)
+            return es_fail(ES_EPROTO, "it has not answered %lld calls",
+                           (long long)counts_of(ESI_NEW).unanswered);
         if (passed_ms >= how->step_ms + limit_ms)
             return es_fail(ES_ETIMEOUT,
                            "the new version has had too few calls for a comparison: lower --step-calls");
@@ -184,9 +198,10 @@ void esi_proxy_trial_end(bool takes_new)
         esi_proxy_tell(trial.proxy, ESI_PROXY_ONLY, side, ES_NO_PID);
     while (has_proxy && counts_of(other).unanswered > 0 && es_now_ns() < deadline_ns)
         es_sleep(1);
+    const bool hangs = !takes_new && trial_seems_to_hang();
     es_pid pid = esi_proxied_end(trial.child, trial.pids[ESI_NEW], takes_new);
-    if (es_pid_is_none(pid) &&
-        !es_pid_is_none(trial.pids[ESI_NEW])) /* the new version may have no such child */
+    /* The new version may have no such child. A process that hangs and traps exits ignores its shutdown. */
+    if ((es_pid_is_none(pid) || hangs) && !es_pid_is_none(trial.pids[ESI_NEW]))
         es_send_exit(trial.pids[ESI_NEW], es_am_kill);
     if (has_proxy)
         esi_proxy_tell(trial.proxy, ESI_PROXY_LAST, side, pid);

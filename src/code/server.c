@@ -78,8 +78,10 @@ static void session_say(es_pid client, es_ref tag, const char *text)
 }
 
 /* Another command runs. */
-static es_err session_meanwhile(es_pid client, es_ref tag, es_release_verb verb)
+static es_err session_meanwhile(es_pid client, es_ref tag, const struct esi_order *order)
 {
+    const es_release_verb verb = order->command.verb;
+    const struct esi_version *candidate = esi_version_candidate;
     char last[LINE_BYTES / 2], text[LINE_BYTES];
     esi_release_last_line(last, sizeof last);
     if (verb == ES_RELEASE_STATUS) {
@@ -88,8 +90,14 @@ static es_err session_meanwhile(es_pid client, es_ref tag, es_release_verb verb)
         session_say(client, tag, text);
         return ES_OK;
     }
-    if (verb != ES_RELEASE_ROLLBACK || !esi_version_candidate)
+    if (verb != ES_RELEASE_ROLLBACK || !candidate ||
+        strcmp(order->version, es_atom_text(es_release_version())) == 0)
         return es_fail(ES_EBUSY, "another command is under way: wait for its end");
+    if (*order->version && strcmp(order->version, es_atom_text(candidate->atom)) != 0) {
+        snprintf(text, sizeof text, "version %s does not run: the proxy goes on", order->version);
+        session_say(client, tag, text);
+        return ES_OK;
+    }
     const es_atom before = es_release_version();
     esi_enter();
     esi_release_alarm(ESI_TROUBLE_ASKED);
@@ -107,10 +115,11 @@ static es_err session_meanwhile(es_pid client, es_ref tag, es_release_verb verb)
 static void session_log(es_pid client, const struct esi_order *order)
 {
     const es_release_command *c = &order->command;
-    es_log(ES_LOG_NOTICE, "release: %s asks for: %s%s%s%s%s%s%s%s%s", node_of(client),
+    es_log(ES_LOG_NOTICE, "release: %s asks for: %s%s%s%s%s%s%s%s%s%s", node_of(client),
            esi_order_verb_name(c->verb), *order->version ? " " : "", order->version,
            c->dry_run ? " --dry-run" : "", c->again ? " --again" : "", c->restart ? " --restart" : "",
-           c->kill ? " --kill" : "", *order->service ? " --proxy " : "", order->service);
+           c->kill ? " --kill" : "", c->skip_busy ? " --skip-busy" : "", *order->service ? " --proxy " : "",
+           order->service);
 }
 
 /* The name engset_release_command is the lock. */
@@ -123,10 +132,10 @@ static es_err session_run(es_pid client, es_ref tag, es_term map, bool *has_rest
     const es_release_verb verb = order.command.verb;
     if (verb == ES_RELEASE_STATUS)
         return es_pid_is_none(es_whereis(engset_release_command)) ? esi_release_handler_ask(client, tag, map)
-                                                                  : session_meanwhile(client, tag, verb);
+                                                                  : session_meanwhile(client, tag, &order);
     session_log(client, &order);
     if ((error = es_register(engset_release_command, es_self())) != ES_OK)
-        return error == ES_ETAKEN ? session_meanwhile(client, tag, verb)
+        return error == ES_ETAKEN ? session_meanwhile(client, tag, &order)
                                   : es_fail(error, "there is no memory");
     error = esi_release_handler_ask(client, tag, map);
     (void)!es_unregister(engset_release_command);

@@ -1,6 +1,7 @@
 /* state.c - see state.h. */
 #include "code/state.h"
 
+#include <engset/event.h>
 #include <engset/file.h>
 #include <engset/link.h>
 #include <engset/logger.h>
@@ -8,6 +9,7 @@
 #include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 #include <unistd.h>
@@ -37,6 +39,19 @@ struct esi_crashes esi_release_crashes_of(const struct esi_version *version)
     return (struct esi_crashes){version->crashes, (int64_t)esi_clock_now_ns() - version->since_ns};
 }
 
+struct esi_crashes esi_release_timeouts_of(const struct esi_version *version)
+{
+    return (struct esi_crashes){esi_release.timeouts[version - esi_versions],
+                                esi_release_crashes_of(version).time_ns};
+}
+
+struct esi_version *esi_release_version_of(const void *function)
+{
+    if ((uintptr_t)function == (uintptr_t)es_event_manager.main)
+        return esi_version_current;
+    return esi_version_at((uintptr_t)function);
+}
+
 int64_t esi_release_reductions(const struct esi_version *version, int64_t *processes)
 {
     int64_t sum = 0;
@@ -62,10 +77,41 @@ static const char *state_path(const char *name, char out[static PATH_MAX + 16])
     return out;
 }
 
+/* The descriptor belongs to no process, and keeps its number: a signal handler writes there. */
+static void state_open_crashes(void)
+{
+    char path[PATH_MAX + 16];
+    const int fd =
+        open(state_path("crashes", path), O_RDWR | O_APPEND | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0644);
+    const int before = esi_release.crashes_fd;
+    if (fd < 0 || (before >= 0 && dup3(fd, before, O_CLOEXEC) < 0))
+        es_log(ES_LOG_WARNING, "release: %s cannot be written: crashes of the node refuse no version", path);
+    if (before < 0)
+        esi_release.crashes_fd = fd;
+    else if (fd >= 0)
+        close(fd);
+}
+
+void esi_release_follow_link(void)
+{
+    char path[PATH_MAX + 16];
+    if (esi_node.is_sim || !realpath(esi_release.given_folder, path) || strcmp(path, esi_release.folder) == 0)
+        return;
+    memcpy(esi_release.folder, path, strlen(path) + 1);
+    esi_release.is_recorded = false;
+    state_open_crashes();
+    esi_release_tell("the release folder is %s now", esi_release.folder);
+    const struct esi_version *good = esi_version_named(esi_release_good());
+    if (!(good && good->is_builtin) && access(state_path(esi_release_good(), path), F_OK) != 0)
+        esi_release_tell("warning: the next start needs the known good version %s: copy it there",
+                         esi_release_good());
+}
+
 es_err esi_release_save(void)
 {
     static char text[ESI_RECORD_BYTES];
     char path[PATH_MAX + 16];
+    esi_release_follow_link();
     size_t length = esi_record_print(&esi_release.record, text);
     es_err error =
         esi_node.is_sim ? ES_OK : es_file_write_all(state_path("record", path), es_bytes(text, length));
@@ -79,17 +125,13 @@ void esi_release_forget_crashes(void)
         es_log(ES_LOG_WARNING, "release: the file crashes cannot be emptied");
 }
 
-/* The descriptor belongs to no process: a signal handler writes there. */
 static void state_read_crashes(void)
 {
-    char path[PATH_MAX + 16], text[CRASHES_READ_BYTES];
-    const int fd =
-        open(state_path("crashes", path), O_RDWR | O_APPEND | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0644);
-    esi_release.crashes_fd = fd;
-    if (fd < 0) {
-        es_log(ES_LOG_WARNING, "release: %s cannot be written: crashes of the node refuse no version", path);
+    char text[CRASHES_READ_BYTES];
+    state_open_crashes();
+    const int fd = esi_release.crashes_fd;
+    if (fd < 0)
         return;
-    }
     const off_t size = lseek(fd, 0, SEEK_END),
                 from = size > CRASHES_READ_BYTES ? size - CRASHES_READ_BYTES : 0;
     const ssize_t got = pread(fd, text, sizeof text, from);
@@ -232,10 +274,30 @@ void esi_release_crashed(const struct esi_process *self, es_term reason)
         esi_release_alarm(ESI_TROUBLE_CRASHES);
 }
 
+void esi_release_timed_out(uint64_t server, bool is_call)
+{
+    es_info info;
+    if (!esi_version_current || !es_process_info((es_pid){.id = server}, &info))
+        return;
+    const struct esi_version *version = esi_release_version_of(info.function);
+    /* Calls of a good version time out, too: without its rate they prove nothing. */
+    if (!version || (is_call && esi_release.is_on_trial && !esi_release.has_good_rates))
+        return;
+    esi_release.timeouts[version - esi_versions]++;
+    if (version == esi_version_current && esi_release.is_on_trial &&
+        esi_trial_crashes_too_often(
+            esi_release_timeouts_of(version),
+            (struct esi_crashes){esi_release.good_timeouts, esi_release.good_time_ns}))
+        esi_release_alarm(ESI_TROUBLE_TIMEOUTS);
+}
+
 bool esi_release_goes_back(const void *address)
 {
     const struct esi_version *version = esi_version_at((uintptr_t)address);
-    if (!esi_release.is_on_trial || !version || version != esi_version_current || version->crashes == 0)
+    if (version && (int64_t)esi_clock_now_ns() < esi_release.killing_until_ns)
+        return true;
+    if (!esi_release.is_on_trial || !version || version != esi_version_current ||
+        version->crashes + esi_release_timeouts_of(version).count == 0)
         return false;
     esi_enter();
     esi_release_alarm(ESI_TROUBLE_INTENSITY);

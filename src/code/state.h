@@ -15,6 +15,8 @@ enum esi_trouble {
     ESI_TROUBLE_NONE,
     ESI_TROUBLE_CRASHES,
     ESI_TROUBLE_INTENSITY,
+    ESI_TROUBLE_TIMEOUTS,
+    ESI_TROUBLE_HEALTH,
     ESI_TROUBLE_ASKED, /* by command, while a proxy runs */
     ESI_TROUBLE_STUCK  /* it cannot go back */
 };
@@ -22,6 +24,7 @@ enum esi_trouble {
 struct esi_release {
     es_release_options options; /* with the defaults, and the absolute path of the folder */
     char folder[PATH_MAX];
+    char given_folder[2 * PATH_MAX]; /* absolute, with its symbolic links */
     struct esi_record record;
     bool is_recorded;          /* the file has a known good version */
     _Atomic(bool) was_up;      /* the application has been running */
@@ -29,10 +32,18 @@ struct esi_release {
     _Atomic int crashes_fd;    /* -1: crashes of the node are not noted */
     _Atomic(uint64_t) handler; /* its pid id */
     _Atomic(bool) is_on_trial;
+    _Atomic(bool) has_good_rates; /* false: the trial began with this OS process */
     _Atomic(enum esi_trouble) trouble;
-    _Atomic int64_t good_crashes, good_time_ns; /* of the known good version, until the trial began */
-    es_pid client;                              /* none: no command runs */
+    _Atomic int64_t good_crashes, good_timeouts,
+        good_time_ns;                       /* of the known good version, before the trial */
+    _Atomic int64_t timeouts[ESI_VERSIONS]; /* by slot, since the version's `since_ns` */
+    _Atomic int64_t killing_until_ns; /* until then no supervisor gives up: the node kills its children */
+    es_pid client;                    /* none: no command runs */
     es_ref tag;
+    const struct esi_version *started; /* the version in which this node has started */
+    /* The good versions whose starts have failed in the earlier nodes of this es_release_run(). */
+    char failed[ESI_GOOD_MOST][ESI_VERSION_BYTES];
+    int failed_count;
 };
 extern struct esi_release esi_release;
 
@@ -40,12 +51,21 @@ extern struct esi_release esi_release;
 const char *esi_release_good(void);
 
 struct esi_crashes esi_release_crashes_of(const struct esi_version *version);
+struct esi_crashes esi_release_timeouts_of(const struct esi_version *version);
+
+/* Returns the version for which a process with this function counts: for an event manager the current one.
+ * NULL: none. Any thread. */
+struct esi_version *esi_release_version_of(const void *function);
 
 /* Adds up the reductions of the living processes of `version`, and counts them. */
 int64_t esi_release_reductions(const struct esi_version *version, int64_t *processes);
 
 /* Reads the record and the crashes of the node, and refuses versions for these. ES_ESYNTAX, ES_EOS. */
 es_err esi_release_read(void);
+
+/* Resolves the path of the folder again. If a symbolic link leads to another folder now, the node uses that
+ * one, and keeps its record. */
+void esi_release_follow_link(void);
 
 /* Writes the record. In a simulated world nothing is read or written. ES_EOS, ES_ENOMEM. */
 es_err esi_release_save(void);
@@ -68,6 +88,7 @@ void esi_release_alarm(enum esi_trouble trouble);
 /* For the hooks of these names. */
 struct esi_process;
 void esi_release_crashed(const struct esi_process *self, es_term reason);
+void esi_release_timed_out(uint64_t server, bool is_call);
 void esi_release_node_crashes(void);
 bool esi_release_goes_back(const void *address);
 

@@ -11,9 +11,14 @@ static double crash_rate(struct esi_crashes crashes)
     return (double)crashes.count / (double)(crashes.time_ns > SECOND_NS ? crashes.time_ns : SECOND_NS);
 }
 
+bool esi_trial_rate_is_higher(struct esi_crashes new, struct esi_crashes old)
+{
+    return crash_rate(new) >= CRASH_FACTOR * crash_rate(old);
+}
+
 bool esi_trial_crashes_too_often(struct esi_crashes new, struct esi_crashes old)
 {
-    return new.count >= LEAST_CRASHES &&crash_rate(new) >= CRASH_FACTOR *crash_rate(old);
+    return new.count >= LEAST_CRASHES &&esi_trial_rate_is_higher(new, old);
 }
 
 int esi_trial_class_of(int64_t time_ns)
@@ -41,6 +46,20 @@ static double for_each_call(int64_t sum, const struct esi_figures *figures)
     return figures->calls > 0 ? (double)sum / (double)figures->calls : 0;
 }
 
+static double timeout_share(const struct esi_figures *figures)
+{
+    return figures->timeouts > 0 ? (double)figures->timeouts / (double)(figures->calls + figures->timeouts)
+                                 : 0;
+}
+
+/* For a service that always takes about that long, the latency decides. */
+static bool times_out_too_often(const struct esi_figures *candidate, const struct esi_figures *old)
+{
+    return candidate->timeouts >= LEAST_CRASHES &&
+           timeout_share(candidate) >= CRASH_FACTOR * timeout_share(old) &&
+           old->latency_ns / MS_NS < ESI_TRIAL_TIMEOUT_MS / LATENCY_FACTOR;
+}
+
 bool esi_trial_is_worse(const struct esi_figures *new, const struct esi_figures *old, char *why, size_t size)
 {
     double errors = for_each_call(new->errors, new), old_errors = for_each_call(old->errors, old);
@@ -51,6 +70,9 @@ bool esi_trial_is_worse(const struct esi_figures *new, const struct esi_figures 
     else if (esi_trial_crashes_too_often(new->crashes, old->crashes))
         snprintf(why, size, "it has crashed %lld times, the old version %lld times",
                  (long long)new->crashes.count, (long long)old->crashes.count);
+    else if (times_out_too_often(new, old))
+        snprintf(why, size, "it has not answered %lld calls within %d ms, the old version %lld",
+                 (long long)new->timeouts, ESI_TRIAL_TIMEOUT_MS, (long long)old->timeouts);
     else if (new->calls >= LEAST_CALLS &&new->errors >= LEAST_ERRORS && errors > 2 * old_errors + 0.01)
         snprintf(why, size, "%.1f %% of its answers are errors, of the old version's %.1f %%", 100 * errors,
                  100 * old_errors);

@@ -6,7 +6,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* The crashes of a version in the time that it ran. */
+/* The crashes, or the timeouts, of a version in the time that it ran. */
 struct esi_crashes {
     int64_t count, time_ns;
 };
@@ -14,6 +14,12 @@ struct esi_crashes {
 /* True: the new version has crashed at least 5 times, and 10 times as often as the old one. A time of less than a
  * second counts as a second: a few crashes in a row say little about a rate. */
 bool esi_trial_crashes_too_often(struct esi_crashes new, struct esi_crashes old);
+
+/* The same without the least count. */
+bool esi_trial_rate_is_higher(struct esi_crashes new, struct esi_crashes old);
+
+/* A proxy counts a call as a timeout when it has had no answer for this time. */
+enum { ESI_TRIAL_TIMEOUT_MS = 5000 };
 
 /* Times are counted in classes, four for each power of two. Unlike a mean, a percentile does not change
  * when the machine stalls once. */
@@ -28,6 +34,7 @@ struct esi_figures {
     int64_t calls, errors, latency_ns; /* calls that were answered, and the time that 9 of 10 took */
     int64_t violations;                /* its processes have ended for the violation of a contract */
     struct esi_crashes crashes;
+    int64_t timeouts;
 };
 
 /* True: the new version is worse, and `why` says in what. */

@@ -4,10 +4,12 @@
 #include <string.h>
 #include "code/changeover.h"
 #include "code/commands.h"
+#include "code/health.h"
+#include "code/promotion.h"
 #include "proc/process/process.h"
 #include "supervise/application.h"
 
-enum { CHANGE_MS = 5000, NS_PER_MS = 1000000, START_REDUCTIONS = 10, LOOK_AGAIN_MS = 10000 };
+enum { CHANGE_MS = 5000, NS_PER_MS = 1000000, LOOK_AGAIN_MS = 10000 };
 
 static struct esi_release *const release = &esi_release;
 
@@ -51,6 +53,7 @@ static void upgrade_begin_count(struct esi_version *version)
     version->crashes = 0;
     version->violations = 0;
     version->starts = 0;
+    release->timeouts[version - esi_versions] = 0;
     version->since_ns = es_now_ns();
 }
 
@@ -62,7 +65,9 @@ static es_err upgrade_change(struct esi_changeover *change)
                is_good = strcmp(change->to->name, esi_release_good()) == 0;
     int64_t processes;
     if (!was_on_trial) {
+        release->has_good_rates = true;
         release->good_crashes = from->crashes;
+        release->good_timeouts = esi_release_timeouts_of(from).count;
         release->good_time_ns = esi_release_crashes_of(from).time_ns;
     }
     upgrade_begin_count(change->to);
@@ -75,9 +80,11 @@ static es_err upgrade_change(struct esi_changeover *change)
         return error;
     }
     release->is_on_trial = !is_good;
-    if (is_good || release->trouble == ESI_TROUBLE_STUCK || change->to->crashes == 0)
+    if (is_good || release->trouble == ESI_TROUBLE_STUCK || release->trouble == ESI_TROUBLE_HEALTH ||
+        change->to->crashes + esi_release_timeouts_of(change->to).count == 0)
         release->trouble = ESI_TROUBLE_NONE;
     from->is_spent = change->to->is_spent = true;
+    esi_promotion_reset();
     esi_applications_renew();
     release->reductions = is_good ? 0 : esi_release_reductions(change->to, &processes);
     return ES_OK;
@@ -87,10 +94,13 @@ static es_err upgrade_change_to(struct esi_version *to, const struct esi_order *
 {
     const es_release_command *command = &order->command;
     const struct esi_version *from = esi_version_current;
+    const bool kills = command->kill && command->verb == ES_RELEASE_ROLLBACK;
     struct esi_changeover change = {
         .mode = command->dry_run ? ESI_CHANGEOVER_DRY : ESI_CHANGEOVER_WHOLE,
         .to = to,
         .timeout_ms = command->timeout_ms && !command->proxy.service ? command->timeout_ms : CHANGE_MS,
+        .skips = command->skip_busy || kills,
+        .kills = kills,
         .tell = upgrade_say_route};
     const int64_t begun_ns = es_now_ns();
     es_err error = upgrade_find_routes(from, to, order->extra);
@@ -108,8 +118,14 @@ static es_err upgrade_change_to(struct esi_version *to, const struct esi_order *
                          (long long)(change.processes - change.late), from->name,
                          (double)(es_now_ns() - begun_ns) / NS_PER_MS,
                          (double)change.longest_pause_ns / NS_PER_MS);
-    if (change.late > 0 && !command->dry_run)
+    if (change.late == 0 || command->dry_run)
+        return ES_OK;
+    if (kills)
+        esi_changeover_kill_late(from, change.timeout_ms);
+    else
         esi_release_say("%lld more change over when their callback has returned", (long long)change.late);
+    if (!kills && command->verb == ES_RELEASE_ROLLBACK)
+        esi_release_say("if they hang, engset rollback NODE %s --kill ends them", from->name);
     return ES_OK;
 }
 
@@ -204,6 +220,8 @@ static es_err upgrade_carry_out(const struct esi_order *order)
     es_err error;
     if (command->restart && (command->dry_run || command->proxy.service))
         return es_fail(ES_EINVAL, "a restart has no dry run and no proxy");
+    if (command->restart && command->skip_busy)
+        return es_fail(ES_EINVAL, "a restart changes no process over: leave out --skip-busy");
     if (command->restart)
         return (error = upgrade_note(order->version)) == ES_OK ? esi_restart(order) : error;
     const bool was_loaded = esi_version_named(order->version);
@@ -252,35 +270,63 @@ es_err esi_command_promote(const struct esi_order *order)
     esi_release_forget_crashes();
     release->is_on_trial = false;
     release->trouble = ESI_TROUBLE_NONE;
+    esi_promotion_reset();
     esi_release_tell("version %s is known good", current->name);
     return ES_OK;
 }
 
 int64_t esi_upgrade_see_to_trial(void)
 {
-    const struct esi_version *current = esi_version_current;
-    const int64_t trial_ms = release->options.trial_ms;
-    int64_t processes;
-    if (!release->is_on_trial || trial_ms == ES_INFINITY || release->trouble != ESI_TROUBLE_NONE)
-        return ES_INFINITY;
-    const int64_t left_ms = trial_ms - esi_release_crashes_of(current).time_ns / NS_PER_MS;
-    if (left_ms > 0)
-        return left_ms;
-    const int64_t used = esi_release_reductions(current, &processes) - release->reductions;
-    if ((used > 0 ? used : 0) + START_REDUCTIONS * current->starts >= release->options.trial_reductions &&
-        esi_command_promote(NULL) != ES_OK)
-        es_log(ES_LOG_ERROR, "release: version %s stays on trial: the record cannot be written",
-               current->name);
-    return trial_ms < LOOK_AGAIN_MS ? trial_ms : LOOK_AGAIN_MS;
+    int64_t wait_ms = ES_INFINITY;
+    if (!release->is_on_trial || release->trouble != ESI_TROUBLE_NONE || !esi_promotion_check(&wait_ms) ||
+        esi_command_promote(NULL) == ES_OK)
+        return wait_ms;
+    es_log(ES_LOG_ERROR, "release: version %s stays on trial: the record cannot be written",
+           esi_version_current->name);
+    return LOOK_AGAIN_MS;
 }
 
 /* ---- going back ---- */
+
+/* The version to leave does not run, but processes may still hang in it. */
+static es_err upgrade_roll_back_nothing(const struct esi_order *order)
+{
+    const es_release_command *command = &order->command;
+    esi_release_say("version %s does not run: version %s stays", order->version, esi_version_current->name);
+    if (command->kill && !command->dry_run)
+        esi_changeover_kill_late(esi_version_named(order->version),
+                                 command->timeout_ms ? command->timeout_ms : CHANGE_MS);
+    return ES_OK;
+}
+
+/* The next start would run the version that the node leaves, so the record is written first. */
+static es_err upgrade_roll_back_good(struct esi_version *to, const struct esi_order *order)
+{
+    char cause[ESI_DETAIL_BYTES];
+    const char *name = esi_version_current->name;
+    es_err error = upgrade_save();
+    if (error != ES_OK)
+        return esi_fail_within(error, "version %s stays (an upgrade to %s leaves it until the next start)",
+                               name, to->name);
+    if ((error = upgrade_change_to(to, order)) == ES_OK)
+        return ES_OK;
+    snprintf(cause, sizeof cause, "%s", es_last_detail());
+    release->record = record_before;
+    if (esi_release_save() != ES_OK)
+        esi_release_tell("the record cannot be written: the next start runs version %s", to->name);
+    return es_fail(error, "%s", cause);
+}
 
 es_err esi_command_rollback(const struct esi_order *order)
 {
     const struct esi_version *from = esi_version_current;
     const char *name = esi_record_good(&release->record, release->is_on_trial ? 0 : 1);
     struct esi_version *to;
+    if (order->command.kill && order->command.skip_busy)
+        return es_fail(ES_EINVAL,
+                       "--kill ends busy processes, and --skip-busy lets them go on: give one of them");
+    if (order->command.version && strcmp(order->version, from->name) != 0)
+        return upgrade_roll_back_nothing(order);
     if (!name)
         return es_fail(ES_ENOTFOUND, "no version was good before %s: name another one by upgrade",
                        from->name);
@@ -292,6 +338,8 @@ es_err esi_command_rollback(const struct esi_order *order)
         return upgrade_change_to(to, order);
     record_before = release->record;
     esi_record_refuse(&release->record, from->name, "it was rolled back by command");
+    if (!release->is_on_trial)
+        return upgrade_roll_back_good(to, order);
     if ((error = upgrade_change_to(to, order)) != ES_OK)
         release->record = record_before;
     else if (esi_release_save() != ES_OK)
@@ -303,7 +351,18 @@ es_err esi_command_rollback(const struct esi_order *order)
 static void upgrade_explain(const struct esi_version *bad, char why[static ESI_WHY_BYTES])
 {
     const struct esi_crashes crashes = esi_release_crashes_of(bad);
-    if (release->trouble == ESI_TROUBLE_INTENSITY)
+    const long long timeouts = esi_release_timeouts_of(bad).count;
+    if (release->trouble == ESI_TROUBLE_HEALTH)
+        snprintf(why, ESI_WHY_BYTES, "its health check has failed: %s", esi_health_failure());
+    else if (release->trouble == ESI_TROUBLE_TIMEOUTS)
+        snprintf(why, ESI_WHY_BYTES,
+                 "it has timed out %lld times in %.1f s, and version %s %lld times in %.1f s", timeouts,
+                 (double)crashes.time_ns / 1e9, esi_release_good(), (long long)release->good_timeouts,
+                 (double)release->good_time_ns / 1e9);
+    else if (release->trouble == ESI_TROUBLE_INTENSITY && timeouts > 0)
+        snprintf(why, ESI_WHY_BYTES, "a supervisor would have given up, after %lld crashes and %lld timeouts",
+                 (long long)crashes.count, timeouts);
+    else if (release->trouble == ESI_TROUBLE_INTENSITY)
         snprintf(why, ESI_WHY_BYTES, "a supervisor would have given up, after %lld crashes",
                  (long long)crashes.count);
     else
@@ -316,7 +375,7 @@ static void upgrade_explain(const struct esi_version *bad, char why[static ESI_W
 void esi_upgrade_go_back(void)
 {
     const struct esi_version *bad = esi_version_current;
-    struct esi_changeover change = {.mode = ESI_CHANGEOVER_FORCED, .timeout_ms = CHANGE_MS};
+    struct esi_changeover change = {.mode = ESI_CHANGEOVER_FORCED, .timeout_ms = CHANGE_MS, .kills = true};
     char why[ESI_WHY_BYTES], cause[ESI_DETAIL_BYTES];
     if (!release->is_on_trial || release->trouble == ESI_TROUBLE_ASKED) {
         release->trouble = ESI_TROUBLE_NONE;
@@ -341,4 +400,5 @@ void esi_upgrade_go_back(void)
                why, cause);
     }
     upgrade_refuse(bad->name, why);
+    esi_changeover_kill_late(bad, CHANGE_MS);
 }

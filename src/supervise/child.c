@@ -8,8 +8,10 @@
 #include "behaviour/retry.h"
 #include "behaviour/start.h"
 #include "link/timer.h"
+#include "proc/call/timeout.h"
 #include "proc/process/memory.h"
 #include "proc/process/table.h"
+#include "proc/schedule/schedule.h"
 #include "proc/schedule/worker.h"
 #include "supervise/spec.h"
 
@@ -37,6 +39,11 @@ void esi_sup_heartbeat(struct esi_supervisor *s, struct esi_child *child)
     }
     esi_sup_say(s, child, "hangs and is killed: it did not answer in time", es_from_atom(heartbeat));
     esi_child_note_timer(child, (es_ref){0});
+    if (esi_timeout_hook && !child->pid.node) {
+        esi_enter();
+        esi_timeout_hook(child->pid.id, false);
+        esi_leave();
+    }
     ESI_RETRY(es_send_exit(child->pid, es_am_kill));
 }
 

@@ -67,14 +67,14 @@ class Node(InFolder):
         self.assertIn(f'engset {line.split()[0]} --help', said)
 
     def test_each_verb_has_its_number_of_operands(self) -> None:
-        for verb, least, most in (('status', 1, 1), ('load', 2, 2), ('upgrade', 2, 2), ('promote', 1, 2), ('rollback', 1, 1),
+        for verb, least, most in (('status', 1, 1), ('load', 2, 2), ('upgrade', 2, 2), ('promote', 1, 2), ('rollback', 1, 2),
                                   ('purge', 1, 2), ('run', 1, 1), ('admit', 2, 2)):
             self.refuses(verb + ' a' * (least - 1), f'{verb} needs ')
             self.refuses(verb + ' a' * most + ' more', "'more' is one argument too many")
 
     def test_each_verb_has_its_own_options(self) -> None:
-        change = ' dry-run extra timeout'
-        for verb, own in (('status', ''), ('load', ''), ('promote', ''), ('purge', ' kill'), ('rollback', change), ('admit', ''),
+        change = ' dry-run extra timeout skip-busy'
+        for verb, own in (('status', ''), ('load', ''), ('promote', ''), ('purge', ' kill'), ('rollback', change + ' kill'), ('admit', ''),
                           ('upgrade', change + ' again restart proxy steps step-seconds step-calls key random idle-seconds'),
                           ('run', ' version operator trial-seconds trial-reductions insecure-files auto-purge set config')):
             listed = re.findall(r'^  --(\S+)', self.engset(0, verb, '--help')[0], re.M)

@@ -90,6 +90,7 @@ static void one_crash_refuses_a_trial_and_three_in_ten_minutes_a_good_version(vo
     (void)state;
     assert_true(judge("\n3 5\n") && esi_record_refusal(&record, "3"));
     assert_false(judge("2 399\n2 900\n2 950\n1 990\n3"));
+    assert_false(judge("2 1001\n2 50000\n2 90000\n")); /* the clock is behind */
     assert_true(judge("2 400\n2 900\n2 950\n"));
     assert_string_equal(esi_record_good(&record, 0), "1");
     assert_false(
@@ -141,6 +142,11 @@ static void a_version_is_worse_only_by_a_clear_margin(void **state)
     assert_true(is_worse((struct esi_figures){.calls = 100, .latency_ns = 41 * ms / 10}, old));
     assert_false(is_worse((struct esi_figures){.calls = 19, .errors = 19, .latency_ns = s}, old));
     assert_true(is_worse((struct esi_figures){.violations = 1}, old));
+    assert_false(is_worse((struct esi_figures){.timeouts = 4}, old));
+    assert_true(is_worse((struct esi_figures){.timeouts = 5}, old));
+    assert_false(is_worse((struct esi_figures){.calls = 95, .timeouts = 5},
+                          (struct esi_figures){.calls = 99, .timeouts = 1}));
+    assert_false(is_worse((struct esi_figures){.timeouts = 5}, (struct esi_figures){.latency_ns = 6 * s}));
     char why[100];
     assert_true(
         esi_trial_is_worse(&(struct esi_figures){.violations = 9, .crashes = {9, s}}, &old, why, sizeof why));

@@ -316,6 +316,14 @@ SIMULATED_RELEASE_STORY(the_proxy_of_an_earlier_trial_is_no_old_conversation, ""
     EXPECT(visit_until_it_ends() == ES_OK && !SAYS("the time is over"));
 }
 
+SIMULATED_RELEASE_STORY(a_rollback_that_names_a_version_ends_only_the_proxy_of_that_one, "")
+{
+    begin_proxy((es_release_proxy){0});
+    EXPECT(DO(ROLLBACK, .version = "3") == ES_OK && SAYS("the proxy goes on"));
+    EXPECT(DO(ROLLBACK, .version = "1") == ES_EBUSY);
+    EXPECT(DO(ROLLBACK, .version = "2") == ES_OK && got(ES_TUPLE(told, (int)ES_EPROTO)));
+}
+
 SIMULATED_RELEASE_STORY(a_key_keeps_its_version_whoever_calls, "")
 {
     int first[40];
@@ -639,6 +647,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(the_proxy_goes_back_for_slow_answers),
         cmocka_unit_test(the_proxy_goes_back_for_one_violation_of_a_contract),
         cmocka_unit_test(the_proxy_of_an_earlier_trial_is_no_old_conversation),
+        cmocka_unit_test(a_rollback_that_names_a_version_ends_only_the_proxy_of_that_one),
         cmocka_unit_test(a_key_keeps_its_version_whoever_calls),
         cmocka_unit_test(the_service_has_its_name_again_when_it_or_its_proxy_has_ended),
         cmocka_unit_test(a_call_goes_past_the_proxy_unless_that_has_a_message_of_the_caller),

@@ -28,16 +28,17 @@ static const struct {
     [ES_RELEASE_UPGRADE] =
         {"upgrade", "NODE VERSION",
          "Changes the node to a version in its release folder: all processes, or none. The version is on\n"
-         "trial then: if it crashes too often, the node goes back by itself.",
+         "trial then: if it crashes, hangs or fails its health check, the node goes back by itself.",
          2, 2},
     [ES_RELEASE_PROMOTE] =
         {"promote", "NODE [VERSION]",
          "Ends the trial: the version that runs is the known good one, in which the node starts.", 1, 2},
     [ES_RELEASE_ROLLBACK] =
-        {"rollback", "NODE",
+        {"rollback", "NODE [VERSION]",
          "Takes the node back to its known good version, or from that to the one before. The version that\n"
-         "it leaves is refused from then on.",
-         1, 1},
+         "it leaves is refused from then on. With VERSION it leaves only that one: if another one runs,\n"
+         "that one stays, and the status is 0.",
+         1, 2},
     [ES_RELEASE_PURGE] =
         {"purge", "NODE [VERSION]",
          "Unloads old and retired versions, or lists what still holds them. You vouch that no thread,\n"
@@ -74,6 +75,7 @@ enum option {
     DRY_RUN,
     EXTRA,
     TIMEOUT,
+    SKIP_BUSY,
     AGAIN,
     RESTART,
     PROXY,
@@ -116,6 +118,8 @@ static const struct {
     [EXTRA] = {"--extra", "TERM", CHANGES, "what the conversions get ([])"},
     [TIMEOUT] = {"--timeout", "SECONDS", CHANGES,
                  "how long it waits for processes (5), or for old work (600)"},
+    [SKIP_BUSY] = {"--skip-busy", NULL, CHANGES,
+                   "then goes on without busy processes; they change over later"},
     [AGAIN] = {"--again", NULL, UPGRADE, "takes a version that was refused"},
     [RESTART] = {"--restart", NULL, UPGRADE, "starts a new OS process; the old one drains"},
     [PROXY] = {"--proxy", "SERVICE", UPGRADE,
@@ -126,7 +130,8 @@ static const struct {
     [KEY] = {"--key", "N", UPGRADE, "element N of a request names its conversation (its caller does)"},
     [RANDOM] = {"--random", NULL, UPGRADE, "chance decides which version gets a conversation (its key does)"},
     [IDLE] = {"--idle-seconds", "N", UPGRADE, "a conversation ends after this silence (30)"},
-    [KILL] = {"--kill", NULL, OF(ES_RELEASE_PURGE), "ends the processes that hold the version"},
+    [KILL] = {"--kill", NULL, OF(ES_RELEASE_PURGE) | OF(ES_RELEASE_ROLLBACK),
+              "ends the processes that hold the version"},
 };
 
 static int verb;
@@ -220,6 +225,7 @@ static void take_option(enum option option, const char *value, struct esi_wish *
     case DRY_RUN:          c->dry_run = true; break;
     case EXTRA:            c->extra = value; break;
     case TIMEOUT:          c->timeout_ms = scaled(option, value, 1000); break;
+    case SKIP_BUSY:        c->skip_busy = true; break;
     case AGAIN:            c->again = true; break;
     case RESTART:          c->restart = true; break;
     case PROXY:            c->proxy.service = value; break;

@@ -10,6 +10,7 @@
 #include "platform/clock.h"
 #include "proc/call/held.h"
 #include "proc/call/shortcut.h"
+#include "proc/call/timeout.h"
 #include "proc/node/hooks.h"
 #include "proc/mailbox/block.h"
 #include "proc/mailbox/send.h"
@@ -18,6 +19,8 @@
 #include "proc/schedule/wait.h"
 #include "term/compare.h"
 #include "term/tag.h"
+
+void (*esi_timeout_hook)(uint64_t server, bool is_call);
 
 /* The id of the process that `to` names, or 0. */
 static uint64_t call_resolve(es_term to)
@@ -274,11 +277,13 @@ static void say_ended(struct esi_process *self, const char *whom, const struct e
         esi_fail(self, ES_ECLOSED, "call: %s: no such process, or it has ended", whom);
 }
 
-/* Sets the text for es_last_detail(). */
+/* Sets the text for es_last_detail(), and reports a timeout. */
 static __attribute__((noinline)) void say_failure(struct esi_process *self, es_err error, es_term to,
                                                   const struct esi_call *call)
 {
     char whom[96];
+    if (error == ES_ETIMEOUT && call->server && esi_timeout_hook)
+        esi_timeout_hook(call->server, true);
     esi_print_whom(whom, sizeof whom, to);
     if (error == ES_ECLOSED)
         say_ended(self, whom, call);

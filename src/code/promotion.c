@@ -1,0 +1,99 @@
+/* promotion.c - decides when a trial is passed.
+ *
+ * The version needs its time and its work, a health check that passes, and no recent timeout beyond the rate
+ * of the known good version. Only finished work counts: the callbacks that run at that moment must return. */
+#include "code/promotion.h"
+
+#include <engset/logger.h>
+#include <string.h>
+#include "code/describe.h"
+#include "code/hang.h"
+#include "code/health.h"
+#include "code/state.h"
+#include "proc/process/process.h"
+
+enum { NS_PER_MS = 1000000, START_REDUCTIONS = 10 };
+/* A check reads all processes, so a node with many of them checks less often. */
+enum { CHECK_MIN_MS = 100, CHECK_MAX_MS = 1000, PROCESSES_PER_MS = 100 };
+enum { HANG_MIN_MS = 5000, HANG_MAX_MS = 60000 };
+
+static struct {
+    int64_t next_ns;
+    int64_t timeouts, quiet_ns; /* the count at the last check, and when the last of them is not recent */
+    int64_t ready_ns;           /* since then only running callbacks are missing; 0: more is missing */
+    bool has_warned;
+} promotion;
+
+void esi_promotion_reset(void)
+{
+    memset(&promotion, 0, sizeof promotion);
+    esi_hang_reset();
+    esi_health_reset();
+}
+
+/* Returns the time of a trial, within these limits. */
+static int64_t promotion_time_ns(int64_t min_ms, int64_t max_ms)
+{
+    const int64_t trial_ms = esi_release.options.trial_ms;
+    if (trial_ms == ES_INFINITY || trial_ms > max_ms)
+        return max_ms * NS_PER_MS;
+    return (trial_ms < min_ms ? min_ms : trial_ms) * NS_PER_MS;
+}
+
+static bool promotion_has_time_and_work(const struct esi_version *version)
+{
+    const es_release_options *options = &esi_release.options;
+    int64_t processes;
+    if (options->trial_ms == ES_INFINITY ||
+        esi_release_crashes_of(version).time_ns / NS_PER_MS < options->trial_ms)
+        return false;
+    const int64_t used = esi_release_reductions(version, &processes) - esi_release.reductions;
+    return (used > 0 ? used : 0) + START_REDUCTIONS * version->starts >= options->trial_reductions;
+}
+
+static void promotion_warn(es_pid pid)
+{
+    char process[ESI_DESCRIPTION_BYTES];
+    esi_process_describe(pid, process, sizeof process);
+    es_log(ES_LOG_WARNING,
+           "release: version %s stays on trial until %s returns from its callback: promote it, or roll it "
+           "back with --kill",
+           esi_version_current->name, process);
+    promotion.has_warned = true;
+}
+
+static bool promotion_is_due(const struct esi_version *version)
+{
+    const int64_t hang_ns = promotion_time_ns(HANG_MIN_MS, HANG_MAX_MS);
+    esi_hang_scan();
+    const int64_t now_ns = es_now_ns();
+    esi_hang_count_timeouts(now_ns - hang_ns);
+    esi_health_poll();
+    const struct esi_crashes timeouts = esi_release_timeouts_of(version);
+    if (timeouts.count > promotion.timeouts &&
+        esi_trial_rate_is_higher(timeouts,
+                                 (struct esi_crashes){esi_release.good_timeouts, esi_release.good_time_ns}))
+        promotion.quiet_ns = now_ns + hang_ns;
+    promotion.timeouts = timeouts.count;
+    if (now_ns < promotion.quiet_ns || !esi_health_is_good() || !promotion_has_time_and_work(version)) {
+        promotion.ready_ns = 0;
+        return false;
+    }
+    if (!promotion.ready_ns)
+        promotion.ready_ns = now_ns;
+    const es_pid busy = esi_hang_since(promotion.ready_ns);
+    if (!es_pid_is_none(busy) && promotion.ready_ns < now_ns && !promotion.has_warned)
+        promotion_warn(busy);
+    return es_pid_is_none(busy) && esi_release.trouble == ESI_TROUBLE_NONE;
+}
+
+bool esi_promotion_check(int64_t *wait_ms)
+{
+    const int64_t now_ns = es_now_ns();
+    const bool checks = now_ns >= promotion.next_ns;
+    if (checks)
+        promotion.next_ns = now_ns + promotion_time_ns(CHECK_MIN_MS, CHECK_MAX_MS) +
+                            esi_table_count() / PROCESSES_PER_MS * NS_PER_MS;
+    *wait_ms = (promotion.next_ns - now_ns + NS_PER_MS - 1) / NS_PER_MS;
+    return checks && promotion_is_due(esi_version_current);
+}

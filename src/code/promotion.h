@@ -1,0 +1,16 @@
+/* code/promotion.h - watches the version on trial, and decides when it is known good. Only the release
+ * handler. */
+#ifndef CODE_PROMOTION_H
+#define CODE_PROMOTION_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* Forgets what it has seen: a trial begins or ends. */
+void esi_promotion_reset(void);
+
+/* Runs the checks that are due. True: the version has passed its trial. `*wait_ms` is the time until the next
+ * call. */
+bool esi_promotion_check(int64_t *wait_ms);
+
+#endif

@@ -1,0 +1,59 @@
+/* starts.c - reads and writes the file `starts`. Behind its first line it has a line "VERSION HASH" for each
+ * version, the newest first. A simulated world has no such file. */
+#include "code/starts.h"
+
+#include <engset/file.h>
+#include <engset/logger.h>
+#include <stdio.h>
+#include <string.h>
+#include "code/state.h"
+#include "proc/schedule/worker.h"
+
+enum { LINES_BYTES = 4096, LINE_BYTES = ESI_VERSION_BYTES + ESI_HASH_DIGITS + 4 };
+
+static const char format[] = "engset-starts 1\n";
+
+struct starts {
+    char path[PATH_MAX + 16];
+    char line[LINE_BYTES], lines[LINES_BYTES]; /* each begins and ends with a line feed */
+};
+
+/* True: the file has the line of `version`. */
+static bool starts_read(const struct esi_version *version, struct starts *out)
+{
+    const size_t skipped = strlen(format);
+    es_term text = es_none();
+    es_bin bytes;
+    snprintf(out->path, sizeof out->path, "%s/starts", esi_release.folder);
+    snprintf(out->line, sizeof out->line, "\n%s %s\n", version->name,
+             version->is_builtin ? "builtin" : version->loaded.files.hash);
+    memset(out->lines, 0, sizeof out->lines);
+    out->lines[0] = '\n';
+    if (es_file_read_all(out->path, &text) == ES_OK && es_get_bin(text, &bytes) && bytes.size > skipped &&
+        memcmp(bytes.data, format, skipped) == 0)
+        memcpy(out->lines + 1, (const char *)bytes.data + skipped,
+               bytes.size - skipped < LINES_BYTES - 2 ? bytes.size - skipped : LINES_BYTES - 2);
+    es_drop(text);
+    strrchr(out->lines, '\n')[1] = '\0';
+    return strstr(out->lines, out->line) != NULL;
+}
+
+bool esi_starts_has(const struct esi_version *version)
+{
+    struct starts starts;
+    return !esi_node.is_sim && starts_read(version, &starts);
+}
+
+void esi_starts_add(const struct esi_version *version)
+{
+    char text[sizeof format + LINE_BYTES + LINES_BYTES];
+    struct starts starts;
+    if (esi_node.is_sim || starts_read(version, &starts))
+        return;
+    snprintf(text, sizeof text, "%s%s%s", format, starts.line + 1, starts.lines + 1);
+    if (es_file_write_all(starts.path, es_bytes(text, strlen(text))) != ES_OK)
+        es_log(ES_LOG_WARNING,
+               "release: %s cannot be written: if a later start of version %s fails, the node tries the "
+               "version before it",
+               starts.path, version->name);
+}
