@@ -20,6 +20,11 @@
  * process ends, or calls es_chan_close(), the end is closed, and the process at the other end is told.
  * es_chan_share() lets several processes use an end.
  *
+ * After an upgrade (engset/release.h) the two ends may be in different versions of a module. A struct of
+ * ES_STRUCT(), sent or given, is then converted by the names of its fields, as a message is. If a field does
+ * not fit, the receiver ends with {bad_layout, Name}. Of any other type only the size is known: a process
+ * that has another one ends with {bad_layout, {size, OfChannel, OfCaller}}.
+ *
  * All functions: process only. Elsewhere they return ES_ENOPROC, and es_chan_new() and es_alt end the
  * program. Source: occam's channels; Go's select. */
 #ifndef ENGSET_CHAN_H
@@ -41,7 +46,8 @@ struct esi_chan_out;
 #define es_chan_out(T) __typeof__(T(**)(struct esi_chan_out *))
 
 /* The type of the values; never called. */
-#define ESI_CHAN_T(c) __typeof__((*(c))(0))
+#define ESI_CHAN_T(c)    __typeof__((*(c))(0))
+#define ESI_CHAN_SIZE(c) ((uint32_t)sizeof(ESI_CHAN_T(c)))
 /* `c`, if it may be used for that; otherwise this does not compile. */
 #define ESI_CHAN_BOTH(c) _Generic((c), es_chan(ESI_CHAN_T(c)) : (c))
 #define ESI_CHAN_MAY_SEND(c) \
@@ -54,6 +60,13 @@ struct esi_chan_out;
 
 enum { ESI_CHAN_IN, ESI_CHAN_OUT, ESI_CHAN_WHOLE };
 
+ES_API void *esi_chan_new_as(size_t size, int64_t capacity, const char *type_name,
+                             struct esi_struct_scope *scope);
+ES_API ESI_OFTEN es_err esi_chan_send_as(void *chan, const void *value, int64_t timeout_ms, uint32_t size,
+                                         struct esi_struct_scope *scope);
+ES_API ESI_OFTEN es_err esi_chan_recv_as(void *chan, void *value, int64_t timeout_ms, uint32_t size,
+                                         struct esi_struct_scope *scope);
+/* The same for a channel of bytes without a type. */
 ES_API void *esi_chan_new(size_t size, int64_t capacity);
 ES_API ESI_OFTEN es_err esi_chan_send(void *chan, const void *value, int64_t timeout_ms);
 ES_API ESI_OFTEN es_err esi_chan_recv(void *chan, void *value, int64_t timeout_ms);
@@ -67,8 +80,11 @@ static inline void *esi_chan_end(void *chan, int end)
 }
 
 /* Makes a channel for values of the type T, of which `capacity` may wait in it. Without memory, or with a
- * capacity below 0, the caller ends. */
-#define es_chan_new(T, capacity) ((es_chan(T))esi_chan_new(sizeof(T), (capacity)))
+ * capacity below 0, the caller ends. Write a struct of ES_STRUCT() by the name that it has there: under
+ * another typedef its values are plain bytes. */
+#define es_chan_new(T, capacity) ESI_CHAN_NEW(T, capacity)
+#define ESI_CHAN_NEW(T, capacity) \
+    ((es_chan(T))esi_chan_new_as(sizeof(T), (capacity), #T, esi_struct_scope_here()))
 
 /* The end for receiving, and the one for sending. */
 #define es_in(c)  ((es_chan_in(ESI_CHAN_T(c)))esi_chan_end((void *)ESI_CHAN_BOTH(c), ESI_CHAN_IN))
@@ -81,14 +97,17 @@ static inline void *esi_chan_end(void *chan, int end)
  *
  * A process that uses an end on which another one waits ends with not_owner: see es_chan_share(). */
 #define es_chan_send(c, ...) es_chan_send_wait(c, (__VA_ARGS__), ES_INFINITY)
-#define es_chan_send_wait(c, value, timeout_ms) \
-    esi_chan_send(ESI_CHAN_MAY_SEND(c), &(const struct { ESI_CHAN_T(c) v; }){(value)}, (timeout_ms))
+#define es_chan_send_wait(c, value, timeout_ms)                                                         \
+    esi_chan_send_as(ESI_CHAN_MAY_SEND(c), &(const struct { ESI_CHAN_T(c)                               \
+                                                            v; }){(value)}, (timeout_ms), \
+                     ESI_CHAN_SIZE(c), esi_struct_scope_here())
 
 /* Receives a value to `*place`. Errors as es_chan_send(). What was sent before the other end was closed is
  * received first. */
 #define es_chan_recv(c, place) es_chan_recv_wait(c, place, ES_INFINITY)
-#define es_chan_recv_wait(c, place, timeout_ms) \
-    esi_chan_recv(ESI_CHAN_MAY_RECV(c), ESI_CHAN_PLACE(c, place), (timeout_ms))
+#define es_chan_recv_wait(c, place, timeout_ms)                                                      \
+    esi_chan_recv_as(ESI_CHAN_MAY_RECV(c), ESI_CHAN_PLACE(c, place), (timeout_ms), ESI_CHAN_SIZE(c), \
+                     esi_struct_scope_here())
 
 /* Sends `object`, memory of es_new() or an end of another channel, without a copy. From here on the receiver
  * owns it; the caller must not touch it again. Returns NULL, or `object`, which was not sent and still
@@ -155,7 +174,10 @@ struct esi_guard {
     void *chan;  /* NULL: it is false, or no channel */
     void *value; /* where to copy from or to */
     int kind;
-    int fd;
+    union {
+        int fd;
+        uint32_t size; /* of the value */
+    };
 };
 
 /* The state of an es_alt. It is in the caller's frame; its fields are private to the library. */
@@ -166,6 +188,7 @@ struct esi_alt {
     uint64_t deadline_ns;
     struct esi_guard *guards;
     struct esi_guard few[ESI_ALT_FEW];
+    struct esi_struct_scope *scope;
 };
 
 enum {
@@ -191,14 +214,15 @@ static inline struct esi_alt *esi_alt_begin(struct esi_alt *alt, bool is_ordered
     alt->error = ES_OK;
     alt->deadline_ns = UINT64_MAX;
     alt->guards = alt->few;
+    alt->scope = esi_struct_scope_here();
     return alt;
 }
 
-/* The first time: notes a guard. */
+/* The first time: notes a guard. `timeout_ms` is also the descriptor, or the size of the value. */
 static inline void esi_alt_note(struct esi_alt *alt, int kind, void *chan, void *value, int64_t timeout_ms)
 {
     if (kind <= ESI_GUARD_SEND && alt->count < ESI_ALT_FEW)
-        alt->few[alt->count++] = (struct esi_guard){chan, value, kind, 0};
+        alt->few[alt->count++] = (struct esi_guard){chan, value, kind, {(int)timeout_ms}};
     else
         esi_alt_add(alt, kind, chan, value, timeout_ms);
 }
@@ -242,14 +266,16 @@ static inline bool esi_alt_is(struct esi_alt *alt)
 
 /* Receives to `*place`. A closed channel is ready, too: es_alt_error() then tells it. */
 #define es_alt_recv(c, place) es_alt_recv_if(true, c, place)
-#define es_alt_recv_if(condition, c, place) \
-    ESI_ALT_GUARD(ESI_GUARD_RECV, (condition) ? ESI_CHAN_MAY_RECV(c) : NULL, ESI_CHAN_PLACE(c, place), 0)
+#define es_alt_recv_if(condition, c, place)                                                            \
+    ESI_ALT_GUARD(ESI_GUARD_RECV, (condition) ? ESI_CHAN_MAY_RECV(c) : NULL, ESI_CHAN_PLACE(c, place), \
+                  ESI_CHAN_SIZE(c))
 
 /* Sends a copy of `*place`, which must live until the block ends. It gives nothing away: on a channel that
  * es_chan_give() has used, the process ends with {badarg, alt}. */
 #define es_alt_send(c, place) es_alt_send_if(true, c, place)
-#define es_alt_send_if(condition, c, place) \
-    ESI_ALT_GUARD(ESI_GUARD_SEND, (condition) ? ESI_CHAN_MAY_SEND(c) : NULL, ESI_CHAN_SOURCE(c, place), 0)
+#define es_alt_send_if(condition, c, place)                                                             \
+    ESI_ALT_GUARD(ESI_GUARD_SEND, (condition) ? ESI_CHAN_MAY_SEND(c) : NULL, ESI_CHAN_SOURCE(c, place), \
+                  ESI_CHAN_SIZE(c))
 
 /* Ready when es_read() or es_write() would not wait for `fd`, also because of an error. The statement
  * reads or writes. */

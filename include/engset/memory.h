@@ -49,7 +49,10 @@ ES_API void es_free(void *memory) ESI_TAKES(1);
  * es_case_struct(); the caller must not touch it again. Returns ES_OK also if the receiver has ended: the
  * memory is then freed. To another node the struct travels as its tuple, with the waits and errors of
  * es_send(). NULL has no effect. If the memory was given away or freed before, or belongs to another process,
- * the caller ends as by es_free(). For memory of es_alloc() it ends with {badarg, give}. Process only
+ * the caller ends as by es_free(). For memory of es_alloc() it ends with {badarg, give}.
+ *
+ * A struct with fields of the type es_term is copied together with its terms (engset/struct.h). The caller
+ * ends with system_limit if there is no memory for that, and with {badarg, give} for a pattern. Process only
  * (elsewhere it ends the OS process with a message). */
 ES_API es_err es_give(es_pid to, void *memory) ESI_TAKES(2);
 

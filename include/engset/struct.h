@@ -11,13 +11,23 @@
  *   float, double         float. An infinite number is the atom infinity or neg_infinity, a NaN the atom nan.
  *                         It also accepts integers from -2^53 to 2^53
  *   es_atom, es_pid       atom, pid. A zeroed es_atom is the atom undefined, a zeroed es_pid the atom none
+ *   es_ref                reference. A zeroed one is the atom undefined
+ *   es_term               the term. es_none() is the atom undefined
+ *   ES_NESTED(T, field)   the tuple of T
  *   char[N]               binary: the bytes before the first NUL, at most N. It accepts at most N - 1 bytes
  *                         without a NUL, and sets the rest of the array to 0
  *   uint8_t[N]            binary of all N bytes. It accepts N or fewer bytes, and sets the rest of the array
  *                         to 0
  *   other arrays          list of N elements; it accepts exactly N
  *
- * The compiler refuses pointers, structs in structs, and arrays of arrays: a message shares no memory.
+ * The compiler refuses pointers and arrays of arrays: a message shares no memory. For the same reason a term
+ * in a field is copied when the struct is sent, and the sender keeps the original. The copy is valid:
+ *
+ *   in a struct that is received as a pointer   until the struct is freed or given away; do not es_drop() it
+ *   in a value of a channel                     until the receiver calls es_drop()
+ *
+ * In the .state of a behaviour a term is one that the process owns, as by es_keep(); another one is shown as
+ * the atom not_owned. es_sys_replace_state() keeps the new terms and drops the old ones.
  *
  * es_new() makes such a struct and es_give() sends it (engset/memory.h); es_case_struct() receives it
  * (engset/receive.h). C only. */
@@ -45,6 +55,9 @@ enum {
     ESI_FIELD_DOUBLE,
     ESI_FIELD_ATOM,
     ESI_FIELD_PID,
+    ESI_FIELD_REF,
+    ESI_FIELD_ANY, /* es_term */
+    ESI_FIELD_NESTED,
     ESI_FIELD_ARRAY = 32 /* added to the kind of an element */
 };
 
@@ -54,6 +67,7 @@ struct es_struct_field {
     uint32_t offset;
     uint32_t size;
     uint32_t kind;
+    const struct es_struct_descriptor *type; /* of a nested struct; else NULL */
 };
 
 /* Describes a struct that can be a message. Two descriptors with the same name, size and fields mean the same
@@ -67,9 +81,44 @@ struct es_struct_descriptor {
     es_atom *atom;
 };
 
+/* ES_STRUCT() puts one of these into the section esi_structs of its program or shared object. */
+struct esi_struct_entry {
+    const struct es_struct_descriptor *type;
+    const char *file; /* that was compiled */
+};
+
+/* The structs that the code of one file knows. `found` is a cache of the library. */
+struct esi_struct_scope {
+    const struct esi_struct_entry *first, *end;
+    const char *file;
+    const struct es_struct_descriptor *found[8];
+};
+
 ES_END_DECLS
 
 #ifndef __cplusplus
+
+/* The linker defines both, if there is such a section. */
+extern struct esi_struct_entry __start_esi_structs[] __attribute__((weak, visibility("hidden")));
+extern struct esi_struct_entry __stop_esi_structs[] __attribute__((weak, visibility("hidden")));
+
+static inline struct esi_struct_scope *esi_struct_scope_here(void)
+{
+    static struct esi_struct_scope esi_scope = {__start_esi_structs, __stop_esi_structs, __BASE_FILE__, {0}};
+    return &esi_scope;
+}
+
+/* With --gc-sections, lld keeps the section only for `retain`. A gcc that was built without it warns. */
+#if __has_attribute(retain)
+#define ESI_STRUCT_SECTION __attribute__((section("esi_structs"), aligned(8), used, retain))
+#else
+#define ESI_STRUCT_SECTION __attribute__((section("esi_structs"), aligned(8), used))
+#endif
+#define ESI_STRUCT_ENTRY(T)                                                                     \
+    _Pragma("GCC diagnostic push")                                                              \
+        _Pragma("GCC diagnostic ignored \"-Wattributes\"") static struct esi_struct_entry       \
+            T##_entry_of_ES_STRUCT ESI_STRUCT_SECTION = {&T##_has_no_ES_STRUCT, __BASE_FILE__}; \
+    _Pragma("GCC diagnostic pop")
 
 /* Declares that T, a typedef of a struct, can be a message. Write it at file scope, with all fields of T in
  * order (at most 32). */
@@ -78,22 +127,51 @@ ES_END_DECLS
         ESI_EACH(ESI_FIELD_TWIN, T, __VA_ARGS__)                                                           \
     };                                                                                                     \
     ESI_EACH(ESI_FIELD_CHECK, T, __VA_ARGS__)                                                              \
-    _Static_assert(sizeof(T) == sizeof(struct T##_twin),                                                   \
-                   "ES_STRUCT(" #T "): a field is missing at the end");                                    \
     ESI_STRUCT_COUNT(T, __VA_ARGS__)                                                                       \
     static es_atom T##_atom_of_ES_STRUCT;                                                                  \
     static const struct es_struct_field T##_fields_of_ES_STRUCT[] = {ESI_EACH(ESI_FIELD, T, __VA_ARGS__)}; \
     static const struct es_struct_descriptor T##_has_no_ES_STRUCT __attribute__((unused)) = {              \
-        #T, sizeof(T), ESI_COUNT(__VA_ARGS__), T##_fields_of_ES_STRUCT, &T##_atom_of_ES_STRUCT}
+        #T, sizeof(T), ESI_COUNT(__VA_ARGS__), T##_fields_of_ES_STRUCT, &T##_atom_of_ES_STRUCT};           \
+    ESI_STRUCT_ENTRY(T)                                                                                    \
+    _Static_assert(sizeof(T) == sizeof(struct T##_twin), "ES_STRUCT(" #T "): a field is missing at the end")
 
-#define ESI_FIELD_TWIN(T, field) __typeof__(((T *)0)->field) field;
-#define ESI_FIELD_CHECK(T, field)                                                                      \
+/* Among the fields of ES_STRUCT(): `field` is a T, or an array of them. T has an ES_STRUCT() of its own.
+ *
+ *     typedef struct { point from, to; } line;
+ *     ES_STRUCT(line, ES_NESTED(point, from), ES_NESTED(point, to));
+ *
+ * The tuple form is {line, {point, X, Y}, {point, X, Y}}. */
+#define ES_NESTED(T, field) (T, field)
+
+/* m(T, name, kind, descriptor) for `field`, which is a name or the pair of ES_NESTED(). */
+#define ESI_FIELD_WITH(m, T, field) \
+    ESI_FIELD_CALL(m, T, ESI_FIELD_SECOND(ESI_FIELD_PROBE field, ESI_FIELD_OF_NAME, ~)(T, field))
+#define ESI_FIELD_CALL(m, ...)       m(__VA_ARGS__)
+#define ESI_FIELD_PROBE(...)         ~, ESI_FIELD_OF_PAIR
+#define ESI_FIELD_SECOND(...)        ESI_FIELD_SECOND_(__VA_ARGS__)
+#define ESI_FIELD_SECOND_(a, b, ...) b
+#define ESI_FIELD_OF_NAME(T, field)  field, ESI_FIELD_KIND(((T *)0)->field), NULL
+#define ESI_FIELD_OF_PAIR(T, pair)   ESI_FIELD_CALL(ESI_FIELD_OF_NESTED, T, ESI_FIELD_BOTH pair)
+#define ESI_FIELD_BOTH(N, field)     N, field
+#define ESI_FIELD_OF_NESTED(T, N, field)                                             \
+    field,                                                                           \
+        _Generic(&((T *)0)->field, ESI_WHEN(N *, ESI_FIELD_NESTED),                  \
+                 ESI_WHEN(N(*)[], ESI_FIELD_NESTED + ESI_FIELD_ARRAY), default : 0), \
+        &N##_has_no_ES_STRUCT
+
+#define ESI_FIELD_TWIN(T, field)  ESI_FIELD_WITH(ESI_FIELD_TWIN_, T, field)
+#define ESI_FIELD_CHECK(T, field) ESI_FIELD_WITH(ESI_FIELD_CHECK_, T, field)
+#define ESI_FIELD(T, field)       ESI_FIELD_WITH(ESI_FIELD_, T, field)
+
+#define ESI_FIELD_TWIN_(T, field, kind, type) __typeof__(((T *)0)->field) field;
+#define ESI_FIELD_CHECK_(T, field, kind, type)                                                         \
     _Static_assert(offsetof(T, field) == offsetof(struct T##_twin, field),                             \
                    "ES_STRUCT(" #T "): a field before '" #field "' is missing, or the order differs"); \
-    _Static_assert(ESI_NO_POINTER(&((T *)0)->field), "ES_STRUCT(" #T "): '" #field "' is a pointer");
-#define ESI_FIELD(T, field)                                                   \
-    {#field, (uint32_t)offsetof(T, field), (uint32_t)sizeof(((T *)0)->field), \
-     ESI_FIELD_KIND(((T *)0)->field)},
+    _Static_assert(ESI_NO_POINTER(&((T *)0)->field), "ES_STRUCT(" #T "): '" #field "' is a pointer");  \
+    _Static_assert((kind) != 0, "ES_STRUCT(" #T "): '" #field "' has a type that cannot be sent; "     \
+                                "write a struct as ES_NESTED(its type, " #field ")");
+#define ESI_FIELD_(T, field, kind, type) \
+    {#field, (uint32_t)offsetof(T, field), (uint32_t)sizeof(((T *)0)->field), kind, type},
 
 /* clang counts initialisers. This is the only check that finds a forgotten field that fits into padding. */
 #if defined(__clang__)
@@ -119,13 +197,14 @@ ES_END_DECLS
              ESI_FIELD_TYPE(unsigned long long, ESI_FIELD_U64), ESI_FIELD_TYPE(char, ESI_FIELD_CHAR),  \
              ESI_FIELD_TYPE(_Bool, ESI_FIELD_BOOL), ESI_FIELD_TYPE(float, ESI_FIELD_FLOAT),            \
              ESI_FIELD_TYPE(double, ESI_FIELD_DOUBLE), ESI_FIELD_TYPE(es_atom, ESI_FIELD_ATOM),        \
-             ESI_FIELD_TYPE(es_pid, ESI_FIELD_PID))
+             ESI_FIELD_TYPE(es_pid, ESI_FIELD_PID), ESI_FIELD_TYPE(es_ref, ESI_FIELD_REF),             \
+             ESI_FIELD_TYPE(es_term, ESI_FIELD_ANY), default : 0)
 #define ESI_FIELD_TYPE(type, kind) ESI_WHEN(type, kind), ESI_WHEN(type *, (kind) + ESI_FIELD_ARRAY)
 #define ESI_NO_POINTER(address)                                                                      \
     _Generic((address), signed char ** : 0, short ** : 0, int ** : 0, long ** : 0, long long ** : 0, \
              unsigned char ** : 0, unsigned short ** : 0, unsigned ** : 0, unsigned long ** : 0,     \
              unsigned long long ** : 0, char ** : 0, _Bool ** : 0, float ** : 0, double ** : 0,      \
-             es_atom ** : 0, es_pid ** : 0, default : 1)
+             es_atom ** : 0, es_pid ** : 0, es_ref ** : 0, es_term ** : 0, default : 1)
 
 #endif /* __cplusplus */
 #endif

@@ -8,17 +8,100 @@
 #include "proc/schedule/schedule.h"
 #include "term/struct.h"
 
+ES_ATOMS(not_owned);
+
+/* Returns the block of `self` that has `term`, as a whole or as a part; NULL: there is none. Does not read the
+ * term: a callback may have dropped it and then crashed, and a report shows the state after terminate. */
+static const struct esi_message *state_find_term(struct esi_process *self, es_term term)
+{
+    const uintptr_t root = (uintptr_t)(term.w & ~(uint64_t)7);
+    ESI_LIST_EACH(it, &self->memory)
+    {
+        const struct esi_message *block = ESI_CONTAINER_OF(it, struct esi_message, in_list);
+        const bool is_inside = root > (uintptr_t)block->words && root < (uintptr_t)block + block->size_bytes;
+        if (block->term.w == term.w || (is_inside && (block->has_terms || !es_is_none(block->term))))
+            return block;
+    }
+    return NULL;
+}
+
+static es_err state_hide_foreign(es_term *term, void *self)
+{
+    if (!state_find_term(self, *term))
+        *term = es_from_atom(not_owned);
+    return ES_OK;
+}
+
+/* Returns the tuple of a state with terms; NULL: no memory. */
+static struct esi_message *state_to_message(struct esi_process *self, const struct es_struct_descriptor *type,
+                                            const void *state)
+{
+    void *copy = esi_block_alloc(type->size);
+    if (!copy)
+        return NULL;
+    esi_struct_each_term(type, memcpy(copy, state, type->size), state_hide_foreign, self);
+    struct esi_message *block = esi_struct_to_message(type, copy);
+    esi_block_free(copy, type->size);
+    return block;
+}
+
 es_term esi_state_term(const struct es_struct_descriptor *type, const void *state)
 {
     if (!type)
         return es_none();
     struct esi_process *self = esi_enter();
-    struct esi_message *block = esi_struct_to_message(type, state);
+    struct esi_message *block = NULL;
+    if ((type = esi_struct_kept(type)))
+        block = esi_struct_has_terms(type) ? state_to_message(self, type, state)
+                                           : esi_struct_to_message(type, state);
     if (!block)
         esi_end_with(self, es_from_atom(es_am_system_limit));
     esi_memory_hang(self, block);
     esi_leave();
     return block->term;
+}
+
+/* Adds a copy of the term to the list `copies`. */
+static es_err state_copy_term(es_term *term, void *copies)
+{
+    struct esi_message *block;
+    es_err error = esi_message_copy(*term, &block);
+    if (error == ES_OK) {
+        esi_list_push_back(copies, &block->in_list);
+        *term = block->term;
+    }
+    return error;
+}
+
+static es_err state_drop_term(es_term *term, void *self)
+{
+    const struct esi_message *block = state_find_term(self, *term);
+    if (block && block->term.w == term->w && block->state == ESI_BLOCK_OWNED && !block->is_to_free)
+        esi_memory_drop(self, *term);
+    return ES_OK;
+}
+
+/* Keeps the terms of `new` and drops those of `old`. After an error the process owns what it owned before. */
+static es_err state_exchange_terms(const struct es_struct_descriptor *type, void *new, void *old)
+{
+    struct esi_process *self = esi_enter();
+    struct esi_list copies;
+    esi_list_init(&copies);
+    es_err error = esi_struct_each_term(type, new, state_copy_term, &copies);
+    if (error == ES_OK)
+        esi_struct_each_term(type, old, state_drop_term, self);
+    while (!esi_list_is_empty(&copies)) {
+        struct esi_message *block =
+            ESI_CONTAINER_OF(esi_list_pop_front(&copies), struct esi_message, in_list);
+        if (error == ES_OK)
+            esi_memory_hang(self, block);
+        else
+            esi_message_free(block);
+    }
+    if (self->is_doomed)
+        esi_end_now(self);
+    esi_leave();
+    return error;
 }
 
 es_err esi_state_from_term(const struct es_struct_descriptor *type, es_term term, void *state)
@@ -29,6 +112,8 @@ es_err esi_state_from_term(const struct es_struct_descriptor *type, es_term term
     if (!copy)
         return ES_ENOMEM;
     es_err error = esi_struct_from_term(type, term, copy);
+    if (error == ES_OK)
+        error = state_exchange_terms(type, copy, state);
     if (error == ES_OK)
         memcpy(state, copy, type->size);
     es_free(copy);

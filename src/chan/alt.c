@@ -15,6 +15,7 @@
 #include "chan/ready.h"
 #include "chan/talk.h"
 #include "chan/usual.h"
+#include "chan/value.h"
 #include "platform/clock.h"
 #include "platform/poller.h"
 #include "port/fd.h"
@@ -63,7 +64,7 @@ void esi_alt_add(struct esi_alt *alt, int kind, void *chan, void *value, int64_t
         if (!chan)
             esi_talk_stale();
     }
-    alt->guards[alt->count++] = (struct esi_guard){chan, value, kind, (int)timeout_ms};
+    alt->guards[alt->count++] = (struct esi_guard){chan, value, kind, {(int)timeout_ms}};
     if (kind != ESI_GUARD_AFTER)
         return;
     if (timeout_ms < 0 && timeout_ms != ES_INFINITY)
@@ -102,7 +103,7 @@ ESI_USUAL es_err try_exchange(struct esi_chan *chan, const struct esi_guard *gua
     if (guard->kind == ESI_GUARD_TALK)
         return chan->count > 0 || chan->is_closed[ESI_CHAN_OUT] || chan->is_closed[ESI_CHAN_IN] ? ES_OK
                                                                                                 : ES_EBUSY;
-    return cargo->kind ? ES_EINVAL : esi_exchange_send(chan, guard->value, woken);
+    return cargo->kind && !cargo->type ? ES_EINVAL : esi_exchange_send(chan, guard->value, woken);
 }
 
 /* The caller uses the end. Leaves the process if another one waits there. */
@@ -269,6 +270,7 @@ static bool try_or_enter(struct round *r, struct esi_process **woken)
                         guard->kind == ESI_GUARD_SEND ? guard->value : NULL);
         r->chooser->clauses[r->chooser->count - 1].only_looks = guard->kind == ESI_GUARD_TALK;
     }
+    r->chooser->cargo.kind = NULL; /* boxes that are not sent belong to chooser->boxed */
     return false;
 }
 
@@ -350,6 +352,38 @@ static void wait_for_one(struct round *r)
     } /* else the time-out, which alt->chosen says already */
 }
 
+/* From here on the guard exchanges a box in place of the program's value. */
+static __attribute__((noinline)) void alt_box_guard(struct esi_process *self, struct esi_alt *alt,
+                                                    const struct esi_guard *guard)
+{
+    struct esi_chooser *chooser = self->extra->chooser;
+    const ptrdiff_t number = guard - alt->guards;
+    const struct es_struct_descriptor *type = esi_value_type(self, guard->chan, guard->size, alt->scope);
+    if (!type)
+        return;
+    if (!chooser->boxed && !(chooser->boxed = esi_alloc_zeroed((size_t)alt->count, sizeof *chooser->boxed)))
+        esi_end_with(self, es_from_atom(es_am_system_limit));
+    chooser->boxed_count = alt->count;
+    struct esi_boxed_guard *boxed = &chooser->boxed[number];
+    *boxed = (struct esi_boxed_guard){NULL, guard->value, type};
+    if (guard->kind == ESI_GUARD_SEND && !(boxed->box = esi_value_box(self, type, guard->value)))
+        esi_end_with(self, es_from_atom(es_am_system_limit));
+    alt->guards[number].value = &boxed->box;
+}
+
+/* Frees the boxes that were not sent. Returns whether the chosen guard is a boxed one, which is then done. */
+static __attribute__((noinline)) bool alt_unbox(struct esi_process *self, const struct esi_alt *alt)
+{
+    struct esi_chooser *chooser = self->extra->chooser;
+    const struct esi_boxed_guard chosen = chooser->boxed[alt->chosen];
+    if (alt->error == ES_OK)
+        chooser->boxed[alt->chosen].box = NULL;
+    esi_chooser_free_boxed(chooser);
+    if (chosen.type && alt->error == ES_OK && alt->guards[alt->chosen].kind == ESI_GUARD_RECV)
+        esi_value_unbox(self, chosen.type, chosen.box, chosen.value);
+    return chosen.type != NULL;
+}
+
 static void alt_choose(struct esi_alt *alt, uintptr_t place)
 {
     struct esi_process *self = enter();
@@ -360,6 +394,9 @@ static void alt_choose(struct esi_alt *alt, uintptr_t place)
         const struct esi_guard *guard = &alt->guards[i];
         if (is_channel(guard)) {
             r.has_channel = true;
+            if (__builtin_expect(!esi_value_is_plain(guard->chan, guard->size), 0) &&
+                guard->kind != ESI_GUARD_TALK)
+                alt_box_guard(self, alt, guard);
             use_end(self, guard, r.chooser);
         } else {
             r.has_descriptor |= is_descriptor(guard);
@@ -376,8 +413,9 @@ static void alt_choose(struct esi_alt *alt, uintptr_t place)
     const struct esi_guard *chosen = &alt->guards[alt->chosen];
     if (alt->error == ES_EINVAL)
         esi_badarg(self, "alt");
-    if (chosen->kind == ESI_GUARD_RECV && alt->error == ES_OK && r.cargo.kind)
-        esi_cargo_unload(self, r.cargo, chosen->value);
+    const bool is_done = __builtin_expect(r.chooser->boxed != NULL, 0) && alt_unbox(self, alt);
+    if (!is_done && chosen->kind == ESI_GUARD_RECV && alt->error == ES_OK && r.cargo.kind)
+        esi_value_unload(self, r.cargo, chosen->value, alt->scope);
     esi_charge(self, 1);
     esi_leave_here();
 }

@@ -12,11 +12,15 @@
 struct es_contract;
 struct es_contract_field;
 struct es_contract_message;
+struct es_struct_descriptor;
 struct esi_process;
 
 struct esi_cargo {
-    const struct esi_cargo_kind *kind;  /* NULL: plain bytes */
-    const struct es_contract *contract; /* of a message */
+    const struct esi_cargo_kind *kind; /* NULL: plain bytes */
+    union {
+        const struct es_contract *contract;      /* of a message */
+        const struct es_struct_descriptor *type; /* of an object that is a boxed value (value.h); else NULL */
+    };
 };
 
 struct esi_cargo_kind {

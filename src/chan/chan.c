@@ -4,11 +4,12 @@
 #include "base/assert.h"
 #include "chan/chooser.h"
 #include "chan/exchange.h"
+#include "chan/value.h"
 #include "proc/process/memory.h"
 #include "proc/process/process.h"
 #include "proc/schedule/schedule.h"
 
-void *esi_chan_new(size_t size, int64_t capacity)
+void *esi_chan_new_as(size_t size, int64_t capacity, const char *type_name, struct esi_struct_scope *scope)
 {
     struct esi_process *self = esi_enter();
     if (!self)
@@ -16,16 +17,29 @@ void *esi_chan_new(size_t size, int64_t capacity)
     if (capacity < 0 || capacity > UINT32_MAX || size == 0 || size > UINT32_MAX ||
         (uint64_t)capacity > SIZE_MAX / 4 / size)
         esi_badarg(self, "chan_new");
+    const struct es_struct_descriptor *boxed =
+        scope ? esi_value_boxed_type(self, scope, type_name, size) : NULL;
     struct esi_chooser *chooser = esi_chooser_of(self);
-    struct esi_chan *chan = chooser ? esi_chan_make(size, (size_t)capacity) : NULL;
+    struct esi_chan *chan = chooser ? esi_chan_make(boxed ? sizeof(void *) : size, (size_t)capacity) : NULL;
     if (!chan)
         esi_end_with(self, es_from_atom(es_am_system_limit));
+    if (boxed) {
+        esi_spin_lock(&chan->lock);
+        chan->cargo = (struct esi_cargo){.kind = &esi_cargo_object, .type = boxed};
+        chan->plain_size = 0;
+        esi_chan_unlock(chan);
+    }
     if (esi_chooser_take_both(chan, chooser) != ES_OK)
         esi_end_with(self, es_from_atom(es_am_system_limit));
     void *handle = esi_handle_make(chan, chan->generation, ESI_HANDLE_WHOLE);
     esi_charge(self, 1);
     esi_leave();
     return handle;
+}
+
+void *esi_chan_new(size_t size, int64_t capacity)
+{
+    return esi_chan_new_as(size, capacity, NULL, NULL);
 }
 
 /* Does `handle` stand for this end? */

@@ -28,6 +28,7 @@ struct esi_chan {
     bool is_barrier;                 /* barrier.h */
     uint32_t size, capacity;         /* the bytes of a value, and how many may wait here */
     uint32_t count, first;           /* the values in `values`, which is a ring */
+    _Atomic(uint32_t) plain_size;    /* `size`; 0: the values are boxed (value.h) */
     uint8_t *values;
     struct esi_list waiting[2]; /* struct esi_clause, in the order in which they came */
     _Atomic(uint64_t)

@@ -125,3 +125,13 @@ bool esi_chooser_abandon(struct esi_chooser *chooser)
     remove_clauses(chooser);
     return has_no_partner;
 }
+
+void esi_chooser_free_boxed(struct esi_chooser *chooser)
+{
+    for (int i = 0; i < chooser->boxed_count; i++)
+        if (chooser->boxed[i].box)
+            esi_message_free(esi_message_of(chooser->boxed[i].box));
+    esi_free(chooser->boxed);
+    chooser->boxed = NULL;
+    chooser->boxed_count = 0;
+}

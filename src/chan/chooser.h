@@ -31,6 +31,13 @@ struct esi_clause {
     bool only_looks; /* it wants to know that a value is there, and takes it later: es_alt_talk() */
 };
 
+/* Stands for the value of a guard of es_alt whose channel has boxed values (value.h). */
+struct esi_boxed_guard {
+    void *box;                               /* that is not sent yet, or was received; else NULL */
+    void *value;                             /* of the program */
+    const struct es_struct_descriptor *type; /* NULL: it is another guard */
+};
+
 struct esi_chooser {
     struct esi_attachment attachment;
     struct esi_process *process;
@@ -54,6 +61,8 @@ struct esi_chooser {
     uint32_t end_count, end_room; /* the room is a power of two, or 0 */
     struct esi_clause one;
     uint64_t small[8];
+    struct esi_boxed_guard *boxed; /* by the index of the guard; NULL if the es_alt has no such guard */
+    int boxed_count;
 };
 
 /* Returns the chooser of `self`, which is made if there is none; NULL: no memory. On behalf of `self`. */
@@ -110,6 +119,9 @@ es_err esi_chooser_wait(struct esi_process *self, struct esi_chooser *chooser, u
 
 /* The process ends, perhaps while it waits. True: no partner had come. */
 bool esi_chooser_abandon(struct esi_chooser *chooser);
+
+/* Frees chooser->boxed, with the boxes that are left in it. */
+void esi_chooser_free_boxed(struct esi_chooser *chooser);
 
 /* ---- the ends of the process (ends.c) ---- */
 

@@ -32,6 +32,9 @@ static void stop_waiting(struct esi_chooser *chooser)
     bool has_no_partner = esi_chooser_abandon(chooser);
     if (was_waiting)
         free_value(chooser, has_no_partner);
+    if (was_waiting && !has_no_partner && chooser->boxed)
+        chooser->boxed[chooser->chosen].box = NULL; /* it is sent, or freed above */
+    esi_chooser_free_boxed(chooser);
 }
 
 static void wait_left(struct esi_process *self)

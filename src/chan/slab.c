@@ -69,6 +69,7 @@ struct esi_chan *esi_chan_make(size_t size, size_t capacity)
     esi_spin_lock(&chan->lock); /* a process with an old handle may look at it now */
     chan->is_closed[0] = chan->is_closed[1] = chan->is_shared[0] = chan->is_shared[1] = false;
     chan->size = (uint32_t)size;
+    atomic_store_explicit(&chan->plain_size, chan->size, memory_order_relaxed); /* see esi_value_is_plain() */
     chan->capacity = (uint32_t)capacity;
     chan->count = chan->first = 0;
     chan->values = values;

@@ -6,11 +6,14 @@
 #include <stdlib.h>
 #include <string.h>
 #include "base/assert.h"
+#include "chan/compatible.h"
 #include "chan/exchange.h"
 #include "chan/transfer.h"
 #include "chan/usual.h"
+#include "chan/value.h"
 #include "platform/clock.h"
 #include "proc/fault/error_trace.h"
+#include "proc/node/hooks.h"
 #include "proc/process/memory.h"
 #include "proc/process/process.h"
 #include "proc/schedule/enter.h"
@@ -76,19 +79,35 @@ void esi_talk_stale(void)
     es_exit(ES_TUPLE(es_am_protocol, es_am_stale_state));
 }
 
+/* The endpoint is not at `place` by the address of its table. Returns if the caller has the same contract from
+ * another version of a module. The endpoint then has the caller's table, and holds the other version no more. */
+static __attribute__((noinline)) void talk_rebind(struct esi_process *self, const void *endpoint,
+                                                  const struct es_contract_place *place, const char *got)
+{
+    struct esi_chan *in = esi_chan_of(endpoint);
+    const struct es_contract_place actual = {in->cargo.contract, place->side,
+                                             (uint16_t)esi_endpoint_stage(in)};
+    const bool is_related = strcmp(actual.contract->levels[0].name, place->contract->levels[0].name) == 0;
+    const bool is_same = is_related && esi_contract_is_same(actual.contract, place->contract);
+    if (!is_same || actual.state != place->state)
+        breach(&actual, is_related && !is_same && esi_code_hooks.has_versions ? "contract_changed" : got);
+    esi_endpoint_use(self, endpoint);
+    esi_spin_lock(&in->lock);
+    in->cargo.contract = place->contract;
+    esi_chan_unlock(in);
+}
+
 /* `got`: what the caller is about to do. An endpoint of another state comes from a cast, and an old one
  * from a variable that was kept. */
-static inline struct esi_chan *check(const void *endpoint, const struct es_contract_place *place,
-                                     const char *got)
+static inline struct esi_chan *check(struct esi_process *self, const void *endpoint,
+                                     const struct es_contract_place *place, const char *got)
 {
     struct esi_chan *in = esi_chan_of(endpoint);
     if (__builtin_expect(!esi_endpoint_is_current(in, endpoint), 0))
         breach(place, "stale_state");
     if (__builtin_expect(
-            (uint16_t)esi_endpoint_stage(in) != place->state || in->cargo.contract != place->contract, 0)) {
-        struct es_contract_place actual = {in->cargo.contract, place->side, (uint16_t)esi_endpoint_stage(in)};
-        breach(&actual, got);
-    }
+            (uint16_t)esi_endpoint_stage(in) != place->state || in->cargo.contract != place->contract, 0))
+        talk_rebind(self, endpoint, place, got);
     return in;
 }
 
@@ -108,7 +127,7 @@ static struct esi_chan *make_way(const struct es_contract *contract, int side)
 {
     struct esi_chan *chan = esi_chan_make(contract->size[side], contract->room[side]);
     if (chan)
-        chan->cargo = (struct esi_cargo){&esi_cargo_message, contract};
+        chan->cargo = (struct esi_cargo){&esi_cargo_message, {contract}};
     return chan;
 }
 
@@ -178,7 +197,7 @@ void *esi_talk_post(void *endpoint, const struct es_contract_place *place,
     if (__builtin_expect(sent->has_moved, 0))
         esi_cargo_look_at_message(sent, message);
     struct esi_process *self = enter();
-    struct esi_chan *in = check(endpoint, place, sent->name), *out = in->back;
+    struct esi_chan *in = check(self, endpoint, place, sent->name), *out = in->back;
     bool is_known = sent->level < in->level;
     esi_endpoint_use(self, endpoint);
     write_number(message, out->size, taken->message);
@@ -200,7 +219,7 @@ void *esi_talk_post(void *endpoint, const struct es_contract_place *place,
     if (woken)
         esi_wake_sleeper(woken);
     if (error != ES_OK && sent->has_moved)
-        esi_cargo_free((struct esi_cargo){&esi_cargo_message, place->contract}, message);
+        esi_cargo_free((struct esi_cargo){&esi_cargo_message, {place->contract}}, message);
     void *next = go_on(in, taken->next);
     esi_charge(self, 1);
     esi_leave_here();
@@ -266,8 +285,10 @@ ESI_USUAL es_err receive(struct esi_process *self, struct esi_chan *in, const st
             break;
         esi_cargo_free(cargo, message);
     }
-    if (__builtin_expect(place->contract->messages[(*step)->message].has_moved, 0))
+    if (__builtin_expect(place->contract->messages[(*step)->message].has_moved, 0)) {
         esi_cargo_unload(self, cargo, message);
+        esi_value_convert_message(self, &place->contract->messages[(*step)->message], message);
+    }
     return ES_OK;
 }
 
@@ -301,7 +322,7 @@ unsigned esi_talk_recv(void *endpoint, const struct es_contract_place *place, vo
 {
     esi_chan_look_at(endpoint, message);
     struct esi_process *self = enter();
-    struct esi_chan *in = check(endpoint, place, "receive");
+    struct esi_chan *in = check(self, endpoint, place, "receive");
     const struct es_contract_state *state = state_of(place);
     const struct es_contract_step *step = NULL;
     esi_endpoint_use(self, endpoint);
@@ -406,6 +427,8 @@ void *esi_talk_adopt(void *endpoint, const struct es_contract *contract, uint16_
     if (error != ES_OK && error != ES_ECLOSED)
         esi_end_with(self, es_from_atom(es_am_system_limit));
     if (error == ES_OK) { /* else the client has ended */
+        if (esi_code_hooks.has_versions && esi_contract_moves_a_name(in->cargo.contract, contract, level))
+            breach(&(struct es_contract_place){contract, ESI_SERVER, 0}, "contract_changed");
         esi_spin_lock(&in->lock);
         shrink(in, contract, ESI_SERVER);
         in->cargo.contract = contract;

@@ -6,6 +6,7 @@
 #include "chan/chooser.h"
 #include "chan/exchange.h"
 #include "chan/usual.h"
+#include "chan/value.h"
 #include "platform/clock.h"
 #include "proc/process/memory.h"
 #include "proc/process/process.h"
@@ -16,6 +17,8 @@
 static es_err agree_on_cargo(struct esi_chan *chan, const struct esi_transfer *t)
 {
     bool carries = chan->cargo.kind != NULL;
+    if (t->has_cargo && chan->cargo.type && !t->is_boxed)
+        return ES_EINVAL;
     if (t->end != ESI_CHAN_OUT || carries == t->has_cargo)
         return ES_OK;
     if (carries || chan->count > 0 || !esi_list_is_empty(&chan->waiting[ESI_CHAN_OUT]) ||
@@ -103,7 +106,8 @@ static uint64_t deadline_of(struct esi_process *self, int64_t timeout_ms, const 
 
 /* A send or a receive of a plain value, by `end`, that is not the usual one. */
 static __attribute__((noinline)) es_err transfer_otherwise(struct esi_process *self, void *chan, int end,
-                                                           void *value, int64_t timeout_ms, uintptr_t place)
+                                                           void *value, int64_t timeout_ms, uintptr_t place,
+                                                           struct esi_struct_scope *scope)
 {
     const char *function = end == ESI_CHAN_OUT ? "chan_send" : "chan_recv";
     struct esi_transfer t = {
@@ -112,11 +116,12 @@ static __attribute__((noinline)) es_err transfer_otherwise(struct esi_process *s
     if (error == ES_EINVAL)
         esi_badarg(self, function);
     if (error == ES_OK && end == ESI_CHAN_IN && t.cargo.kind)
-        esi_cargo_unload(self, t.cargo, value);
+        esi_value_unload(self, t.cargo, value, scope);
     return error;
 }
 
-ESI_USUAL es_err transfer_value(void *chan, int end, void *value, int64_t timeout_ms, uintptr_t place)
+ESI_USUAL es_err transfer_value(void *chan, int end, void *value, int64_t timeout_ms, uintptr_t place,
+                                struct esi_struct_scope *scope)
 {
     esi_chan_look_at(chan, value);
     struct esi_process *self = esi_enter_here();
@@ -128,22 +133,67 @@ ESI_USUAL es_err transfer_value(void *chan, int end, void *value, int64_t timeou
         error =
             esi_usual_transfer(self, esi_chan_of(chan), esi_chan_generation(chan), end, value, place, &cargo);
     if (__builtin_expect(error == ES_EBUSY, 0))
-        error = transfer_otherwise(self, chan, end, value, timeout_ms, place);
+        error = transfer_otherwise(self, chan, end, value, timeout_ms, place, scope);
     else if (end == ESI_CHAN_IN && cargo.kind && error == ES_OK)
-        esi_cargo_unload(self, cargo, value);
+        esi_value_unload(self, cargo, value, scope);
     esi_charge(self, 1);
     esi_leave_here();
     return error;
 }
 
+/* A send or a receive whose value is not plain. */
+static __attribute__((noinline)) es_err transfer_boxed(struct esi_transfer *t, void *chan, void *value,
+                                                       int64_t timeout_ms, uint32_t size,
+                                                       struct esi_struct_scope *scope)
+{
+    esi_chan_look_at(chan, value);
+    struct esi_process *self = esi_enter();
+    if (!self)
+        return ES_ENOPROC;
+    const bool sends = t->end == ESI_CHAN_OUT;
+    const uint64_t deadline_ns = deadline_of(self, timeout_ms, sends ? "chan_send" : "chan_recv");
+    const struct es_struct_descriptor *type = esi_value_type(self, chan, size, scope);
+    void *box = type && sends ? esi_value_box(self, type, value) : NULL;
+    t->chan = esi_chan_of(chan);
+    t->generation = esi_chan_generation(chan);
+    t->has_cargo = t->is_boxed = true;
+    es_err error = !type ? ES_ECLOSED : sends && !box ? ES_ENOMEM : esi_transfer(self, t, &box, deadline_ns);
+    if (error != ES_OK)
+        esi_cargo_free((struct esi_cargo){.kind = &esi_cargo_object}, &box);
+    else if (!sends)
+        esi_value_unbox(self, type, box, value);
+    esi_charge(self, 1);
+    esi_leave();
+    return error;
+}
+
+es_err esi_chan_send_as(void *chan, const void *value, int64_t timeout_ms, uint32_t size,
+                        struct esi_struct_scope *scope)
+{
+    void *source = (void *)(uintptr_t)value; /* only read */
+    if (__builtin_expect(esi_value_is_plain(chan, size), 1))
+        return transfer_value(chan, ESI_CHAN_OUT, source, timeout_ms, HERE, NULL);
+    return transfer_boxed(&(struct esi_transfer){.end = ESI_CHAN_OUT, .place = HERE}, chan, source,
+                          timeout_ms, size, scope);
+}
+
+es_err esi_chan_recv_as(void *chan, void *value, int64_t timeout_ms, uint32_t size,
+                        struct esi_struct_scope *scope)
+{
+    if (__builtin_expect(esi_value_is_plain(chan, size), 1))
+        return transfer_value(chan, ESI_CHAN_IN, value, timeout_ms, HERE, scope);
+    return transfer_boxed(&(struct esi_transfer){.end = ESI_CHAN_IN, .place = HERE}, chan, value, timeout_ms,
+                          size, scope);
+}
+
 es_err esi_chan_send(void *chan, const void *value, int64_t timeout_ms)
 {
-    return transfer_value(chan, ESI_CHAN_OUT, (void *)(uintptr_t)value, timeout_ms, HERE); /* only read */
+    return esi_chan_send_as(chan, value, timeout_ms, esi_chan_of(chan)->plain_size, NULL);
 }
 
 es_err esi_chan_recv(void *chan, void *value, int64_t timeout_ms)
 {
-    return transfer_value(chan, ESI_CHAN_IN, value, timeout_ms, HERE);
+    return esi_chan_recv_as(chan, value, timeout_ms, esi_chan_of(chan)->plain_size, NULL);
 }
 
 void *es_chan_give_wait(void *out, void *object, int64_t timeout_ms)

@@ -6,6 +6,8 @@
 #include <engset/memory.h>
 #include <string.h>
 #include "chan/talk.h"
+#include "proc/schedule/enter.h"
+#include "proc/schedule/schedule.h"
 #include "term/struct.h"
 
 enum { NAME_ROOM = 130, BEFORE_ARGUMENTS = 3 };
@@ -26,7 +28,7 @@ static void wire_name(const char *name, char out[NAME_ROOM])
 
 static struct es_struct_field plain(const struct es_contract_field *field)
 {
-    return (struct es_struct_field){field->name, field->offset, field->size, field->kind};
+    return (struct es_struct_field){field->name, field->offset, field->size, field->kind, NULL};
 }
 
 static const void *fields_of(const void *message)
@@ -40,6 +42,8 @@ static es_err add_plain(es_builder *b, const struct es_struct_field *field, cons
 {
     struct esi_offheap *chain = NULL;
     size_t words = esi_field_measure(field, object);
+    if (words == SIZE_MAX)
+        return ES_ENOMEM;
     uint64_t *scratch = es_alloc((words ? words : 1) * sizeof *scratch), *to = scratch;
     es_term term = esi_field_to_term(field, object, &to, &chain);
     if (!es_is_none(term))
@@ -171,6 +175,12 @@ static es_err read_object(const struct es_struct_descriptor *type, es_term term,
     if (error != ES_OK) {
         es_free(object);
         return error;
+    }
+    if (esi_struct_has_terms(esi_message_of(object)->type)) { /* they are parts of `term` so far */
+        struct esi_process *self = esi_enter();
+        object = esi_cargo_load_object(self, object, 0);
+        esi_cargo_unload(self, (struct esi_cargo){.kind = &esi_cargo_object}, &object);
+        esi_leave();
     }
     memcpy(at, &object, sizeof object);
     return ES_OK;

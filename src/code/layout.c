@@ -23,6 +23,23 @@ static __int128 integer_read(const struct es_struct_field *field, const uint8_t 
     return value;
 }
 
+static const char *struct_convert(const struct es_struct_descriptor *to_type, void *to,
+                                  const struct es_struct_descriptor *from_type, const void *from);
+
+/* Nested structs, one or an array. Only elements of zeros may be cut off. */
+static bool nested_convert(const struct es_struct_field *to_field, uint8_t *to,
+                           const struct es_struct_field *from_field, const uint8_t *from)
+{
+    size_t read = 0;
+    for (size_t written = 0; written < to_field->size && read < from_field->size;
+         written += to_field->type->size, read += from_field->type->size)
+        if (struct_convert(to_field->type, to + written, from_field->type, from + read))
+            return false;
+    while (read < from_field->size && !from[read])
+        read++;
+    return read == from_field->size;
+}
+
 static bool field_convert(const struct es_struct_field *to_field, uint8_t *to,
                           const struct es_struct_field *from_field, const uint8_t *from)
 {
@@ -33,6 +50,8 @@ static bool field_convert(const struct es_struct_field *to_field, uint8_t *to,
     }
     if (to_field->kind != from_field->kind)
         return false;
+    if (to_field->type)
+        return nested_convert(to_field, to, from_field, from);
     bool is_shorter_text =
         to_field->kind == ESI_FIELD_CHAR + ESI_FIELD_ARRAY && to_field->size < from_field->size;
     for (size_t i = to_field->size - is_shorter_text; i < from_field->size; i++)
@@ -56,17 +75,25 @@ static void layout_say_refused(const struct es_struct_descriptor *to_type,
                 to_type->name, field);
 }
 
-bool esi_layout_convert(const struct es_struct_descriptor *to_type, void *to,
-                        const struct es_struct_descriptor *from_type, const void *from)
+/* Returns the name of the first field that cannot be copied, or NULL. */
+static const char *struct_convert(const struct es_struct_descriptor *to_type, void *to,
+                                  const struct es_struct_descriptor *from_type, const void *from)
 {
     for (uint32_t i = 0; i < to_type->field_count; i++)
         for (uint32_t k = 0; k < from_type->field_count; k++) {
             const struct es_struct_field *a = &to_type->fields[i], *b = &from_type->fields[k];
             if (strcmp(a->name, b->name) == 0 &&
-                !field_convert(a, (uint8_t *)to + a->offset, b, (const uint8_t *)from + b->offset)) {
-                layout_say_refused(to_type, from_type, a->name);
-                return false;
-            }
+                !field_convert(a, (uint8_t *)to + a->offset, b, (const uint8_t *)from + b->offset))
+                return a->name;
         }
-    return true;
+    return NULL;
+}
+
+bool esi_layout_convert(const struct es_struct_descriptor *to_type, void *to,
+                        const struct es_struct_descriptor *from_type, const void *from)
+{
+    const char *refused = struct_convert(to_type, to, from_type, from);
+    if (refused)
+        layout_say_refused(to_type, from_type, refused);
+    return !refused;
 }

@@ -11,13 +11,33 @@
 #define none_pid es_am_none
 ES_ATOMS(neg_infinity, nan_);
 
-static const uint8_t element_sizes[] = {[ESI_FIELD_I8] = 1,    [ESI_FIELD_I16] = 2,
-                                        [ESI_FIELD_I32] = 4,   [ESI_FIELD_I64] = 8,
-                                        [ESI_FIELD_U8] = 1,    [ESI_FIELD_U16] = 2,
-                                        [ESI_FIELD_U32] = 4,   [ESI_FIELD_U64] = 8,
-                                        [ESI_FIELD_CHAR] = 1,  [ESI_FIELD_BOOL] = 1,
-                                        [ESI_FIELD_FLOAT] = 4, [ESI_FIELD_DOUBLE] = 8,
-                                        [ESI_FIELD_ATOM] = 8,  [ESI_FIELD_PID] = sizeof(es_pid)};
+static const uint8_t element_sizes[] = {[ESI_FIELD_I8] = 1,
+                                        [ESI_FIELD_I16] = 2,
+                                        [ESI_FIELD_I32] = 4,
+                                        [ESI_FIELD_I64] = 8,
+                                        [ESI_FIELD_U8] = 1,
+                                        [ESI_FIELD_U16] = 2,
+                                        [ESI_FIELD_U32] = 4,
+                                        [ESI_FIELD_U64] = 8,
+                                        [ESI_FIELD_CHAR] = 1,
+                                        [ESI_FIELD_BOOL] = 1,
+                                        [ESI_FIELD_FLOAT] = 4,
+                                        [ESI_FIELD_DOUBLE] = 8,
+                                        [ESI_FIELD_ATOM] = 8,
+                                        [ESI_FIELD_PID] = sizeof(es_pid),
+                                        [ESI_FIELD_REF] = sizeof(es_ref),
+                                        [ESI_FIELD_ANY] = sizeof(es_term)};
+
+/* The kind and the size of one element of an array, or of a field that is no array. */
+static unsigned field_kind(const struct es_struct_field *field)
+{
+    return field->kind & (ESI_FIELD_ARRAY - 1);
+}
+
+static size_t field_stride(const struct es_struct_field *field)
+{
+    return field->type ? field->type->size : element_sizes[field_kind(field)];
+}
 
 /* ---- permanent copies of descriptors ----
  *
@@ -26,7 +46,7 @@ static const uint8_t element_sizes[] = {[ESI_FIELD_I8] = 1,    [ESI_FIELD_I16] =
  * share one copy. */
 
 struct kept {
-    struct es_struct_descriptor type;
+    struct esi_kept_struct head;
     es_atom atom;
     struct kept *next;
     struct es_struct_field fields[]; /* followed by the names */
@@ -43,7 +63,7 @@ static size_t names_bytes(const struct es_struct_descriptor *type)
     return bytes;
 }
 
-/* Returns NULL if there is no memory. */
+/* Returns NULL if there is no memory. The nested structs have their copies already. */
 static struct kept *copy(const struct es_struct_descriptor *type, es_atom atom)
 {
     size_t fields_bytes = type->field_count * sizeof *type->fields;
@@ -51,16 +71,20 @@ static struct kept *copy(const struct es_struct_descriptor *type, es_atom atom)
     if (!kept)
         return NULL;
     char *names = (char *)kept->fields + fields_bytes;
-    kept->type = *type;
-    kept->type.name = names;
+    kept->head = (struct esi_kept_struct){*type, false};
+    kept->head.type.name = names;
     names = stpcpy(names, type->name) + 1;
     for (uint32_t i = 0; i < type->field_count; i++) {
         kept->fields[i] = type->fields[i];
         kept->fields[i].name = names;
+        const struct es_struct_descriptor *nested = type->fields[i].type;
+        kept->fields[i].type = nested = nested ? esi_struct_kept(nested) : NULL;
+        kept->head.has_terms |=
+            nested ? esi_struct_has_terms(nested) : field_kind(&type->fields[i]) == ESI_FIELD_ANY;
         names = stpcpy(names, type->fields[i].name) + 1;
     }
-    kept->type.fields = kept->fields;
-    kept->type.atom = &kept->atom;
+    kept->head.type.fields = kept->fields;
+    kept->head.type.atom = &kept->atom;
     kept->atom = atom;
     return kept;
 }
@@ -71,11 +95,14 @@ es_err esi_struct_keep(const struct es_struct_descriptor *type, const struct es_
 {
     es_atom atom;
     es_err err = es_atom_make(type->name, strlen(type->name), &atom);
+    for (uint32_t i = 0; i < type->field_count && err == ES_OK; i++)
+        if (type->fields[i].type)
+            err = esi_struct_atom(type->fields[i].type, &(es_atom){0});
     if (err != ES_OK)
         return err;
     uint32_t before = esi_uninterrupted_lock(&lock);
     struct kept *kept = all;
-    while (kept && !says_the_same(&kept->type, type))
+    while (kept && !says_the_same(&kept->head.type, type))
         kept = kept->next;
     if (!kept && (kept = copy(type, atom))) {
         kept->next = all;
@@ -84,9 +111,9 @@ es_err esi_struct_keep(const struct es_struct_descriptor *type, const struct es_
     /* release: pairs with the acquire in esi_struct_kept(). Another thread that writes here writes the same
      * word. */
     if (kept)
-        __atomic_store_n(&type->atom->w, (uint64_t)(uintptr_t)&kept->type, __ATOMIC_RELEASE);
+        __atomic_store_n(&type->atom->w, (uint64_t)(uintptr_t)&kept->head.type, __ATOMIC_RELEASE);
     esi_uninterrupted_unlock(&lock, before);
-    *out = kept ? &kept->type : NULL;
+    *out = kept ? &kept->head.type : NULL;
     return kept ? ES_OK : ES_ENOMEM;
 }
 
@@ -112,7 +139,7 @@ static bool says_the_same(const struct es_struct_descriptor *a, const struct es_
     for (uint32_t i = 0; i < a->field_count; i++) {
         const struct es_struct_field *x = &a->fields[i], *y = &b->fields[i];
         if (x->offset != y->offset || x->size != y->size || x->kind != y->kind ||
-            strcmp(x->name, y->name) != 0)
+            strcmp(x->name, y->name) != 0 || (x->type && !says_the_same(x->type, y->type)))
             return false;
     }
     return true;
@@ -139,6 +166,25 @@ static size_t bytes_in(const struct es_struct_field *field, const uint8_t *at)
 {
     return field->kind == ESI_FIELD_U8 + ESI_FIELD_ARRAY ? field->size
                                                          : strnlen((const char *)at, field->size);
+}
+
+es_err esi_struct_each_term(const struct es_struct_descriptor *type, void *object,
+                            es_err (*visit)(es_term *term, void *context), void *context)
+{
+    es_err err = ES_OK;
+    for (uint32_t i = 0; i < type->field_count; i++) {
+        const struct es_struct_field *field = &type->fields[i];
+        if (!field->type && field_kind(field) != ESI_FIELD_ANY)
+            continue;
+        for (size_t offset = 0; offset < field->size && err == ES_OK; offset += field_stride(field)) {
+            void *at = (uint8_t *)object + field->offset + offset;
+            if (field->type)
+                err = esi_struct_each_term(field->type, at, visit, context);
+            else if (!es_is_none(*(es_term *)at) && !esi_term_is_word(*(es_term *)at))
+                err = visit(at, context);
+        }
+    }
+    return err;
 }
 
 /* ---- to a tuple ---- */
@@ -209,6 +255,20 @@ static es_term struct_put_atom(const uint8_t *at)
     return es_from_atom(atom.w == 0 ? es_am_undefined : atom);
 }
 
+static es_term struct_put_ref(uint64_t **to, const uint8_t *at)
+{
+    es_ref ref;
+    memcpy(&ref, at, sizeof ref);
+    return ref.id == 0 && ref.node == 0 ? es_from_atom(es_am_undefined) : esi_put_ref(to, ref);
+}
+
+static es_term struct_get_term(const uint8_t *at)
+{
+    es_term term;
+    memcpy(&term, at, sizeof term);
+    return es_is_none(term) ? es_from_atom(es_am_undefined) : term;
+}
+
 /* Erlang has no infinite float and no NaN: atoms stand for them. */
 static es_term struct_put_double(uint64_t **to, double value)
 {
@@ -236,29 +296,40 @@ static es_term put_element(uint64_t **to, unsigned kind, const uint8_t *at)
         return struct_put_atom(at);
     case ESI_FIELD_PID:
         return struct_put_pid(to, at);
+    case ESI_FIELD_REF:
+        return struct_put_ref(to, at);
     default:
         return esi_put_uint64(to, read_unsigned(kind, at));
     }
 }
 
-static size_t element_words(unsigned kind, const uint8_t *at)
+static size_t words_add(size_t a, size_t b)
 {
-    uint64_t scratch[4], *end = scratch;
-    put_element(&end, kind, at);
+    return a > SIZE_MAX - b ? SIZE_MAX : a + b;
+}
+
+static size_t element_words(const struct es_struct_field *field, const uint8_t *at)
+{
+    uint64_t scratch[ESI_REF_WORDS], *end = scratch;
+    size_t words;
+    if (field->type)
+        return esi_struct_measure(field->type, at);
+    if (field_kind(field) == ESI_FIELD_ANY)
+        return esi_term_measure(struct_get_term(at), &words) == ES_OK ? words : SIZE_MAX;
+    put_element(&end, field_kind(field), at);
     return (size_t)(end - scratch);
 }
 
 size_t esi_field_measure(const struct es_struct_field *field, const void *object)
 {
     const uint8_t *at = struct_place(object, field);
-    unsigned kind = field->kind & (ESI_FIELD_ARRAY - 1);
     size_t words = 0;
     if (is_bytes(field))
         return esi_bits_words(8 * (uint64_t)bytes_in(field, at));
     if (field->kind < ESI_FIELD_ARRAY)
-        return element_words(kind, at);
-    for (size_t offset = 0; offset < field->size; offset += element_sizes[kind])
-        words += 2 + element_words(kind, at + offset);
+        return element_words(field, at);
+    for (size_t offset = 0; offset < field->size; offset += field_stride(field))
+        words = words_add(words_add(words, 2), element_words(field, at + offset));
     return words;
 }
 
@@ -266,16 +337,31 @@ size_t esi_struct_measure(const struct es_struct_descriptor *type, const void *o
 {
     size_t words = 2 + (size_t)type->field_count;
     for (uint32_t i = 0; i < type->field_count; i++)
-        words += esi_field_measure(&type->fields[i], object);
+        words = words_add(words, esi_field_measure(&type->fields[i], object));
     return words;
 }
 
-static es_term put_list(uint64_t **to, const struct es_struct_field *field, const uint8_t *at)
+static es_term element_to_term(uint64_t **to, const struct es_struct_field *field, const uint8_t *at,
+                               struct esi_offheap **chain)
 {
-    unsigned kind = field->kind - ESI_FIELD_ARRAY;
+    if (field_kind(field) < ESI_FIELD_ANY)
+        return put_element(to, field_kind(field), at);
+    uint64_t *const start = *to;
+    const size_t words = element_words(field, at);
+    if (words == SIZE_MAX)
+        return es_none();
+    *to += words;
+    return field->type ? esi_struct_to_term(field->type, at, start, chain)
+                       : esi_term_copy(struct_get_term(at), start, chain);
+}
+
+static es_term put_list(uint64_t **to, const struct es_struct_field *field, const uint8_t *at,
+                        struct esi_offheap **chain)
+{
+    const size_t stride = field_stride(field);
     es_term list = es_nil();
-    for (size_t left = field->size; left > 0; left -= element_sizes[kind]) {
-        es_term element = put_element(to, kind, at + left - element_sizes[kind]);
+    for (size_t left = field->size; left > 0; left -= stride) {
+        es_term element = element_to_term(to, field, at + left - stride, chain);
         if (es_is_none(element))
             return element;
         list = esi_put_cons(to, element, list);
@@ -289,7 +375,8 @@ es_term esi_field_to_term(const struct es_struct_field *field, const void *objec
     const uint8_t *at = struct_place(object, field);
     if (is_bytes(field))
         return esi_put_bits(to, at, 8 * (uint64_t)bytes_in(field, at), chain);
-    return field->kind < ESI_FIELD_ARRAY ? put_element(to, field->kind, at) : put_list(to, field, at);
+    return field->kind < ESI_FIELD_ARRAY ? element_to_term(to, field, at, chain)
+                                         : put_list(to, field, at, chain);
 }
 
 es_term esi_struct_to_term(const struct es_struct_descriptor *type, const void *object, uint64_t *to,
@@ -427,8 +514,18 @@ static es_err take_bool(es_term term, uint8_t *at)
     return ES_OK;
 }
 
-static es_err take_element(es_term term, unsigned kind, uint8_t *at)
+static es_err struct_take_ref(es_term term, uint8_t *at)
 {
+    es_ref ref = {0};
+    if (!es_get_ref(term, &ref) && !es_is(term, es_am_undefined))
+        return ES_EINVAL;
+    memcpy(at, &ref, sizeof ref);
+    return ES_OK;
+}
+
+static es_err take_element(es_term term, const struct es_struct_field *field, uint8_t *at)
+{
+    const unsigned kind = field_kind(field);
     switch (kind) {
     case ESI_FIELD_I8:
     case ESI_FIELD_I16:
@@ -449,6 +546,13 @@ static es_err take_element(es_term term, unsigned kind, uint8_t *at)
         return ES_OK;
     case ESI_FIELD_PID:
         return take_pid(term, at);
+    case ESI_FIELD_REF:
+        return struct_take_ref(term, at);
+    case ESI_FIELD_ANY:
+        memcpy(at, &term, sizeof term);
+        return ES_OK;
+    case ESI_FIELD_NESTED:
+        return esi_struct_from_term(field->type, term, at);
     default:
         return take_unsigned(term, kind, at);
     }
@@ -472,13 +576,12 @@ static es_err take_bytes(es_term term, const struct es_struct_field *field, uint
 
 static es_err take_list(es_term term, const struct es_struct_field *field, uint8_t *at)
 {
-    unsigned kind = field->kind - ESI_FIELD_ARRAY;
     es_term head;
-    for (size_t offset = 0; offset < field->size; offset += element_sizes[kind]) {
+    for (size_t offset = 0; offset < field->size; offset += field_stride(field)) {
         es_err err;
         if (!es_get_cons(term, &head, &term))
             return es_is_nil(term) ? ES_ERANGE : ES_EINVAL;
-        err = take_element(head, kind, at + offset);
+        err = take_element(head, field, at + offset);
         if (err != ES_OK)
             return err;
     }
@@ -492,7 +595,7 @@ es_err esi_field_from_term(const struct es_struct_field *field, es_term term, vo
     uint8_t *at = (uint8_t *)object + field->offset;
     if (is_bytes(field))
         return take_bytes(term, field, at);
-    return field->kind < ESI_FIELD_ARRAY ? take_element(term, field->kind, at) : take_list(term, field, at);
+    return field->kind < ESI_FIELD_ARRAY ? take_element(term, field, at) : take_list(term, field, at);
 }
 
 es_err esi_struct_from_term(const struct es_struct_descriptor *type, es_term term, void *object)

@@ -29,6 +29,20 @@ static inline const struct es_struct_descriptor *esi_struct_kept(const struct es
     return esi_struct_keep(type, &kept) == ES_OK ? kept : NULL;
 }
 
+/* Does the struct have a field of the type es_term, also in a nested struct? `kept`: the library's copy. */
+struct esi_kept_struct {
+    struct es_struct_descriptor type;
+    bool has_terms;
+};
+static inline bool esi_struct_has_terms(const struct es_struct_descriptor *kept)
+{
+    return ((const struct esi_kept_struct *)kept)->has_terms;
+}
+
+/* Calls `visit` for each term in `object` that is more than its word, until one call returns an error. */
+es_err esi_struct_each_term(const struct es_struct_descriptor *type, void *object,
+                            es_err (*visit)(es_term *term, void *context), void *context);
+
 /* Writes the atom of the struct's name to `*out`. ES_ELIMIT, ES_ENOMEM: as es_atom_make(). Any thread. */
 ES_CHECKED es_err esi_struct_atom(const struct es_struct_descriptor *type, es_atom *out);
 
@@ -38,7 +52,8 @@ bool esi_struct_is_same(const struct es_struct_descriptor *a, const struct es_st
 /* Returns the tag (term/tag.h) of the struct's tuple form; ESI_TAG_OTHER if its atom cannot be made. */
 uint32_t esi_struct_tag(const struct es_struct_descriptor *type);
 
-/* Returns the number of words that esi_struct_to_term() writes. Any thread. */
+/* Returns the number of words that esi_struct_to_term() writes. SIZE_MAX: a term in it cannot be copied, as
+ * by esi_term_measure(). Any thread. */
 size_t esi_struct_measure(const struct es_struct_descriptor *type, const void *object);
 
 /* Writes {name, Field, ...} at `to` and adds long binaries at the front of `*chain`. Returns "no term" and
@@ -46,7 +61,8 @@ size_t esi_struct_measure(const struct es_struct_descriptor *type, const void *o
 es_term esi_struct_to_term(const struct es_struct_descriptor *type, const void *object, uint64_t *to,
                            struct esi_offheap **chain);
 
-/* Fills `*object` (type->size bytes) from such a tuple. After an error it may be partly written.
+/* Fills `*object` (type->size bytes) from such a tuple. After an error it may be partly written. Its
+ * terms are parts of `term`.
  *   ES_EINVAL  the term is not a tuple of this name and size, or an element has another type
  *   ES_ERANGE  a number does not fit, or there are too many or too few bytes or elements
  *

@@ -14,6 +14,13 @@ typedef struct {
 } frame;
 ES_STRUCT(frame, length, bytes);
 
+typedef struct {
+    frame first, more[2];
+    es_term title;
+    es_ref ref;
+} film;
+ES_STRUCT(film, ES_NESTED(frame, first), ES_NESTED(frame, more), title, ref);
+
 /* ------------------------ terms, messages, processes */
 
 es_term terms(es_term term, es_builder *builder)

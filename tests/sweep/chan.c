@@ -8,7 +8,7 @@ static es_chan(int) new_channel(int64_t capacity)
 
 SWEEP(esi_chan_new, MAY_END)
 {
-    es_chan(int) c = TRY(new_channel(4));
+    es_chan(int) c = TRY(esi_chan_new(sizeof(int), 4));
     int value = 0;
     EXPECT(es_chan_send(c, 3) == ES_OK && es_chan_recv(c, &value) == ES_OK && value == 3);
     EXPECT(es_chan_close(c) == ES_OK);
@@ -28,7 +28,7 @@ static void timed_out(es_err error)
 SWEEP(esi_chan_send, 0)
 {
     es_chan(large) c = es_chan_new(large, 0);
-    timed_out(TRY(es_chan_send_wait(c, ((large){{1}}), 1)));
+    timed_out(TRY(esi_chan_send(c, &(large){{1}}, 1)));
     EXPECT(es_chan_send_wait(c, ((large){{1}}), 1) == ES_ETIMEOUT);
     EXPECT(es_chan_close(c) == ES_OK);
 }
@@ -37,8 +37,44 @@ SWEEP(esi_chan_recv, 0)
 {
     es_chan(large) c = es_chan_new(large, 0);
     large value;
-    timed_out(TRY(es_chan_recv_wait(c, &value, 1)));
+    timed_out(TRY(esi_chan_recv(c, &value, 1)));
     EXPECT(es_chan_recv_wait(c, &value, 1) == ES_ETIMEOUT);
+    EXPECT(es_chan_close(c) == ES_OK);
+}
+
+typedef struct {
+    es_term first, second;
+} labels;
+ES_STRUCT(labels, first, second);
+
+static es_err send_labels(es_chan(labels) c)
+{
+    static const uint8_t bytes[300];
+    es_term label = es_lend(ES_TUPLE(es_bytes(bytes, sizeof bytes)));
+    return es_chan_send(c, (labels){label, label});
+}
+
+SWEEP(esi_chan_new_as, MAY_END)
+{
+    es_chan(labels) c = TRY(es_chan_new(labels, 4));
+    EXPECT(send_labels(c) == ES_OK && es_chan_close(c) == ES_OK);
+}
+
+SWEEP(esi_chan_send_as, 0)
+{
+    es_chan(labels) c = es_chan_new(labels, 2);
+    went_well(TRY(send_labels(c)));
+    EXPECT(send_labels(c) == ES_OK && es_chan_close(c) == ES_OK);
+}
+
+SWEEP(esi_chan_recv_as, MAY_END)
+{
+    es_chan(labels) c = es_chan_new(labels, 1);
+    labels value = {0};
+    EXPECT(send_labels(c) == ES_OK);
+    EXPECT(TRY(es_chan_recv(c, &value)) == ES_OK && es_equal(value.first, value.second));
+    es_drop(value.first);
+    es_drop(value.second);
     EXPECT(es_chan_close(c) == ES_OK);
 }
 

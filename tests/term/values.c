@@ -470,10 +470,10 @@ static void test_a_struct_without_memory_for_its_bytes_keeps_none_of_them(void *
 
 static void test_structs_that_differ_in_one_property_are_not_the_same(void **state)
 {
-    static const struct es_struct_field fields[] = {{"a", 0, 4, ESI_FIELD_I32},
-                                                    {"b", 0, 4, ESI_FIELD_I32},
-                                                    {"a", 4, 4, ESI_FIELD_I32},
-                                                    {"a", 0, 4, ESI_FIELD_U32}};
+    static const struct es_struct_field fields[] = {{"a", 0, 4, ESI_FIELD_I32, NULL},
+                                                    {"b", 0, 4, ESI_FIELD_I32, NULL},
+                                                    {"a", 4, 4, ESI_FIELD_I32, NULL},
+                                                    {"a", 0, 4, ESI_FIELD_U32, NULL}};
     es_atom words[7] = {{0}};
     const struct es_struct_descriptor types[] = {
         {"t", 8, 1, fields, &words[0]},     {"u", 8, 1, fields, &words[1]},

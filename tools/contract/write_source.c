@@ -13,7 +13,7 @@ static void put_record_table(FILE *to, const struct esi_record *record)
     for (unsigned i = 0; i < record->field_count; i++) {
         fprintf(to, "    {ESI_PLACE(%s_%s, %s), ", prefix, name, record->fields[i].name.text);
         esi_c_put_kind(to, &record->fields[i].type);
-        fputs("},\n", to);
+        fputs(", NULL},\n", to);
     }
     fprintf(to,
             "};\n"

@@ -51,11 +51,16 @@ static inline bool esi_block_is_listed(const struct esi_message *block)
            esi_list_is_linked(&block->in_list);
 }
 
+static inline void esi_message_release_binaries(struct esi_message *message)
+{
+    if (message->is_typed ? message->has_terms : message->offheap != NULL)
+        esi_offheap_release(message->is_typed ? *esi_message_chain(message) : message->offheap);
+}
+
 static inline void esi_message_free_here(struct esi_message *message)
 {
     esi_check(!esi_block_is_listed(message));
-    if (!message->is_typed && message->offheap)
-        esi_offheap_release(message->offheap);
+    esi_message_release_binaries(message);
     esi_block_become(message, ESI_BLOCK_FREED);
     esi_block_free_here(message, message->size_bytes);
 }

@@ -69,6 +69,7 @@ struct esi_message {
     uint8_t is_trapped : 1;   /* has pages of its own: trap.h */
     uint8_t is_to_free : 1;   /* of an owned block: proc/process/tentative.h */
     uint8_t was_typed : 1;    /* the tuple of a typed message: typed.h */
+    uint8_t has_terms : 1;    /* a typed message with its terms behind the struct: typed.h */
     uint32_t tag;             /* esi_term_tag() of the term */
     uint64_t words[];
 };
@@ -122,6 +123,12 @@ ES_CHECKED es_err esi_message_copy_behind(size_t payload_bytes, es_term term, st
 
 /* Frees a block that the caller owns. Any thread. */
 void esi_message_free(struct esi_message *message);
+
+/* The shared binaries of a block with `has_terms`: its last word. */
+static inline struct esi_offheap **esi_message_chain(struct esi_message *block)
+{
+    return (struct esi_offheap **)(void *)((char *)block + block->size_bytes) - 1;
+}
 
 /* The block whose payload starts at `payload`. */
 static inline struct esi_message *esi_message_of(const void *payload)

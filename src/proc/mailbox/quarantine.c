@@ -44,8 +44,7 @@ void esi_quarantine_put(struct esi_message *block)
         esi_trap_free(block);
         return;
     }
-    if (!block->is_typed)
-        esi_offheap_release(block->offheap);
+    esi_message_release_binaries(block);
     esi_block_become(block, ESI_BLOCK_FREED);
     poison(block);
     block->next = NULL;

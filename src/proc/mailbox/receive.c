@@ -31,16 +31,13 @@
 static void *struct_from_message(struct esi_process *self, const struct es_struct_descriptor *type,
                                  es_term term)
 {
-    struct esi_message *block = esi_message_new(type->size);
-    if (!block)
+    const struct es_struct_descriptor *kept = esi_struct_kept(type);
+    struct esi_message *block = NULL;
+    if (!kept || esi_struct_parse(kept, term, &block) == ES_ENOMEM)
         esi_end_with(self, es_from_atom(es_am_system_limit));
-    if (esi_struct_from_term(type, term, block->words) != ES_OK) {
-        esi_message_free(block);
+    if (!block)
         return NULL;
-    }
     esi_block_become(block, ESI_BLOCK_OWNED);
-    block->is_typed = true;
-    block->type = esi_struct_kept(type); /* not NULL: the tuple was found to be of that type */
     block->to = self->id;
     self->memory_bytes += (int64_t)block->size_bytes;
     esi_list_push_back(&self->memory, &block->in_list);
@@ -60,22 +57,18 @@ static void *struct_from_other_version(struct esi_process *self, const struct es
                                        const struct esi_message *message)
 {
     const struct es_struct_descriptor *kept = esi_struct_kept(type), *origin = esi_struct_origin(message);
-    struct esi_message *block = kept ? esi_message_new_zeroed(type->size) : NULL;
-    struct esi_message *again = block && !message->is_typed ? esi_message_new_zeroed(origin->size) : NULL;
-    const bool has_memory = block && (again || message->is_typed);
-    const bool fits =
-        has_memory && (!again || esi_struct_from_term(origin, message->term, again->words) == ES_OK) &&
-        esi_code_hooks.convert_struct(kept, block->words, origin, (again ? again : message)->words);
+    struct esi_message *block = NULL, *again = NULL;
+    es_err error = kept ? ES_OK : ES_ENOMEM;
+    if (error == ES_OK && !message->is_typed)
+        error = esi_struct_parse(origin, message->term, &again);
+    if (error == ES_OK)
+        error = esi_struct_convert(kept, again ? again : message, &block);
     if (again)
         esi_message_free(again);
-    if (block && !fits)
-        esi_message_free(block);
-    if (!has_memory)
+    if (error == ES_ENOMEM)
         esi_end_with(self, es_from_atom(es_am_system_limit));
-    if (!fits)
+    if (error != ES_OK)
         return NULL;
-    block->is_typed = true;
-    block->type = kept;
     esi_memory_hang(self, block);
     return block->words;
 }

@@ -323,6 +323,19 @@ void es_free(void *memory)
     esi_leave();
 }
 
+/* Frees `block`, a struct of `self`. Returns a copy without an owner, which contains its terms. */
+static __attribute__((noinline)) struct esi_message *
+memory_pack(struct esi_process *self, struct esi_message *block, const char *function)
+{
+    struct esi_message *copy;
+    es_err error = esi_struct_copy(block->type, block->words, &copy);
+    if (error != ES_OK)
+        esi_no_term(self, function, error);
+    esi_memory_unhang(self, block);
+    esi_message_free(block);
+    return copy;
+}
+
 /* Takes the block, whose header was `seen` in front of `memory`, from `self`, which calls from `place`. */
 static struct esi_message *take_from(struct esi_process *self, struct seen seen, void *memory,
                                      const char *function, uintptr_t place)
@@ -331,8 +344,12 @@ static struct esi_message *take_from(struct esi_process *self, struct seen seen,
     check_owned(self, seen, memory);
     if (!seen.is_typed || !block->type)
         esi_badarg(self, function);
-    esi_memory_unhang(self, block);
-    esi_block_become(block, ESI_BLOCK_SENT);
+    if (__builtin_expect(esi_struct_has_terms(block->type), 0)) {
+        block = memory_pack(self, block, function);
+    } else {
+        esi_memory_unhang(self, block);
+        esi_block_become(block, ESI_BLOCK_SENT);
+    }
     struct esi_message *next = block->is_trapped ? esi_trap_give(block, place) : NULL;
     block = next ? next : block;
     block->kind = NULL;

@@ -1,4 +1,4 @@
-// expect: [Gg]eneric
+// expect: write a struct as ES_NESTED\(its type, inner\)
 #include <engset.h>
 typedef struct {
     struct {

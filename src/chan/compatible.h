@@ -1,0 +1,15 @@
+/* chan/compatible.h - compares two tables of a contract, as two versions of a module have them. */
+#ifndef CHAN_COMPATIBLE_H
+#define CHAN_COMPATIBLE_H
+
+#include <engset/contract.h>
+
+/* May a side go on with `b` in any state that it has reached with `a`? */
+bool esi_contract_is_same(const struct es_contract *a, const struct es_contract *b);
+
+/* Has the name of an argument, or of a field of one, another position in `b`? The hashes leave these names out.
+ * The first `level_count` levels are compared, whose hashes must be equal. */
+bool esi_contract_moves_a_name(const struct es_contract *a, const struct es_contract *b,
+                               unsigned level_count);
+
+#endif
