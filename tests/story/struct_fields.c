@@ -4,6 +4,7 @@
 #include <engset.h>
 #include "chan/wire.h"
 #include "code/layout.h"
+#include "../simulate/joined.h"
 #include "term/struct.h"
 
 ES_ATOMS(item_, basket_, not_owned, give);
@@ -118,6 +119,36 @@ STORY(an_object_from_the_wire_outlives_its_tuple, "")
     EXPECT(esi_wire_read_field(&field, tuple, &b, true) == ES_OK);
     es_drop(tuple);
     EXPECT(b && is_whole(b));
+}
+
+static void exchanges_a_basket(void *has_failed)
+{
+    join();
+    if (es_simulated_machine() == 1 && es_register(basket_, es_self()) == ES_OK)
+        for (;;)
+            es_receive {
+                es_case(ES_TUPLE(&parent, &ticket))
+                    gives_a_basket();
+            }
+    es_sleep(1000); /* simulated */
+    begin();
+    es_send(ES_AT(basket_, node_of(1)), ES_TUPLE(parent, ticket));
+    es_sleep(1000);
+    basket *b = receive_basket();
+    *(bool *)has_failed = !b || !is_whole(b);
+}
+
+static bool has_not_failed(void *shared)
+{
+    return !*(bool *)shared;
+}
+
+static void test_a_struct_with_terms_is_given_to_another_node(void **state)
+{
+    (void)state;
+    assert_int_equal(es_simulate_cluster(2, exchanges_a_basket, sizeof(bool),
+                                         &(es_simulation){.seed = 1, .holds = has_not_failed}),
+                     0);
 }
 
 static void gives_a_pattern(void)
@@ -265,6 +296,7 @@ static void test_structs_that_differ_only_in_a_nested_one_are_not_the_same(void 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_struct_with_terms_is_given_to_another_node),
         cmocka_unit_test(the_terms_of_a_given_struct_live_as_long_as_the_struct),
         cmocka_unit_test(a_struct_and_its_tuple_are_the_same_message),
         cmocka_unit_test(an_object_from_the_wire_outlives_its_tuple),
