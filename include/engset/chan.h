@@ -97,10 +97,12 @@ static inline void *esi_chan_end(void *chan, int end)
  *
  * A process that uses an end on which another one waits ends with not_owner: see es_chan_share(). */
 #define es_chan_send(c, ...) es_chan_send_wait(c, (__VA_ARGS__), ES_INFINITY)
-#define es_chan_send_wait(c, value, timeout_ms)                                                         \
-    esi_chan_send_as(ESI_CHAN_MAY_SEND(c), &(const struct { ESI_CHAN_T(c)                               \
-                                                            v; }){(value)}, (timeout_ms), \
-                     ESI_CHAN_SIZE(c), esi_struct_scope_here())
+#define es_chan_send_wait(c, value, timeout_ms)             \
+    esi_chan_send_as(ESI_CHAN_MAY_SEND(c), &(const struct { \
+                         ESI_CHAN_T(c)                      \
+                         v;                                 \
+                     }){(value)},                           \
+                     (timeout_ms), ESI_CHAN_SIZE(c), esi_struct_scope_here())
 
 /* Receives a value to `*place`. Errors as es_chan_send(). What was sent before the other end was closed is
  * received first. */
