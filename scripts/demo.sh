@@ -34,7 +34,7 @@ mkdir -p build
 build() {
     [ -f $build/build.ninja ] || { rm -rf $build; meson setup $build --buildtype=release -Db_ndebug=false -Dtests=disabled -Dsip=enabled; } || return 1
     ninja -C $build examples/exchange/exchange examples/exchange/exchange_attacked examples/exchange/exchange_{1,2,3}.so \
-        src/cli/engset src/cli/engset-node
+        commands
 }
 echo 'demo: building'
 if ! build >$log 2>&1; then

@@ -17,6 +17,7 @@ build|ninja-build|cmd ninja|required|runs the build
 build|pkg-config|cmd pkg-config|required|finds libraries
 build|python3|cmd python3|required|Meson runs on it
 build|libssl-dev|file /usr/include/openssl/ssl.h|optional|encrypted streams: libengset-tls
+build|libdw-dev|file /usr/include/elfutils/libdw.h|optional|an upgrade compares the layouts of states
 test|openssl|cmd openssl|optional|the other side in the tests of encrypted streams
 test|libcmocka-dev|file /usr/include/cmocka.h|required|the test framework
 test|netbase|file /etc/services|required|the names of services, which a test looks up
@@ -67,6 +68,7 @@ tools|erlang-wx|file /var/lib/dpkg/info/erlang-wx.list|required|the windows of o
 bare|mmdebstrap|cmd mmdebstrap|required|makes a bare Debian in a folder
 bare|git|cmd git|required|puts the sources there
 package|libssl-dev|file /usr/include/openssl/ssl.h|required|the package libengset-tls
+package|libdw-dev|file /usr/include/elfutils/libdw.h|required|the package engset
 package|debhelper|cmd dh|required|builds the Debian packages
 package|lintian|cmd lintian|optional|checks the Debian packages
 docs|python3|cmd python3|required|writes the reference from the headers

@@ -64,8 +64,9 @@ engset_dep = declare_dependency(
 meson.override_dependency('engset', engset_dep)
 
 # For a version of an application (engset/code.h): a module calls its own functions, never those of another version.
+# An upgrade compares the types in its debug information.
 module_link_args = ['-Wl,-Bsymbolic']
-engset_module_dep = declare_dependency(dependencies: engset_dep, link_args: module_link_args)
+engset_module_dep = declare_dependency(dependencies: engset_dep, compile_args: '-g', link_args: module_link_args)
 meson.override_dependency('engset-module', engset_module_dep)
 
 # Turns also for code that calls nothing: its user compiles with -fsanitize-coverage=trace-pc.
@@ -102,5 +103,5 @@ pkg.generate(
   name: 'engset-module',
   description: 'A version of an application, which a node of Engset loads while it runs',
   requires: 'engset',
-  extra_cflags: '-fPIC',
+  extra_cflags: ['-fPIC', '-g'],
   libraries: ['-shared'] + module_link_args)

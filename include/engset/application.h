@@ -146,8 +146,9 @@ ES_API es_err es_application_load(const char *name);
  *
  * Returns the status for exit(3): 0 after a stop by a signal, 1 if the application could not start or ended
  * by itself. The argument `--set NAME.KEY=TERM` sets a setting, and `--config FILE` reads settings from a
- * file: #{Name => #{Key => Value}}. An error in the file is reported with line and column. Otherwise as
- * es_run(). */
+ * file: #{Name => #{Key => Value}}, or only comments. `--set=...` and `--config=FILE` mean the same. In both,
+ * text in a binary is UTF-8 also without /utf8. A file has at most 16 MiB, and an integer 10,000 digits. An
+ * error in the file is reported with line and column. Otherwise as es_run(). */
 ES_API int es_application_run(const es_application *application, es_args args, const es_options *options);
 
 /* Registers an application under its name. A constructor calls it before main(). */

@@ -66,10 +66,10 @@ struct es_struct_descriptor;
 struct esi_part {
     int kind;
     const char *name;
-    const void *what;    /* the behaviour, the event handler or the function */
-    const void *current; /* that of the current version; NULL: `what` */
-    const char *state_name;
-    size_t state_bytes; /* of a conversion: in `version` */
+    const void *what;       /* the behaviour, the event handler or the function */
+    const void *current;    /* that of the current version; NULL: `what` */
+    const char *state_name; /* of a conversion: the key of its ESI_TYPE_MARKER() */
+    size_t state_bytes;     /* of a conversion: in `version` */
     const struct es_struct_descriptor *const *layout;
     const void *code_change; /* the address of the pointer to that callback */
     const char *version;
@@ -87,11 +87,15 @@ ES_API const void *esi_part_current(const struct esi_part *part);
         esi_part_add(&variable);                                       \
     }
 
-/* The same for a behaviour or event handler without a state of the program's, and with one of the type S. */
+/* Puts the type T into the debug information, where an upgrade finds it by `key`. */
+#define ESI_TYPE_MARKER(key, T) static __typeof__(T) *const esi_type_##key __attribute__((used)) = 0
+
+/* ESI_PART() for a behaviour or event handler without a state of the program's, and with one of the type S. */
 #define ESI_PART_OF(name_, kind_) \
     static ESI_PART(esi_part_of_##name_, .kind = (kind_), .name = #name_, .what = &name_)
 #define ESI_PART_WITH_STATE(name_, kind_, S)                                                                \
     typedef __typeof__(S) esi_state_of_##name_;                                                             \
+    ESI_TYPE_MARKER(state_##name_, S);                                                                      \
     static ESI_PART(esi_part_of_##name_, .kind = (kind_), .name = #name_, .what = &name_, .state_name = #S, \
                     .state_bytes = sizeof(S), .layout = &name_##_has.state,                                 \
                     .code_change = &name_##_has.code_change)

@@ -25,6 +25,23 @@ ES_BEGIN_DECLS
  * persistent_term. */
 ES_API void *es_persistent(const char *name, size_t size_bytes);
 
+/* es_persistent() for one T, under a name that is an identifier. An upgrade checks T as it checks a state, and
+ * is refused if T has changed.
+ *
+ *     struct totals *totals = es_persistent_typed(totals, struct totals); */
+#define es_persistent_typed(name, T)                      \
+    __extension__({                                       \
+        ESI_TYPE_MARKER(persistent_##name, T);            \
+        (__typeof__(T) *)es_persistent(#name, sizeof(T)); \
+    })
+
+/* A conversion as a node reads it from a module that is not loaded. Its size leaves no gaps in the section. */
+#define ESI_CONVERSIONS_SECTION "engset_conversions"
+struct esi_conversion {
+    uint32_t kind, old_bytes, new_bytes;
+    char older[48], behaviour[196];
+};
+
 ES_END_DECLS
 
 #ifndef __cplusplus
@@ -44,8 +61,8 @@ ES_END_DECLS
  * their old code and their old state.
  *
  * An upgrade that skips versions uses the conversions of those in between, from the release folder. Without a
- * conversion the two types must have the same name, the same size and, if they are described by .state, the same
- * fields; then the callback code_change runs, under the same rules. */
+ * conversion the two types must have the same name and the same layout, which the node reads from the debug
+ * information; then the callback code_change runs, under the same rules. */
 #define ES_CONVERT(behaviour, version, Old, function)                                                       \
     ESI_CONVERSION(ESI_COUNTER, ESI_PART_FROM, behaviour, version, Old, function, esi_state_of_##behaviour, \
                    Old)
@@ -56,15 +73,41 @@ ES_END_DECLS
     ESI_CONVERSION(ESI_COUNTER, ESI_PART_BACK, behaviour, version, Old, function, Old, \
                    esi_state_of_##behaviour)
 
+/* Declares both directions, for a state that has gained, lost or reordered fields since `version`:
+ *
+ *     ES_CONVERT_FIELDS(counter_server, "1");
+ *
+ * Each field is copied to the field of its name, also within nested structs, and the other fields are 0. The
+ * upgrade is refused if a field keeps its name and changes its type, or points to a type that has changed. Both
+ * versions need debug information, or else .state. As with ES_CONVERT(), the state gets a new address. An
+ * ES_CONVERT() or ES_CONVERT_BACK() for the same version replaces one direction. */
+#define ES_CONVERT_FIELDS(behaviour, version) ESI_FIELDS_CONVERSION(ESI_COUNTER, behaviour, version)
+
+#define ESI_FIELDS_CONVERSION(...) ESI_FIELDS_CONVERSION_(__VA_ARGS__)
+#define ESI_FIELDS_CONVERSION_(number, behaviour, version)                                              \
+    ESI_TYPE_MARKER(fields##number##_##behaviour, esi_state_of_##behaviour);                            \
+    ESI_CONVERSION_PART(number, ESI_PART_FROM, behaviour, version, fields##number##_##behaviour, 0, 0); \
+    ESI_CONVERSION_PART(back##number, ESI_PART_BACK, behaviour, version, fields##number##_##behaviour, 0, 0)
+
 #define ESI_CONVERSION(...) ESI_CONVERSION_(__VA_ARGS__)
-#define ESI_CONVERSION_(number, kind_, behaviour, version_, Old, function, To, From) \
-    static es_err esi_convert_##number(void *to, const void *from, es_term extra)    \
-    {                                                                                \
-        return _Generic(&function, es_err(*)(To *, const From *, es_term)            \
-                        : function)((To *)to, (const From *)from, extra);            \
-    }                                                                                \
-    static ESI_PART(esi_conversion_##number, .kind = (kind_), .name = #behaviour,    \
-                    .convert = esi_convert_##number, .state_bytes = sizeof(Old),     \
+#define ESI_CONVERSION_(number, kind, behaviour, version, Old, function, To, From)                     \
+    static es_err esi_convert_##number(void *to, const void *from, es_term extra)                      \
+    {                                                                                                  \
+        return _Generic(&function, es_err(*)(To *, const From *, es_term)                              \
+                        : function)((To *)to, (const From *)from, extra);                              \
+    }                                                                                                  \
+    ESI_TYPE_MARKER(declared##number##_##behaviour, Old);                                              \
+    ESI_CONVERSION_PART(number, kind, behaviour, version, declared##number##_##behaviour, sizeof(Old), \
+                        esi_convert_##number)
+
+/* The part points into the section, so that the linker keeps that. */
+#define ESI_CONVERSION_PART(id, kind_, name_, version_, key, old_bytes, function)            \
+    __extension__ static const struct esi_conversion esi_listed_##id                         \
+        __attribute__((section(ESI_CONVERSIONS_SECTION))) = {                                \
+            (kind_), (old_bytes), sizeof(esi_state_of_##name_),                              \
+            __builtin_choose_expr(__builtin_constant_p(version_), version_, ""), #name_};    \
+    static ESI_PART(esi_conversion_##id, .kind = (kind_), .name = esi_listed_##id.behaviour, \
+                    .state_name = #key, .convert = (function), .state_bytes = (old_bytes),   \
                     .version = (version_)) _Static_assert(1, "")
 
 /* ------------------------ other processes */

@@ -131,6 +131,9 @@ typedef struct es_release_command {
      * `timeout_ms`. Each changes over when its callback returns, and ends if its conversion fails then. One
      * that is still busy at the next change stays in its version. */
     bool skip_busy;
+    /* upgrade, rollback: takes a state as it is although its debug information shows another layout, or a
+     * conversion is in doubt. That also holds for the way back from the new version. */
+    bool unchecked;
 } es_release_command;
 
 /* Gives a command, and waits until it is carried out. It goes on if the caller ends. After an error the node runs

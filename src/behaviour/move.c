@@ -32,6 +32,20 @@ static es_err move_no_memory(void)
     return es_fail(ES_ENOMEM, "there is no memory for the new state");
 }
 
+/* `to` is zeroed. The machine is little-endian. */
+static es_err step_run(const struct esi_route_step *step, uint8_t *to, const uint8_t *from, es_term extra)
+{
+    for (size_t i = 0; i < step->copy_count; i++) {
+        struct esi_field_copy c = step->copies[i];
+        if ((c.from_bit | c.to_bit | c.bits) % 8 == 0)
+            memcpy(to + c.to_bit / 8, from + c.from_bit / 8, c.bits / 8);
+        else
+            for (; c.bits > 0; c.bits--, c.from_bit++, c.to_bit++)
+                to[c.to_bit / 8] |= (uint8_t)((from[c.from_bit / 8] >> c.from_bit % 8 & 1) << c.to_bit % 8);
+    }
+    return step->convert ? step->convert(to, from, extra) : ES_OK;
+}
+
 es_err esi_move_convert(const struct esi_move *move, const struct esi_route *route, void *new,
                         const void *old)
 {
@@ -40,7 +54,7 @@ es_err esi_move_convert(const struct esi_move *move, const struct esi_route *rou
         void *to = i + 1 == route->step_count ? new : esi_alloc_try(route->steps[i].to_bytes);
         if (!to)
             return move_no_memory();
-        es_err error = route->steps[i].convert(to, between ? between : old, move->routes->extra);
+        es_err error = step_run(&route->steps[i], to, between ? between : old, move->routes->extra);
         if (error != ES_OK)
             return es_fail(error, "its conversion has returned \"%s\"", es_strerror(error));
         es_free(between);

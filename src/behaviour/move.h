@@ -13,15 +13,21 @@
 
 enum { ESI_ROUTE_STEPS = 8 };
 
+/* One conversion: a function of the program, or else the copies of ES_CONVERT_FIELDS(). */
+struct esi_route_step {
+    es_err (*convert)(void *to, const void *from, es_term extra);
+    struct esi_field_copy {
+        size_t from_bit, to_bit, bits;
+    } * copies;
+    size_t copy_count, to_bytes;
+};
+
 /* How the states of one behaviour or event handler get to the other version. */
 struct esi_route {
     const struct esi_part *from, *to;
     /* Without steps the type is the same, and code_change runs: of `to`, or of `from` if that is the newer one. */
     int step_count;
-    struct {
-        es_err (*convert)(void *to, const void *from, es_term extra);
-        size_t to_bytes;
-    } steps[ESI_ROUTE_STEPS];
+    struct esi_route_step steps[ESI_ROUTE_STEPS];
     bool is_down;
     es_term old; /* for code_change: the older version, or {down, Version} */
 };

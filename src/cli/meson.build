@@ -21,3 +21,15 @@ engset_node = executable('engset-node', 'node/main.c', 'node/options.c',
   dependencies: openssl.found() ? engset_tls_dep : engset_dep,
   install_rpath: '$ORIGIN/..' / get_option('libdir'),
   install: true)
+
+# A node finds this program below the folder of its library (code/types.c).
+libdw = dependency('libdw', required: get_option('libdw'))
+engset_types = []
+if libdw.found()
+  engset_types = executable('engset-types', 'types/compare.c', 'types/debug_info.c', 'types/main.c',
+    include_directories: source_include,
+    dependencies: libdw,
+    install_dir: get_option('libdir') / 'engset',
+    install: true)
+endif
+alias_target('commands', engset_command, engset_node, engset_types)

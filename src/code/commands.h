@@ -32,13 +32,14 @@ es_err esi_command_status(const struct esi_order *order);
 
 /* ---- restart.c ---- */
 
-/* Notes the path of the executable, before the file can be replaced. */
+/* Call it when the options are set. It replaces their .node by the name of ENGSET_NODE. */
 void esi_restart_init(void);
 
 /* The upgrade with `restart`. */
 es_err esi_restart(const struct esi_order *order);
 
-/* True: a successor runs. This OS process only drains, and is ended here when that is done. */
+/* True: this OS process only drains, and is ended here when that is done. A successor that has died is
+ * replaced here, which waits for the start of the replacement. */
 bool esi_restart_drains(void);
 
 /* ---- proxy_trial.c ---- */

@@ -2,7 +2,9 @@ module_sources = files(
   # files and the loader
   'folder.c', 'module.c', 'probe.c', 'record.c', 'sha256.c',
   # versions in the node
-  'describe.c', 'holders.c', 'layout.c', 'persistent.c', 'retired.c', 'route.c', 'trial.c', 'version.c',
+  'describe.c', 'holders.c', 'layout.c', 'persistent.c', 'retired.c', 'trial.c', 'version.c',
+  # conversions and the check of layouts
+  'age.c', 'catalog.c', 'chain.c', 'fields.c', 'notes.c', 'route.c', 'types.c',
   # from one version to another
   'changeover.c', 'conversations.c', 'member.c', 'proxy.c', 'proxy_trial.c', 'restart.c', 'successor.c',
   # the trial

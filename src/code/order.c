@@ -1,12 +1,12 @@
 /* order.c - see order.h. */
 #include "code/order.h"
 
-#include <engset/match.h>
+#include <engset/build.h>
 #include <string.h>
 #include "code/version.h"
 
 ES_ATOMS(verb, version, extra, dry_run, again, kill_, restart, timeout_ms, service, steps, step_ms,
-         step_calls, key, at_random, idle_ms, skip_busy);
+         step_calls, key, at_random, idle_ms, skip_busy, unchecked);
 
 enum { STEP_MS = 10000, STEP_CALLS = 20, IDLE_MS = 30000, WHOLE = 100 };
 /* Ten years: a sum of such times in nanoseconds still fits. */
@@ -23,6 +23,13 @@ const char *esi_order_verb_name(es_release_verb which)
 static es_err order_bad_steps(void)
 {
     return es_fail(ES_EINVAL, "the steps are at most %d rising numbers from 1 to 100", ESI_STEPS_MOST);
+}
+
+/* One literal cannot have all keys. */
+static void order_add_pairs(es_builder *map, es_term pairs)
+{
+    for (size_t i = 0; i < es_tuple_size(pairs); i++)
+        es_build(map, es_tuple_get(pairs, i));
 }
 
 es_err esi_order_write(const es_release_command *c, es_term *out)
@@ -42,11 +49,18 @@ es_err esi_order_write(const es_release_command *c, es_term *out)
     es_err error = c->extra ? es_parse_term(c->extra, &more) : ES_OK;
     if (error != ES_OK)
         return esi_fail_within(error, "extra");
-    *out = es_keep(ES_MAP(verb, name, version, c->version ? c->version : "", extra, more, dry_run, c->dry_run,
-                          again, c->again, kill_, c->kill, restart, c->restart, timeout_ms, c->timeout_ms,
-                          service, c->proxy.service ? c->proxy.service : "", steps, es_bytes(shares, count),
-                          step_ms, c->proxy.step_ms, step_calls, c->proxy.step_calls, key, c->proxy.key,
-                          at_random, c->proxy.at_random, idle_ms, c->proxy.idle_ms, skip_busy, c->skip_busy));
+    es_builder *map = es_builder_new();
+    es_build_map(map);
+    order_add_pairs(
+        map, es_lend(ES_TUPLE(verb, name, version, c->version ? c->version : "", extra, more, dry_run,
+                              c->dry_run, again, c->again, kill_, c->kill, restart, c->restart, timeout_ms,
+                              c->timeout_ms, skip_busy, c->skip_busy, unchecked, c->unchecked)));
+    order_add_pairs(map, es_lend(ES_TUPLE(service, c->proxy.service ? c->proxy.service : "", steps,
+                                          es_bytes(shares, count), step_ms, c->proxy.step_ms, step_calls,
+                                          c->proxy.step_calls, key, c->proxy.key, at_random,
+                                          c->proxy.at_random, idle_ms, c->proxy.idle_ms)));
+    es_build_end(map);
+    *out = es_builder_finish(map);
     es_drop(more);
     return ES_OK;
 }
@@ -137,6 +151,7 @@ es_err esi_order_read(es_term map, struct esi_order *out)
     c->again = is_on(map, again);
     c->kill = is_on(map, kill_);
     c->restart = is_on(map, restart);
+    c->unchecked = is_on(map, unchecked);
     c->skip_busy = is_on(map, skip_busy);
     return ES_OK;
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 #include "base/alloc.h"
 #include "base/uninterrupted.h"
+#include "code/persistent.h"
 
 struct persistent {
     struct persistent *next;
@@ -40,4 +41,14 @@ void *es_persistent(const char *name, size_t size_bytes)
         es_fail(ES_EINVAL, "persistent: %s has %zu bytes, not %zu: give the new type a new name", name,
                 p->size_bytes, size_bytes);
     return p && p->size_bytes == size_bytes ? p->bytes : NULL;
+}
+
+/* An entry never changes, and new ones come in front. */
+void esi_persistent_each(void (*found)(const char *name, void *context), void *context)
+{
+    uint32_t before = esi_uninterrupted_lock(&lock);
+    const struct persistent *p = all;
+    esi_uninterrupted_unlock(&lock, before);
+    for (; p; p = p->next)
+        found(p->bytes + p->size_bytes, context);
 }

@@ -166,9 +166,7 @@ static bool first_is_enough(es_pid pid, enum esi_hold hold, void *context)
 /* The way back may lead over the versions in between. */
 static bool purge_is_on_the_way(const struct esi_version *version)
 {
-    return (strverscmp(version->name, esi_release_good()) < 0) !=
-               (strverscmp(version->name, esi_version_current->name) < 0) &&
-           !esi_record_refusal(&esi_release.record, version->name);
+    return version->is_on_a_route && esi_release.is_on_trial;
 }
 
 bool esi_purge_spent(void)

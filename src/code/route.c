@@ -1,24 +1,20 @@
-/* route.c - see route.h. The newer of two versions declares both directions, so the search goes from the newer
- * one down to the older one. */
+/* route.c - checks the chain of each state, and makes the steps that its processes will run. */
 #include "code/route.h"
 
 #include <engset/statem.h>
 #include <string.h>
 #include "base/alloc.h"
+#include "code/age.h"
+#include "code/fields.h"
+#include "code/notes.h"
+#include "code/types.h"
 #include "proc/process/memory.h"
-#include "term/struct.h"
 
 ES_ATOMS(down);
 
-/* ---- two parts ---- */
+_Static_assert(ESI_ROUTE_STEPS >= ESI_VERSIONS - 1, "a chain may lead over all versions");
 
-static bool have_same_type(const struct esi_part *a, const struct esi_part *b)
-{
-    if (!a->state_name)
-        return true;
-    return strcmp(a->state_name, b->state_name) == 0 && a->state_bytes == b->state_bytes &&
-           (!*a->layout || !*b->layout || esi_struct_is_same(*a->layout, *b->layout));
-}
+/* ---- two parts ---- */
 
 /* Returns the states of a state machine that has a function for each; ends with an atom of 0. */
 static const es_atom *states_of(const struct esi_part *part)
@@ -52,90 +48,82 @@ bool esi_route_may_fail(const struct esi_route *route)
 /* ---- one route ---- */
 
 struct search {
+    struct esi_route_options options;
     const es_release_options *release;
-    const struct esi_version *oldest;
-    const struct esi_part *goal; /* in `oldest` */
-    struct esi_route *route;     /* has its steps from the newest version on */
+    const struct esi_version *older, *newer;
 };
 
-/* Finds the conversion of `version` for the lowest version that is not below the goal's. */
-static const struct esi_part *route_declared(const struct search *s, const struct esi_version *version)
-{
-    const struct esi_part *best = NULL;
-    for (size_t i = 0; i < version->part_count; i++) {
-        const struct esi_part *part = version->parts[i];
-        if (part->kind == (s->route->is_down ? ESI_PART_BACK : ESI_PART_FROM) &&
-            strcmp(part->name, s->goal->name) == 0 && strverscmp(part->version, s->oldest->name) >= 0 &&
-            strverscmp(part->version, version->name) < 0 &&
-            (!best || strverscmp(part->version, best->version) < 0))
-            best = part;
-    }
-    return best;
-}
+static struct esi_catalog catalog; /* static: the handler may end during a search */
 
-static es_err route_missing(const struct search *s, const struct esi_version *version, const char *older)
+/* The conversion's own description of the old state must be true. */
+static es_err route_check_old_type(const struct search *s, const struct esi_chain_link *link,
+                                   const struct esi_part *older)
 {
-    return es_fail(
-        ES_EINVAL,
-        "the state of %s has another type in version %s than in %s: version %s needs %s(%s, \"%s\", ...)",
-        s->goal->name, version->name, older, version->name,
-        s->route->is_down ? "ES_CONVERT_BACK" : "ES_CONVERT", s->goal->name, older);
-}
-
-static es_err route_add_step(const struct search *s, const struct esi_part *conversion,
-                             const struct esi_part *newer, const struct esi_part *older)
-{
-    struct esi_route *route = s->route;
+    const struct esi_part *conversion = link->conversion;
+    char text[ESI_TYPES_TEXT_BYTES];
+    const char *report;
     if (conversion->state_bytes != older->state_bytes)
         return es_fail(ES_EINVAL,
                        "a conversion of %s expects %zu bytes in version %s, where the state has %zu",
                        older->name, conversion->state_bytes, conversion->version, older->state_bytes);
-    if (route->step_count == ESI_ROUTE_STEPS)
-        return es_fail(ES_EINVAL, "%s needs more than %d conversions in a row: upgrade in two steps",
-                       older->name, ESI_ROUTE_STEPS);
-    route->steps[route->step_count].convert = conversion->convert;
-    route->steps[route->step_count++].to_bytes = route->is_down ? older->state_bytes : newer->state_bytes;
-    return ES_OK;
+    if (s->options.is_unchecked || s->options.is_fall_back || !conversion->state_name)
+        return ES_OK;
+    const es_err error = esi_types_get(link->older, link->newer, &report);
+    if (!esi_types_find(report, conversion->state_name, "differs", text))
+        return error;
+    return es_fail(ES_EINVAL,
+                   "a conversion of %s expects another type than version %s has (%s): copy its types from "
+                   "the source of %s",
+                   older->name, conversion->version, text, conversion->version);
 }
 
-/* Goes from `*version` to an older one on the way to the goal. */
-static es_err route_step(const struct search *s, const struct esi_version **version)
+static es_err route_add_link(const struct search *s, struct esi_route *route,
+                             const struct esi_chain_link *link)
 {
-    const struct esi_part *newer = esi_version_part(*version, s->goal->kind, s->goal->name);
-    const struct esi_part *conversion = route_declared(s, *version);
-    char name[ESI_VERSION_BYTES];
-    struct esi_version *between;
-    if (conversion)
-        snprintf(name, sizeof name, "%s", conversion->version);
-    else if (have_same_type(newer, s->goal) ||
-             esi_version_highest(s->release, (*version)->name, name) != ES_OK ||
-             strverscmp(name, s->oldest->name) < 0)
-        memcpy(name, s->oldest->name, sizeof name);
-    bool was_loaded = esi_version_named(name);
-    es_err error = esi_version_load(s->release, name, false, &between);
-    if (error != ES_OK)
-        return esi_fail_within(error, "%s is converted by way of another version", s->goal->name);
-    between->is_spent |= !was_loaded;
-    const struct esi_part *older = esi_version_part(between, s->goal->kind, s->goal->name);
-    if (!older || (!conversion && !have_same_type(newer, older)))
-        return route_missing(s, *version, older ? name : s->oldest->name);
-    *version = between;
-    return conversion ? route_add_step(s, conversion, newer, older) : ES_OK;
+    const struct esi_part *older = esi_version_part(link->older, route->from->kind, route->from->name),
+                          *newer = esi_version_part(link->newer, route->from->kind, route->from->name);
+    link->older->is_on_a_route |= link->older != s->older;
+    if (!link->conversion)
+        return ES_OK;
+    struct esi_route_step *step = &route->steps[route->step_count++];
+    step->convert = link->conversion->convert;
+    step->to_bytes = route->is_down ? older->state_bytes : newer->state_bytes;
+    return step->convert || link->conversion->state_bytes ? route_check_old_type(s, link, older)
+                                                          : esi_fields_plan(link, older, newer, step);
 }
 
-static es_err route_find(const es_release_options *release, const struct esi_version *from,
-                         const struct esi_version *to, struct esi_route *route)
+static es_err route_refuse_state(void *to, const void *from, es_term extra)
 {
-    struct search s = {release, route->is_down ? to : from, route->is_down ? route->to : route->from, route};
-    es_err error = ES_OK;
+    (void)to, (void)from, (void)extra;
+    return ES_EINVAL;
+}
+
+static es_err route_find(const struct search *s, struct esi_route *route)
+{
+    struct esi_chain chain = {.release = s->release,
+                              .catalog = &catalog,
+                              .part = route->from,
+                              .oldest = s->older,
+                              .kind = route->is_down ? ESI_PART_BACK : ESI_PART_FROM,
+                              .compares_layout = true,
+                              .refuses_doubt = !s->options.is_unchecked && !s->options.is_fall_back,
+                              .has_run = esi_age_has_run};
     if (route->from->kind == ESI_PART_STATEM && !states_of(route->from)->w != !states_of(route->to)->w)
         return es_fail(ES_EINVAL, "%s cannot change between .states and .handle_event", route->from->name);
-    for (const struct esi_version *at = route->is_down ? from : to; at != s.oldest && error == ES_OK;)
-        error = route_step(&s, &at);
-    for (int i = 0, k = route->step_count - 1; !route->is_down && i < k; i++, k--) {
-        __typeof__(route->steps[0]) first = route->steps[i];
-        route->steps[i] = route->steps[k];
-        route->steps[k] = first;
+    es_err error = esi_chain_find(&chain, s->newer);
+    if (error != ES_OK && error != ES_ENOMEM && !chain.refuses_doubt) {
+        chain.compares_layout = false;
+        error = esi_chain_find(&chain, s->newer);
+        if (error == ES_OK && !s->options.is_unchecked) {
+            route->steps[route->step_count++] =
+                (struct esi_route_step){.convert = route_refuse_state, .to_bytes = route->to->state_bytes};
+            return ES_OK;
+        }
+    }
+    for (int i = 0; error == ES_OK && i < chain.count; i++) {
+        const struct esi_chain_link *link = &chain.links[route->is_down ? i : chain.count - 1 - i];
+        if ((error = route_add_link(s, route, link)) == ES_OK && s->options.shows_notes)
+            esi_notes_on_state(route->from->name, link);
     }
     return error;
 }
@@ -148,23 +136,45 @@ static es_err route_keep_mark(struct esi_route *route, const char *older)
                             &route->old);
 }
 
-es_err esi_routes_open(const es_release_options *release, const struct esi_version *from,
-                       const struct esi_version *to, es_term extra, struct esi_routes *out)
+static es_err routes_check_persistent(const struct search *s)
 {
-    const bool is_down = strverscmp(to->name, from->name) < 0;
+    char text[ESI_TYPES_TEXT_BYTES];
+    const char *report;
+    const es_err error = esi_types_get(s->older, s->newer, &report);
+    if (!esi_types_find(report, "persistent_*", "differs", text))
+        return error;
+    return es_fail(ES_EINVAL,
+                   "persistent memory has another type in version %s than in %s (%s): give the new type a "
+                   "new name, or use --restart",
+                   s->newer->name, s->older->name, text);
+}
+
+es_err esi_routes_open(const es_release_options *release, const struct esi_version *from,
+                       const struct esi_version *to, struct esi_route_options options, struct esi_routes *out)
+{
     *out = (struct esi_routes){.all = esi_alloc_zeroed(from->part_count + 1, sizeof *out->all),
                                .extra = es_none()};
-    es_err error = out->all ? esi_keep_outside(extra, &out->extra) : ES_ENOMEM;
+    es_err error = out->all ? esi_keep_outside(options.extra, &out->extra) : ES_ENOMEM;
+    esi_free(catalog.all);
+    catalog = (struct esi_catalog){0};
+    if (error == ES_OK)
+        error = esi_catalog_read(options.is_loaded ? NULL : release->folder, &catalog);
+    const bool is_down = esi_age_is_older(&catalog, to->name, from->name);
+    const struct search s = {options, release, is_down ? to : from, is_down ? from : to};
     for (size_t i = 0; error == ES_OK && i < from->part_count; i++) {
         const struct esi_part *part = from->parts[i], *same = esi_version_part(to, part->kind, part->name);
         if (!same || part->kind > ESI_PART_HANDLER)
             continue;
         struct esi_route *route = &out->all[out->count++];
         *route = (struct esi_route){.from = part, .to = same, .is_down = is_down, .old = es_none()};
-        error = route_keep_mark(route, is_down ? to->name : from->name);
-        if (error == ES_OK)
-            error = route_find(release, from, to, route);
+        error = route_keep_mark(route, s.older->name);
+        if (error == ES_OK && part->state_name)
+            error = route_find(&s, route);
     }
+    if (error == ES_OK && !options.is_unchecked && !options.is_fall_back)
+        error = routes_check_persistent(&s);
+    if (error == ES_OK && options.shows_notes)
+        esi_notes_on_data(s.older, s.newer);
     if (error != ES_OK)
         esi_routes_close(out);
     return error == ES_ENOMEM ? es_fail(error, "there is no memory") : error;
@@ -172,8 +182,11 @@ es_err esi_routes_open(const es_release_options *release, const struct esi_versi
 
 void esi_routes_close(struct esi_routes *routes)
 {
-    for (size_t i = 0; i < routes->count; i++)
+    for (size_t i = 0; i < routes->count; i++) {
         esi_drop_outside(routes->all[i].old);
+        for (int k = 0; k < routes->all[i].step_count; k++)
+            esi_free(routes->all[i].steps[k].copies);
+    }
     esi_drop_outside(routes->extra);
     esi_free(routes->all);
     *routes = (struct esi_routes){.extra = es_none()};

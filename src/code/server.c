@@ -115,11 +115,11 @@ static es_err session_meanwhile(es_pid client, es_ref tag, const struct esi_orde
 static void session_log(es_pid client, const struct esi_order *order)
 {
     const es_release_command *c = &order->command;
-    es_log(ES_LOG_NOTICE, "release: %s asks for: %s%s%s%s%s%s%s%s%s%s", node_of(client),
+    es_log(ES_LOG_NOTICE, "release: %s asks for: %s%s%s%s%s%s%s%s%s%s%s", node_of(client),
            esi_order_verb_name(c->verb), *order->version ? " " : "", order->version,
            c->dry_run ? " --dry-run" : "", c->again ? " --again" : "", c->restart ? " --restart" : "",
-           c->kill ? " --kill" : "", c->skip_busy ? " --skip-busy" : "", *order->service ? " --proxy " : "",
-           order->service);
+           c->kill ? " --kill" : "", c->skip_busy ? " --skip-busy" : "", c->unchecked ? " --unchecked" : "",
+           *order->service ? " --proxy " : "", order->service);
 }
 
 /* The name engset_release_command is the lock. */

@@ -5,6 +5,7 @@
 #include "code/changeover.h"
 #include "code/commands.h"
 #include "code/health.h"
+#include "code/notes.h"
 #include "code/promotion.h"
 #include "proc/process/process.h"
 #include "supervise/application.h"
@@ -31,10 +32,11 @@ static es_err upgrade_save(void)
 /* Until a change takes them over. Static: the handler may end before that. */
 static struct esi_routes routes;
 
-static es_err upgrade_find_routes(const struct esi_version *from, const struct esi_version *to, es_term extra)
+static es_err upgrade_find_routes(const struct esi_version *from, const struct esi_version *to,
+                                  struct esi_route_options options)
 {
     esi_routes_close(&routes);
-    return esi_routes_open(&release->options, from, to, extra, &routes);
+    return esi_routes_open(&release->options, from, to, options, &routes);
 }
 
 static void upgrade_say_route(const struct esi_route *route, int64_t processes)
@@ -102,12 +104,18 @@ static es_err upgrade_change_to(struct esi_version *to, const struct esi_order *
         .skips = command->skip_busy || kills,
         .kills = kills,
         .tell = upgrade_say_route};
+    const struct esi_route_options options = {
+        .extra = order->extra,
+        .is_unchecked = command->unchecked || (command->verb == ES_RELEASE_ROLLBACK && from->is_unchecked),
+        .shows_notes = true};
+    es_err error = upgrade_find_routes(from, to, options);
     const int64_t begun_ns = es_now_ns();
-    es_err error = upgrade_find_routes(from, to, order->extra);
     if (error == ES_OK)
         error = command->dry_run ? esi_changeover_run(&change, &routes) : upgrade_change(&change);
     if (error != ES_OK)
         return esi_fail_within(error, "version %s stays", from->name);
+    const int64_t time_ns = es_now_ns() - begun_ns;
+    esi_notes_on_processes(from, to);
     if (command->dry_run)
         esi_release_say("dry run: %lld processes can change from %s to %s; nothing has changed",
                         (long long)change.processes, from->name, to->name);
@@ -115,8 +123,7 @@ static es_err upgrade_change_to(struct esi_version *to, const struct esi_order *
         esi_release_tell("version %s runs%s: %lld processes changed over from %s in %.1f ms; the longest "
                          "pause was %.1f ms",
                          to->name, release->is_on_trial ? ", on trial" : "",
-                         (long long)(change.processes - change.late), from->name,
-                         (double)(es_now_ns() - begun_ns) / NS_PER_MS,
+                         (long long)(change.processes - change.late), from->name, (double)time_ns / NS_PER_MS,
                          (double)change.longest_pause_ns / NS_PER_MS);
     if (change.late == 0 || command->dry_run)
         return ES_OK;
@@ -150,8 +157,9 @@ es_err esi_command_load(const struct esi_order *order)
 }
 
 /* Finds all that can be known before a process is asked. */
-static es_err upgrade_check(const struct esi_version *to)
+static es_err upgrade_check(struct esi_version *to, bool is_unchecked)
 {
+    struct esi_route_options options = {.extra = es_nil(), .is_unchecked = is_unchecked};
     struct esi_version *good;
     es_term settings = es_none();
     if (to == esi_version_current)
@@ -165,11 +173,15 @@ static es_err upgrade_check(const struct esi_version *to)
     es_drop(settings);
     if (error != ES_OK)
         return esi_fail_within(error == ES_ENOMEM ? error : ES_EINVAL, "the .env of version %s", to->name);
-    if ((error = upgrade_find_routes(esi_version_current, to, es_nil())) != ES_OK)
+    if ((error = upgrade_find_routes(esi_version_current, to, options)) != ES_OK)
         return error;
+    options.is_unchecked |= release->is_on_trial && esi_version_current->is_unchecked;
     if ((error = esi_version_load(&release->options, esi_release_good(), false, &good)) == ES_OK &&
-        good != to)
-        error = upgrade_find_routes(to, good, es_nil());
+        good != to) {
+        error = upgrade_find_routes(to, good, options);
+        to->has_way_back = error == ES_OK;
+        to->is_unchecked = options.is_unchecked;
+    }
     return error == ES_OK ? ES_OK : esi_fail_within(error, "there is no way back");
 }
 
@@ -220,15 +232,15 @@ static es_err upgrade_carry_out(const struct esi_order *order)
     es_err error;
     if (command->restart && (command->dry_run || command->proxy.service))
         return es_fail(ES_EINVAL, "a restart has no dry run and no proxy");
-    if (command->restart && command->skip_busy)
-        return es_fail(ES_EINVAL, "a restart changes no process over: leave out --skip-busy");
+    if (command->restart && (command->skip_busy || command->unchecked))
+        return es_fail(ES_EINVAL, "a restart changes no process over: leave out --skip-busy and --unchecked");
     if (command->restart)
         return (error = upgrade_note(order->version)) == ES_OK ? esi_restart(order) : error;
     const bool was_loaded = esi_version_named(order->version);
     if ((error = esi_version_load(&release->options, order->version, true, &to)) != ES_OK)
         return error;
     to->is_spent |= !was_loaded;
-    if ((error = upgrade_check(to)) != ES_OK ||
+    if ((error = upgrade_check(to, command->unchecked)) != ES_OK ||
         (!command->dry_run && (error = upgrade_note(to->name)) != ES_OK))
         return error;
     return command->proxy.service && !command->dry_run ? upgrade_by_proxy(to, order)
@@ -382,8 +394,12 @@ void esi_upgrade_go_back(void)
         return;
     }
     upgrade_explain(bad, why);
+    const struct esi_route_options options = {.extra = es_nil(),
+                                              .is_unchecked = bad->is_unchecked,
+                                              .is_fall_back = true,
+                                              .is_loaded = bad->has_way_back};
     es_err error = esi_version_load(&release->options, esi_release_good(), false, &change.to);
-    if (error == ES_OK && (error = upgrade_find_routes(bad, change.to, es_nil())) == ES_OK)
+    if (error == ES_OK && (error = upgrade_find_routes(bad, change.to, options)) == ES_OK)
         error = upgrade_change(&change);
     if (error == ES_EBUSY || error == ES_ENOMEM) { /* the handler tries again */
         if (!esi_record_refusal(&release->record, bad->name))

@@ -264,6 +264,7 @@ static es_err version_take_slot(const char *name, struct esi_version **out)
         return es_fail(ES_ELIMIT, "%d versions are loaded: purge one first", ESI_VERSIONS);
     snprintf(version->name, sizeof version->name, "%s", name);
     version->is_builtin = version->is_spent = false;
+    version->is_on_a_route = version->has_way_back = version->is_unchecked = false;
     version->crashes = 0;
     version->violations = 0;
     version->starts = 0;

@@ -16,8 +16,11 @@ struct esi_version {
     char name[ESI_VERSION_BYTES];
     es_atom atom; /* of the name */
     bool is_builtin;
-    bool is_spent;  /* it was needed once: it is retired as soon as nothing holds it */
-    bool may_unmap; /* the operator vouches that nothing outside the runtime refers to it */
+    bool is_spent;      /* it was needed once: it is retired as soon as nothing holds it */
+    bool may_unmap;     /* the operator vouches that nothing outside the runtime refers to it */
+    bool is_on_a_route; /* a route has led over it: it stays during a trial */
+    bool has_way_back;  /* the versions between it and the known good one were loaded with it */
+    bool is_unchecked;  /* the operator has vouched for the layouts on the way back from it */
     const es_application *application;
     struct esi_part **parts;
     size_t part_count;

@@ -9,8 +9,6 @@ static struct esi_wish wish;
 static int tear_down(void **state)
 {
     (void)state;
-    for (int i = 2; i < wish.settings.count; i += 2)
-        free(wish.settings.values[i]);
     free(wish.settings.values);
     wish = (struct esi_wish){0};
     return 0;
@@ -118,9 +116,9 @@ static void test_the_options_of_run_have_their_values(void **state)
 static void test_settings_are_passed_on_in_their_order(void **state)
 {
     (void)state;
-    static const char *const expected[] = {"engset-node", "--set", "a.b=1", "--config",
-                                           "f",           "--set", "a.c=2"};
-    read_line("run --set a.b=1 . --config f --name n --set a.c=2");
+    static const char *const expected[] = {"engset-node", "--set",       "a.b=1",     "--config",
+                                           "f",           "--set=a.c=2", "--config=g"};
+    read_line("run --set a.b=1 . --config f --name=n --set=a.c=2 --config=g");
     assert_int_equal(wish.settings.count, 7);
     for (int i = 0; i < 7; i++)
         assert_string_equal(wish.settings.values[i], expected[i]);

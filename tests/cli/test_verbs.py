@@ -73,12 +73,14 @@ class Node(InFolder):
             self.refuses(verb + ' a' * most + ' more', "'more' is one argument too many")
 
     def test_each_verb_has_its_own_options(self) -> None:
-        change = ' dry-run extra timeout skip-busy'
+        change = ' dry-run extra timeout skip-busy unchecked'
         for verb, own in (('status', ''), ('load', ''), ('promote', ''), ('purge', ' kill'), ('rollback', change + ' kill'), ('admit', ''),
                           ('upgrade', change + ' again restart proxy steps step-seconds step-calls key random idle-seconds'),
                           ('run', ' version operator trial-seconds trial-reductions insecure-files auto-purge set config')):
             listed = re.findall(r'^  --(\S+)', self.engset(0, verb, '--help')[0], re.M)
             self.assertEqual(listed, ('name cookie-file certs insecure-cleartext listen' + ('' if verb == 'run' else ' port') + own).split())
+        self.refuses('rollback --kill=no', '--kill takes no value')
+        self.refuses('rollback --timeout=x', "--timeout needs a number above 0, not 'x'")
         self.refuses('rollback --again', 'rollback has no option --again')
         self.refuses('status --name', '--name needs a value: NAME')
 

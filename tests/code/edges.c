@@ -36,7 +36,8 @@ static _Alignas(8) char converted[16];
 static bool converts(uint32_t to_kind, uint32_t to_size, uint32_t from_kind, uint32_t from_size,
                      const void *from)
 {
-    const struct es_struct_field a = {"x", 0, to_size, to_kind}, b = {"x", 0, from_size, from_kind};
+    const struct es_struct_field a = {"x", 0, to_size, to_kind, NULL},
+                                 b = {"x", 0, from_size, from_kind, NULL};
     const struct es_struct_descriptor to_type = {"s", to_size, 1, &a, NULL},
                                       from_type = {"s", from_size, 1, &b, NULL};
     memset(converted, 0, sizeof converted);
@@ -95,7 +96,8 @@ static void test_only_zeros_are_cut_off_an_array_and_no_field_changes_its_kind(v
 static void test_a_struct_that_does_not_match_is_logged_once(void **state)
 {
     (void)state;
-    static const struct es_struct_field a = {"x", 0, 4, ESI_FIELD_FLOAT}, b = {"x", 0, 4, ESI_FIELD_I32};
+    static const struct es_struct_field a = {"x", 0, 4, ESI_FIELD_FLOAT, NULL},
+                                        b = {"x", 0, 4, ESI_FIELD_I32, NULL};
     static const struct es_struct_descriptor one = {"s", 4, 1, &a, NULL}, other = {"s", 4, 1, &b, NULL};
     esi_log_set_sink(count_line);
     for (int i = 0; i < 3; i++)

@@ -64,8 +64,10 @@ if get_option('b_sanitize') == 'none'
   endforeach
   test('code/command', find_program('test_command.py'), args: [meson.project_build_root(), command_modules],
     depends: [engset_command, engset_node], suite: 'code', env: test_env, timeout: 3 * test_timeout)
-  test('code/retire', find_program('test_retire.py'), args: meson.project_build_root(),
-    depends: [engset_command, engset_node], suite: 'code', env: test_env, timeout: 3 * test_timeout)
+  foreach name : ['faulty', 'restart', 'retire', 'settings'] + (libdw.found() ? ['channels', 'layout', 'layout_generated'] : [])
+    test('code/' + name, find_program('test_' + name + '.py'), args: meson.project_build_root(),
+      depends: [engset_command, engset_node, engset_types], suite: 'code', env: test_env, timeout: 5 * test_timeout)
+  endforeach
 endif
 
 foreach name : ['edges', 'orders', 'commands', 'holds', 'retired']

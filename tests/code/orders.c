@@ -173,7 +173,7 @@ static es_err finds(int from, int to)
     if (routes.all)
         esi_routes_close(&routes);
     return esi_routes_open(&(es_release_options){.folder = "/dev/null"}, &esi_versions[from],
-                           &esi_versions[to], es_nil(), &routes);
+                           &esi_versions[to], (struct esi_route_options){.extra = es_nil()}, &routes);
 }
 
 static void forget_versions(void)
@@ -213,7 +213,8 @@ ONE_STORY(a_route_has_its_steps_in_order_and_takes_the_longest_that_does_not_pas
 
 ONE_STORY(a_state_of_another_name_size_or_layout_needs_a_conversion)
 {
-    static const struct es_struct_field a = {"x", 0, 4, ESI_FIELD_FLOAT}, b = {"x", 0, 4, ESI_FIELD_I32};
+    static const struct es_struct_field a = {"x", 0, 4, ESI_FIELD_FLOAT, NULL},
+                                        b = {"x", 0, 4, ESI_FIELD_I32, NULL};
     static es_atom atoms[2];
     static const struct es_struct_descriptor types[] = {{"T", 4, 1, &a, atoms}, {"T", 4, 1, &b, atoms + 1}},
                                              *const layouts[] = {types, types + 1};

@@ -10,6 +10,9 @@ ES_ATOMS(put, get, choose, object, echo, echo_by_alt, number, pay, paid);
 
 typedef struct {
     void *values, *objects, *numbers, *to_echo, *from_echo, *client, *server;
+#ifdef TYPED
+    es_chan(TYPED) typed;
+#endif
 } state;
 
 #define PAYMENTS(handle) ((es_chan(payment))(handle))

@@ -49,7 +49,7 @@ fuzz_of += {'contract': {
   'with_bug': meson.project_source_root() / 'tools/contract/lexer.c',
 }}
 fuzz_of += {'release': {
-  'sources': files('../../src/code/record.c', '../../src/code/folder.c', '../../src/code/sha256.c'),
+  'sources': files('../../src/code/catalog.c', '../../src/code/record.c', '../../src/code/folder.c', '../../src/code/sha256.c'),
   'include': [public_include, source_include],
   'dependencies': threads,
   'modules': 'dist',

@@ -1,6 +1,11 @@
-/* release_fuzz.c - the three texts of a release folder. A record that is read is written and read again as the same. */
+/* release_fuzz.c - the texts of a release folder, and the list of conversions in a module. A record that is
+ * read is written and read again as the same. */
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
+#include "base/alloc.h"
+#include "code/catalog.h"
 #include "code/record.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -21,10 +26,23 @@ static void try_record(const char *text, size_t size)
         abort();
 }
 
+static void try_module(const uint8_t *data, size_t size)
+{
+    struct esi_catalog catalog = {0};
+    const int fd = memfd_create("module", 0);
+    if (write(fd, data, size) != (ssize_t)size || esi_catalog_add_file(&catalog, "2", fd) != ES_OK ||
+        catalog.count > size / sizeof(struct esi_conversion))
+        abort();
+    esi_catalog_measure(&catalog, "server", ESI_PART_FROM, "1");
+    esi_free(catalog.all);
+    close(fd);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static struct esi_files files;
     try_record((const char *)data, size);
+    try_module(data, size);
     if (esi_files_parse((const char *)data, size, &files) == ES_OK)
         for (int i = 0; i < files.count; i++)
             if (strchr(files.all[i].name, '/') || files.all[i].name[0] == '.')

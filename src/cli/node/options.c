@@ -76,6 +76,7 @@ enum option {
     EXTRA,
     TIMEOUT,
     SKIP_BUSY,
+    UNCHECKED,
     AGAIN,
     RESTART,
     PROXY,
@@ -120,6 +121,8 @@ static const struct {
                  "how long it waits for processes (5), or for old work (600)"},
     [SKIP_BUSY] = {"--skip-busy", NULL, CHANGES,
                    "then goes on without busy processes; they change over later"},
+    [UNCHECKED] = {"--unchecked", NULL, CHANGES,
+                   "takes states as they are, although their layout has changed"},
     [AGAIN] = {"--again", NULL, UPGRADE, "takes a version that was refused"},
     [RESTART] = {"--restart", NULL, UPGRADE, "starts a new OS process; the old one drains"},
     [PROXY] = {"--proxy", "SERVICE", UPGRADE,
@@ -226,6 +229,7 @@ static void take_option(enum option option, const char *value, struct esi_wish *
     case EXTRA:            c->extra = value; break;
     case TIMEOUT:          c->timeout_ms = scaled(option, value, 1000); break;
     case SKIP_BUSY:        c->skip_busy = true; break;
+    case UNCHECKED:        c->unchecked = true; break;
     case AGAIN:            c->again = true; break;
     case RESTART:          c->restart = true; break;
     case PROXY:            c->proxy.service = value; break;
@@ -246,24 +250,27 @@ static void take_option(enum option option, const char *value, struct esi_wish *
 /* Returns how many arguments it has used. */
 static int read_option(char **argv, struct esi_wish *w, unsigned *seen)
 {
+    const size_t length = strcspn(argv[0], "=");
+    const bool is_joined = argv[0][length];
     int option = 0;
     if (strcmp(argv[0], "--help") == 0)
         help();
-    while (option < OPTIONS &&
-           (strcmp(argv[0], options[option].name) != 0 || !(options[option].verbs & OF(verb))))
+    while (option < OPTIONS && (strncmp(argv[0], options[option].name, length) != 0 ||
+                                options[option].name[length] || !(options[option].verbs & OF(verb))))
         option++;
     if (option == OPTIONS)
         refuse("%s has no option %s", verbs[verb].name, argv[0]);
-    if (options[option].value && !argv[1])
-        refuse("%s needs a value: %s", argv[0], options[option].value);
-    if (option == SET || option == CONFIG) { /* the application reads them, and writes into them */
-        w->settings.values[w->settings.count++] = argv[0];
-        if (!(w->settings.values[w->settings.count++] = strdup(argv[1])))
-            refuse("there is no memory");
-    }
+    if (is_joined && !options[option].value)
+        refuse("%s takes no value", options[option].name);
+    const char *value = is_joined ? argv[0] + length + 1 : argv[1];
+    const int used = options[option].value && !is_joined ? 2 : 1;
+    if (options[option].value && (!value || (is_joined && !*value)))
+        refuse("%s needs a value: %s", options[option].name, options[option].value);
+    for (int i = 0; i < used && (option == SET || option == CONFIG); i++) /* the application reads them */
+        w->settings.values[w->settings.count++] = argv[i];
     *seen |= 1u << option;
-    take_option((enum option)option, argv[1], w);
-    return options[option].value ? 2 : 1;
+    take_option((enum option)option, value, w);
+    return used;
 }
 
 /* A release is named after its folder, and a command runs on the host of its node. */

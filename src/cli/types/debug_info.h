@@ -1,0 +1,64 @@
+/* cli/types/debug_info.h - reads the variables and types of a module from its DWARF, by libdw.
+ *
+ * The program is short-lived: it frees little, and ends when it has no memory. */
+#ifndef CLI_TYPES_DEBUG_INFO_H
+#define CLI_TYPES_DEBUG_INFO_H
+
+#include <dwarf.h>
+#include <elfutils/libdw.h>
+#include <stdbool.h>
+
+/* A variable, a definition of a type, a member or an enumerator. */
+struct esi_entry {
+    const char *name;
+    const char *file; /* of a definition: its source file, without the folder; otherwise "" */
+    Dwarf_Die type;
+    uint64_t position;  /* the offset of a member in bits; the value of an enumerator */
+    uint64_t bits;      /* the width of a bit-field; otherwise 0 */
+    int64_t union_bits; /* the offset of the union that has this member; -1: there is none */
+};
+
+struct esi_entries {
+    struct esi_entry *all;
+    size_t count;
+};
+#define ESI_ENTRIES_EACH(entry, entries)                                                                  \
+    for (const struct esi_entry *entry = (entries).all; entry && entry < (entries).all + (entries).count; \
+         entry++)
+
+/* Each list is sorted, and has each name and file once. */
+struct esi_debug_info {
+    struct esi_entries markers;     /* pointers that the library's macros define, with their target's type */
+    struct esi_entries variables;   /* the program's writable variables of static or thread storage */
+    struct esi_entries definitions; /* structs and unions with a tag */
+    struct esi_entries messages;    /* the variables NAME_entry_of_ES_STRUCT */
+};
+
+/* Reads the file `fd`, which must stay open. Without debug information the lists are empty. */
+struct esi_debug_info esi_debug_info_read(int fd);
+
+/* Returns the part of a sorted list that has `name`. */
+struct esi_entries esi_entries_named(struct esi_entries sorted, const char *name);
+
+/* Returns the type of `die` without typedefs and qualifiers. The tag of void is 0. */
+Dwarf_Die esi_type_of(Dwarf_Die die);
+int esi_type_tag(Dwarf_Die type);          /* a class counts as a struct, and a reference as a pointer */
+const char *esi_type_name(Dwarf_Die type); /* "": it has none */
+uint64_t esi_type_bytes(Dwarf_Die type);   /* 0: unknown */
+uint64_t esi_die_number(Dwarf_Die die, unsigned attribute); /* 0: it has none */
+
+/* Returns the name of the typedef that is the type of `die`, if that has an ES_STRUCT(). Otherwise NULL. */
+const char *esi_type_message_name(const struct esi_debug_info *info, Dwarf_Die die);
+
+/* True: a header of the library defines the type. */
+bool esi_type_is_of_engset(Dwarf_Die type);
+
+/* Returns the sorted members of a struct or union, with those of its unnamed members, or the enumerators of
+ * an enumeration. The caller frees `all`. */
+struct esi_entries esi_type_members(Dwarf_Die type);
+
+/* Returns the parameters of a function type, or the dimensions of an array with their lengths as `position`,
+ * in their order. The caller frees `all`. */
+struct esi_entries esi_type_operands(Dwarf_Die type);
+
+#endif

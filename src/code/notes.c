@@ -1,0 +1,156 @@
+/* notes.c - the lines "warning", "not checked", "stays old" and "begins anew" of a command. */
+#include "code/notes.h"
+
+#include <stdio.h>
+#include <string.h>
+#include "code/describe.h"
+#include "code/persistent.h"
+#include "code/state.h"
+#include "code/types.h"
+#include "proc/process/kin.h"
+
+enum { LINES_MAX = 20, NAMES_BYTES = 400 };
+
+/* ---- data ---- */
+
+static void notes_print_key(const char *report, const char *key, const char *what, const char *name)
+{
+    /* After `differs` the change goes on only by --unchecked. */
+    static const char *const kinds[][2] = {
+        {"differs", "warning"}, {"warning", "warning"}, {"unchecked", "not checked"}, {"old", "stays old"}};
+    char text[ESI_TYPES_TEXT_BYTES];
+    for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
+        int count = 0;
+        for (const char *rest = report; esi_types_next(&rest, key, kinds[i][0], text);)
+            if (++count <= LINES_MAX)
+                esi_release_say("  %s: %s %s: %s", kinds[i][1], what, name, text);
+        if (count > LINES_MAX)
+            esi_release_say("  %s: %s %s: %d more members", kinds[i][1], what, name, count - LINES_MAX);
+    }
+}
+
+static bool report_has_verdict(const char *report, const char *key)
+{
+    char text[ESI_TYPES_TEXT_BYTES];
+    return esi_types_find(report, key, "same", text) || esi_types_find(report, key, "differs", text);
+}
+
+void esi_notes_on_state(const char *name, const struct esi_chain_link *link)
+{
+    char state[ESI_TYPES_TEXT_BYTES], text[ESI_TYPES_TEXT_BYTES];
+    const char *report, *key = link->conversion ? link->conversion->state_name : state;
+    snprintf(state, sizeof state, "state_%s", name);
+    if (esi_types_get(link->older, link->newer, &report) != ES_OK ||
+        esi_types_find(report, "both", "absent", text))
+        return; /* esi_notes_on_data() has one line for all */
+    notes_print_key(report, key, "the state of", name);
+    if (!report_has_verdict(report, key))
+        esi_release_say(
+            "  not checked: the state of %s: it has no debug information in version %s: compile it with -g, "
+            "and do not strip it",
+            name, esi_types_find(report, state, "described", text) ? link->older->name : link->newer->name);
+}
+
+static void notes_on_persistent(const char *name, void *report)
+{
+    char key[ESI_TYPES_TEXT_BYTES];
+    snprintf(key, sizeof key, "persistent_%s", name);
+    if (!strchr(name, '*') && report_has_verdict(report, key))
+        notes_print_key(report, key, "the persistent memory", name);
+    else
+        esi_release_say("  not checked: the persistent memory %s: that needs es_persistent_typed() and -g in "
+                        "both versions",
+                        name);
+}
+
+void esi_notes_on_data(const struct esi_version *older, const struct esi_version *newer)
+{
+    char text[ESI_TYPES_TEXT_BYTES], names[NAMES_BYTES] = "";
+    const char *report;
+    int omitted = 0;
+    if (esi_types_get(older, newer, &report) != ES_OK)
+        esi_release_say("  not checked: %s", es_last_detail());
+    if (esi_types_find(report, "both", "absent", text))
+        esi_release_say("  not checked: the members of the states: %s", text);
+    esi_persistent_each(notes_on_persistent, (void *)(uintptr_t)report);
+    for (size_t length = 0; esi_types_next(&report, "both", "static", text);)
+        if (length + strlen(text) + 2 < sizeof names)
+            length +=
+                (size_t)snprintf(names + length, sizeof names - length, "%s%s", length ? ", " : "", text);
+        else
+            omitted++;
+    snprintf(text, sizeof text, " and %d more", omitted);
+    if (*names)
+        esi_release_say("  begins anew: each version has its own static variables: %s%s", names,
+                        omitted ? text : "");
+}
+
+/* ---- processes ---- */
+
+/* Those that were started with one function. */
+struct group {
+    const void *function;
+    es_pid first;
+    int64_t count;
+};
+
+/* NULL: `function` is not that of a behaviour. */
+static const struct esi_part *part_of_function(const struct esi_version *version, const void *function)
+{
+    for (size_t i = 0; i < version->part_count; i++) {
+        const es_behaviour *behaviour = version->parts[i]->what;
+        if (version->parts[i]->kind < ESI_PART_HANDLER && (uintptr_t)behaviour->main == (uintptr_t)function)
+            return version->parts[i];
+    }
+    return NULL;
+}
+
+static bool function_stays_old(const void *function, const struct esi_version *from,
+                               const struct esi_version *to)
+{
+    const struct esi_version *version = esi_version_at((uintptr_t)function);
+    const struct esi_part *part = version == from ? part_of_function(from, function) : NULL;
+    return version && version != to && !(part && esi_version_part(to, part->kind, part->name));
+}
+
+static void notes_on_group(const struct group *group, const struct esi_version *to)
+{
+    const struct esi_version *version = esi_version_at((uintptr_t)group->function);
+    const struct esi_part *part = part_of_function(version, group->function);
+    char whom[200], more[48] = "", cause[200] = "it is no behaviour, and has not called es_become()";
+    esi_process_describe(group->first, whom, sizeof whom);
+    if (group->count > 1)
+        snprintf(more, sizeof more, ", like %lld more,", (long long)group->count - 1);
+    if (part && esi_version_part(to, part->kind, part->name))
+        snprintf(cause, sizeof cause, "an earlier change has left it there");
+    else if (part)
+        snprintf(cause, sizeof cause, "version %s has no behaviour with the C name %s", to->name, part->name);
+    esi_release_say("  stays old: %s%s still runs version %s: %s", whom, more, version->name, cause);
+}
+
+void esi_notes_on_processes(const struct esi_version *from, const struct esi_version *to)
+{
+    struct group groups[LINES_MAX + 1] = {0}; /* the last one has all others */
+    struct esi_kin process;
+    es_info info;
+    for (uint64_t index = 0, seen = 1; esi_kin_next(&index, &process); seen++) {
+        struct group *group = groups;
+        if (seen % 4096 == 0)
+            es_yield();
+        if (!es_process_info(process.pid, &info) || !function_stays_old(info.function, from, to))
+            continue;
+        while (group < groups + LINES_MAX && group->count > 0 && group->function != info.function)
+            group++;
+        if (group->count++ == 0)
+            *group = (struct group){info.function, info.pid, 1};
+    }
+    for (int i = 0; i < LINES_MAX && groups[i].count > 0; i++)
+        notes_on_group(&groups[i], to);
+    if (groups[LINES_MAX].count > 0)
+        esi_release_say("  stays old: %lld more processes", (long long)groups[LINES_MAX].count);
+    for (size_t i = 0; i < from->part_count; i++)
+        if (from->parts[i]->kind == ESI_PART_HANDLER &&
+            !esi_version_part(to, ESI_PART_HANDLER, from->parts[i]->name))
+            esi_release_say("  stays old: each event handler %s: version %s has none with that C name",
+                            from->parts[i]->name, to->name);
+}
