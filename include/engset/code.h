@@ -57,8 +57,10 @@ ES_END_DECLS
  *
  * `new` is zeroed, and `extra` is what the upgrade was given. The function runs in the behaviour's process. It
  * may allocate and free memory and terms of that process, and must have no other effect: an upgrade may call
- * it several times, and then drop the result. If it returns an error or crashes, all processes go on with
- * their old code and their old state.
+ * it several times, and then drop the result. The module's free() and realloc() keep the old memory until the
+ * upgrade is certain; what malloc() has given to a dropped result is lost. Functions of other libraries, such
+ * as fclose(), cannot be undone. If the function returns an error or crashes, all processes go on with their
+ * old code and their old state.
  *
  * An upgrade that skips versions uses the conversions of those in between, from the release folder. Without a
  * conversion the two types must have the same name and the same layout, which the node reads from the debug
@@ -79,8 +81,9 @@ ES_END_DECLS
  *
  * Each field is copied to the field of its name, also within nested structs, and the other fields are 0. The
  * upgrade is refused if a field keeps its name and changes its type, or points to a type that has changed. Both
- * versions need debug information, or else .state. As with ES_CONVERT(), the state gets a new address. An
- * ES_CONVERT() or ES_CONVERT_BACK() for the same version replaces one direction. */
+ * versions need debug information, or else .state. As with ES_CONVERT(), the state gets a new address, so it
+ * must not have the head of a doubly linked list, or a pointer into itself. An ES_CONVERT() or
+ * ES_CONVERT_BACK() for the same version replaces one direction. */
 #define ES_CONVERT_FIELDS(behaviour, version) ESI_FIELDS_CONVERSION(ESI_COUNTER, behaviour, version)
 
 #define ESI_FIELDS_CONVERSION(...) ESI_FIELDS_CONVERSION_(__VA_ARGS__)

@@ -103,6 +103,7 @@ struct esi_gen_more {
     uint64_t unknown_kinds[8];   /* tags of the unknown messages that were logged already */
     int64_t unknown_count;
     struct esi_gen *successor; /* the block with the converted state (move.h); NULL: none */
+    struct esi_freed *freed;   /* esi_move_free_at_commit() */
 };
 
 /* The state. Its alignment suits every C struct without vectors. */

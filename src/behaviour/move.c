@@ -1,10 +1,12 @@
 /* move.c - see move.h. */
 #include "behaviour/move.h"
 
+#include <stdlib.h>
 #include <string.h>
 #include "proc/process/memory.h"
 #include "proc/process/tentative.h"
 #include "proc/schedule/schedule.h"
+#include "proc/schedule/worker.h"
 
 struct esi_saved {
     struct esi_saved *next;
@@ -46,6 +48,22 @@ static es_err step_run(const struct esi_route_step *step, uint8_t *to, const uin
     return step->convert ? step->convert(to, from, extra) : ES_OK;
 }
 
+/* Such a pointer would dangle, and ES_CONVERT_FIELDS() has no code that could set it. */
+static bool step_copies_inner_pointer(const struct esi_route_step *step, const uint8_t *from,
+                                      const void *state, size_t state_bytes)
+{
+    for (size_t i = 0; i < step->copy_count; i++) {
+        const struct esi_field_copy *c = &step->copies[i];
+        for (size_t at = 0; c->from_bit % 64 == 0 && at + 64 <= c->bits; at += 64) {
+            uintptr_t word;
+            memcpy(&word, from + (c->from_bit + at) / 8, sizeof word);
+            if (word - (uintptr_t)state < state_bytes)
+                return true;
+        }
+    }
+    return false;
+}
+
 es_err esi_move_convert(const struct esi_move *move, const struct esi_route *route, void *new,
                         const void *old)
 {
@@ -54,6 +72,11 @@ es_err esi_move_convert(const struct esi_move *move, const struct esi_route *rou
         void *to = i + 1 == route->step_count ? new : esi_alloc_try(route->steps[i].to_bytes);
         if (!to)
             return move_no_memory();
+        if (step_copies_inner_pointer(&route->steps[i], between ? between : old, old,
+                                      route->from->state_bytes))
+            return es_fail(
+                ES_EINVAL,
+                "its state points into itself, so ES_CONVERT_FIELDS() cannot move it: write ES_CONVERT()");
         es_err error = step_run(&route->steps[i], to, between ? between : old, move->routes->extra);
         if (error != ES_OK)
             return es_fail(error, "its conversion has returned \"%s\"", es_strerror(error));
@@ -96,6 +119,42 @@ es_err esi_move_state(struct esi_gen *gen, struct esi_move *move, size_t offset,
         return move_no_memory();
     memcpy(next->state, gen->state, offset);
     return esi_move_convert(move, route, next->state + offset, gen->state + offset);
+}
+
+/* ---- memory of malloc() ---- */
+
+struct esi_freed {
+    struct esi_freed *next;
+    void *memory;
+};
+
+/* relaxed: this thread has written both fields. */
+bool esi_move_is_preparing(void)
+{
+    struct esi_worker *worker = esi_worker_self();
+    const struct esi_process *self =
+        worker ? atomic_load_explicit(&worker->current, memory_order_relaxed) : NULL;
+    return self && !atomic_load_explicit(&worker->in_runtime, memory_order_relaxed) && self->defers_frees &&
+           !self->is_ending;
+}
+
+/* Without memory for the entry, the block is never freed. */
+void esi_move_free_at_commit(void *memory)
+{
+    struct esi_gen_more *more = esi_gen_try_more(esi_gen_self());
+    struct esi_freed *freed = more ? esi_alloc_try(sizeof *freed) : NULL;
+    if (freed) {
+        *freed = (struct esi_freed){more->freed, memory};
+        more->freed = freed;
+    }
+}
+
+static struct esi_freed *move_take_freed(struct esi_gen *gen)
+{
+    struct esi_freed *freed = gen->more ? gen->more->freed : NULL;
+    if (freed)
+        gen->more->freed = NULL;
+    return freed;
 }
 
 /* ---- the move ---- */
@@ -160,6 +219,11 @@ void esi_move_commit(struct esi_move *move)
         esi_process_set_function(self, (void (*)(void))to->main);
     }
     esi_leave();
+    for (struct esi_freed *freed = move_take_freed(gen), *later; freed; freed = later) {
+        later = freed->next;
+        free(freed->memory);
+        es_free(freed);
+    }
     if (move_has_work(move, gen))
         gen->kind->commit(gen, move);
     for (struct esi_saved *saved; (saved = move->saved); es_free(saved))
@@ -176,6 +240,7 @@ void esi_move_undo(struct esi_move *move)
         memcpy(saved->state, saved->bytes, saved->size_bytes);
     if (next)
         esi_block_free(next, next->bytes);
+    (void)move_take_freed(gen); /* the entries are tentative memory */
     self->defers_frees = false; /* after a crash */
     esi_tentative_undo(self, esi_message_of(move));
     esi_leave();

@@ -63,6 +63,12 @@ es_err esi_move_prepare(struct esi_move *move);
 void esi_move_commit(struct esi_move *move);
 void esi_move_undo(struct esi_move *move);
 
+/* True: the caller is code of the program within esi_move_prepare(). Any thread. */
+bool esi_move_is_preparing(void);
+
+/* For such a caller: esi_move_commit() gives `memory` to free(), and esi_move_undo() keeps it. */
+void esi_move_free_at_commit(void *memory);
+
 /* ---- for the kinds of behaviour ---- */
 
 /* Runs the steps of `route` from `old` to `new`, which is zeroed. */

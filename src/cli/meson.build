@@ -26,7 +26,7 @@ engset_node = executable('engset-node', 'node/main.c', 'node/options.c',
 libdw = dependency('libdw', required: get_option('libdw'))
 engset_types = []
 if libdw.found()
-  engset_types = executable('engset-types', 'types/compare.c', 'types/debug_info.c', 'types/main.c',
+  engset_types = executable('engset-types', 'types/compare.c', 'types/debug_info.c', 'types/graph.c', 'types/main.c',
     include_directories: source_include,
     dependencies: libdw,
     install_dir: get_option('libdir') / 'engset',

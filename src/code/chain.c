@@ -99,11 +99,14 @@ static es_err chain_compare(const struct esi_chain *c, const struct esi_version 
         snprintf(text, sizeof text, "its .state has other fields");
     if (!*text)
         return error;
+    snprintf(key, sizeof key, "copyable_%s", a->name);
+    const bool is_copyable =
+        chain_compare_key(c, older, newer, key, (char[ESI_TYPES_TEXT_BYTES]){0}) == ES_OK;
     return es_fail(DEAD_END,
                    "the state of %s has another type in version %s than in %s (%s): version %s needs %s(%s, "
                    "\"%s\", ...)%s",
                    a->name, newer->name, older->name, text, newer->name, chain_macro(c->kind), a->name,
-                   older->name, c->kind == ESI_PART_FROM ? " or ES_CONVERT_FIELDS()" : "");
+                   older->name, is_copyable ? " or ES_CONVERT_FIELDS()" : "");
 }
 
 /* ---- conversions that change only the meaning of a state, as from euros to cents ---- */
@@ -143,7 +146,7 @@ static es_err chain_doubt_others(const struct esi_chain *c, const struct esi_ver
         if (conversion->kind != (uint32_t)c->kind || conversion->old_bytes != conversion->new_bytes ||
             strcmp(conversion->behaviour, c->part->name) != 0 ||
             strcmp(conversion->older, older->name) != 0 || chain_has(c, newer, name) ||
-            (c->kind == ESI_PART_BACK && !c->has_run(name)))
+            esi_record_refusal(&esi_release.record, name) || (c->kind == ESI_PART_BACK && !c->has_run(name)))
             continue;
         es_err error = chain_load_if_valid(c, name, &third);
         if (error == ES_OK)
@@ -200,6 +203,23 @@ static es_err chain_convert(struct esi_chain *c, struct esi_version *at, const c
     return error == ES_OK ? chain_go(c, link) : error;
 }
 
+/* Step 1. An ES_CONVERT_FIELDS() that was left in the source must not pass over a later function. */
+static const char *chain_next_version(const struct esi_chain *c, const struct esi_version *at,
+                                      const struct esi_conversion *nearest)
+{
+    const struct esi_part *direct = chain_conversion(c, at, c->kind, nearest->older);
+    for (size_t i = 0; direct && direct->state_bytes == 0 && i < c->catalog->count; i++) {
+        const struct esi_catalog_entry *entry = &c->catalog->all[i];
+        if (entry->distance == 0 || entry->conversion.old_bytes == 0)
+            continue;
+        if (strcmp(entry->version, at->name) == 0)
+            return entry->conversion.older;
+        if (chain_conversion(c, at, c->kind, entry->version))
+            return entry->version;
+    }
+    return nearest->older;
+}
+
 /* Step 3. A conversion that the oldest version has, too, lies behind it. */
 static es_err chain_try_conversions(struct esi_chain *c, struct esi_version *at, bool *is_unavailable)
 {
@@ -248,7 +268,7 @@ static es_err chain_search(struct esi_chain *c, struct esi_version *at)
     char missing[ESI_TYPES_TEXT_BYTES];
     bool is_unavailable = false;
     if (nearest)
-        return chain_convert(c, at, nearest->conversion.older);
+        return chain_convert(c, at, chain_next_version(c, at, &nearest->conversion));
     es_err error = chain_check_unconverted(c, c->oldest, at);
     if (error == ES_OK)
         return chain_go(c, (struct esi_chain_link){.newer = at, .older = esi_version_named(c->oldest->name)});

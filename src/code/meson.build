@@ -4,7 +4,7 @@ module_sources = files(
   # versions in the node
   'describe.c', 'holders.c', 'layout.c', 'persistent.c', 'retired.c', 'trial.c', 'version.c',
   # conversions and the check of layouts
-  'age.c', 'catalog.c', 'chain.c', 'fields.c', 'notes.c', 'route.c', 'types.c',
+  'age.c', 'catalog.c', 'chain.c', 'deferred_free.c', 'fields.c', 'notes.c', 'route.c', 'types.c',
   # from one version to another
   'changeover.c', 'conversations.c', 'member.c', 'proxy.c', 'proxy_trial.c', 'restart.c', 'successor.c',
   # the trial

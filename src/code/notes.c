@@ -51,13 +51,13 @@ void esi_notes_on_state(const char *name, const struct esi_chain_link *link)
             name, esi_types_find(report, state, "described", text) ? link->older->name : link->newer->name);
 }
 
-static void notes_on_persistent(const char *name, void *report)
+static void notes_on_persistent(const char *name, uint64_t *type_hash, void *report)
 {
-    char key[ESI_TYPES_TEXT_BYTES];
+    char key[ESI_TYPES_TEXT_BYTES], text[ESI_TYPES_TEXT_BYTES];
     snprintf(key, sizeof key, "persistent_%s", name);
     if (!strchr(name, '*') && report_has_verdict(report, key))
         notes_print_key(report, key, "the persistent memory", name);
-    else
+    else if (!*type_hash || !esi_types_find(report, key, "newer", text)) /* else the hash was compared */
         esi_release_say("  not checked: the persistent memory %s: that needs es_persistent_typed() and -g in "
                         "both versions",
                         name);

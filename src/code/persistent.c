@@ -10,6 +10,7 @@
 struct persistent {
     struct persistent *next;
     size_t size_bytes;
+    uint64_t type_hash;
     _Alignas(16) char bytes[]; /* followed by the name */
 };
 
@@ -43,12 +44,12 @@ void *es_persistent(const char *name, size_t size_bytes)
     return p && p->size_bytes == size_bytes ? p->bytes : NULL;
 }
 
-/* An entry never changes, and new ones come in front. */
-void esi_persistent_each(void (*found)(const char *name, void *context), void *context)
+/* An entry never goes, and new ones come in front. */
+void esi_persistent_each(void (*found)(const char *name, uint64_t *type_hash, void *context), void *context)
 {
     uint32_t before = esi_uninterrupted_lock(&lock);
-    const struct persistent *p = all;
+    struct persistent *p = all;
     esi_uninterrupted_unlock(&lock, before);
     for (; p; p = p->next)
-        found(p->bytes + p->size_bytes, context);
+        found(p->bytes + p->size_bytes, &p->type_hash, context);
 }

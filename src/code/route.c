@@ -2,11 +2,14 @@
 #include "code/route.h"
 
 #include <engset/statem.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include "base/alloc.h"
 #include "code/age.h"
 #include "code/fields.h"
 #include "code/notes.h"
+#include "code/persistent.h"
 #include "code/types.h"
 #include "proc/process/memory.h"
 
@@ -136,12 +139,41 @@ static es_err route_keep_mark(struct esi_route *route, const char *older)
                             &route->old);
 }
 
-static es_err routes_check_persistent(const struct search *s)
+struct blocks {
+    const char *report, *from, *to; /* the kinds of the lines for the two versions */
+    bool runs_from;
+    const char *changed;
+};
+
+/* A block outlives the version that has made it, so the running version may not describe it. */
+static void blocks_compare(const char *name, uint64_t *type_hash, void *context)
+{
+    struct blocks *b = context;
+    char key[ESI_TYPES_TEXT_BYTES], text[ESI_TYPES_TEXT_BYTES];
+    snprintf(key, sizeof key, "persistent_%s", name);
+    if (esi_types_find(b->report, key, b->from, text))
+        *type_hash = b->runs_from ? strtoull(text, NULL, 16) : *type_hash;
+    else if (*type_hash && esi_types_find(b->report, key, b->to, text) &&
+             strtoull(text, NULL, 16) != *type_hash)
+        b->changed = name;
+}
+
+static es_err routes_check_persistent(const struct search *s, const struct esi_version *from)
 {
     char text[ESI_TYPES_TEXT_BYTES];
-    const char *report;
-    const es_err error = esi_types_get(s->older, s->newer, &report);
-    if (!esi_types_find(report, "persistent_*", "differs", text))
+    struct blocks b = {.from = from == s->older ? "older" : "newer",
+                       .to = from == s->older ? "newer" : "older",
+                       .runs_from = from == esi_version_current};
+    const es_err error = esi_types_get(s->older, s->newer, &b.report);
+    esi_persistent_each(blocks_compare, &b);
+    if (s->options.is_unchecked || s->options.is_fall_back)
+        return ES_OK;
+    if (b.changed)
+        return es_fail(ES_EINVAL,
+                       "an earlier version has left the persistent memory %s with another type: give the new "
+                       "type a new name, or use --restart",
+                       b.changed);
+    if (!esi_types_find(b.report, "persistent_*", "differs", text))
         return error;
     return es_fail(ES_EINVAL,
                    "persistent memory has another type in version %s than in %s (%s): give the new type a "
@@ -171,8 +203,8 @@ es_err esi_routes_open(const es_release_options *release, const struct esi_versi
         if (error == ES_OK && part->state_name)
             error = route_find(&s, route);
     }
-    if (error == ES_OK && !options.is_unchecked && !options.is_fall_back)
-        error = routes_check_persistent(&s);
+    if (error == ES_OK)
+        error = routes_check_persistent(&s, from);
     if (error == ES_OK && options.shows_notes)
         esi_notes_on_data(s.older, s.newer);
     if (error != ES_OK)

@@ -8,10 +8,12 @@
  *   differs                   the member and its change
  *   warning, unchecked, old   a note for the operator
  *   described                 none. Only the newer version has debug information for the key
+ *   older, newer              the hash of the type of persistent memory in that version
  *   copy                      the offset of a field in the older and the newer version, and its size; in bits
  *
  * A key without `same` or `differs` is not checked. Other lines: "both static NAME" for a variable, and
- * "both absent CAUSE" if the program cannot run here. */
+ * "both absent CAUSE" if the program cannot run here. The key copyable_NAME says whether ES_CONVERT_FIELDS()
+ * would do for a state. */
 #ifndef CODE_TYPES_H
 #define CODE_TYPES_H
 

@@ -10,6 +10,7 @@
 #include "base/alloc.h"
 #include "behaviour/part.h"
 #include "behaviour/retry.h"
+#include "code/deferred_free.h"
 #include "code/probe.h"
 #include "proc/process/process.h"
 #include "proc/schedule/worker.h"
@@ -237,7 +238,9 @@ static es_err job_load(struct job *job)
                         version->application->name, current->application->name);
     if (error == ES_OK)
         error = version_list_parts(version);
-    if (error != ES_OK)
+    if (error == ES_OK)
+        esi_deferred_free_install(version->loaded.objects.handles[job->files.count - 1]);
+    else
         (void)job_unload(job);
     loading = NULL;
     return error;

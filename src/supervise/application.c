@@ -438,7 +438,7 @@ static char *contents_of(const char *path)
         cannot_read(path);
     settings_check_length(path, file, length);
     (void)fclose(file); /* opened for reading only: nothing to lose */
-    if (length == 0) /* a failed export leaves such a file */
+    if (length == 0)    /* a failed export leaves such a file */
         fprintf(stderr, "engset: %s: the file is empty, and changes no setting\n", path);
     refuse_zeros(path, text, length);
     if (strncmp(text, mark, strlen(mark)) == 0)

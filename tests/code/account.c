@@ -3,6 +3,7 @@
 #include <engset.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/queue.h>
 
 ES_ATOMS(put, leave);
 
@@ -61,14 +62,17 @@ static es_answer account_call(account *self, es_term request, es_from from)
     if (es_is(request, leave)) {
         es_spawn_opt(ES_WITH(.name = "waiter"), waits);
         es_spawn(waits);
-        *(int *)es_persistent("untyped", sizeof(int)) = es_persistent_typed(totals, struct totals)->paid;
+        *(int *)es_persistent("untyped", sizeof(int)) = 1;
+#ifndef NO_TOTALS
+        es_persistent_typed(totals, struct totals)->paid++;
+#endif
         return es_reply(++requests);
     }
     if (es_is(request, put)) {
         *self = (account){.balance = 120,
                           .limit = 5000,
                           .standing = BLOCKED,
-                          .owner = es_alloc(sizeof *self->owner),
+                          .owner = calloc(1, sizeof *self->owner),
                           .mark = es_none()};
         strcpy(self->owner->name, "Ada");
     }
@@ -112,6 +116,12 @@ static es_err account_up(account *new, const account_before *old, es_term extra)
                      .standing = old->standing,
                      .owner = old->owner,
                      .mark = old->mark};
+#ifdef FREES
+    *(new->owner = malloc(sizeof *new->owner)) = *old->owner;
+    free(old->owner);
+#elif defined REALLOCATES
+    new->owner = realloc(old->owner, 1 << 20);
+#endif
     return ES_OK;
 }
 ES_CONVERT(account_server, FROM, account_before, account_up);

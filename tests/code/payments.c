@@ -8,6 +8,11 @@
 
 ES_ATOMS(put, get, choose, object, echo, echo_by_alt, number, pay, paid);
 
+#ifdef ALIAS
+typedef payment alias;
+alias *uses_alias;
+#endif
+
 typedef struct {
     void *values, *objects, *numbers, *to_echo, *from_echo, *client, *server;
 #ifdef TYPED

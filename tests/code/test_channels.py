@@ -59,6 +59,8 @@ class Channels(release_node.Node):
             self.build(version, 'payments.c', f'-DLAYOUT={layout}', '-DTYPED=payment')
         self.start()
         self.assertIn('typed[].cents changes', self.engset('upgrade', 'app', '3', status=1))
+        self.build(4, 'payments.c', '-DLAYOUT=2', '-DTYPED=payment', '-DALIAS')
+        self.assertIn('typed[].account changes', self.engset('upgrade', 'app', '4', status=1))
         self.engset('upgrade', 'app', '2')
 
 

@@ -70,7 +70,7 @@ class Layouts(Account):
     def test_the_flags_of_the_compiler_are_no_change(self):
         bits = '-DNUMBERS=int balance : 9; int limit : 15'
         self.begin('1', bits)
-        for flags in (('-O2', '-flto', '-Wl,--gc-sections'), ('-gdwarf-2', '-gz'), ('-gdwarf-4', '-fdebug-types-section')):
+        for flags in (('-O2', '-flto', '-Wl,--gc-sections'), ('-gdwarf-2', '-gz', '-funsigned-char'), ('-gdwarf-4', '-fdebug-types-section')):
             self.version('2', bits, *flags)
             self.assertNotRegex(self.upgrades('2', AS_PUT, '--dry-run'), 'no debug information|warning')
             self.engset('purge', 'app')
@@ -117,9 +117,60 @@ class Layouts(Account):
         self.begin()
         self.version('2', '-DFROM="1"', '-DOWNER=int id; char name[16]')
         self.refuses('2', 'expects another type than version 1 has (owner->name moves')
+        self.version('2', '-DFROM="1"', '-Dlimit=ceiling', '-DOLD_NUMBERS=int64_t balance; double limit')
+        self.refuses('2', 'limit changes from long int to double')
+
+    def test_a_conversion_that_frees_old_memory_can_be_undone(self):
+        self.begin()
+        for name, flags in enumerate((['-DFREES'], ['-DREALLOCATES'], ['-DFREES', '-fno-plt', '-Wl,-z,relro,-z,now']), 2):
+            self.version(name, SWAPPED, '-DFROM="1"', *flags)
+            self.upgrades(str(name), AS_PUT, '--dry-run')
+            self.upgrades(str(name), CONVERTED)
+            self.rolls_back()
+
+    def test_persistent_memory_keeps_the_type_of_a_version_that_was_rolled_back(self):
+        self.begin('1', '-DNO_TOTALS')
+        self.version('2')
+        self.upgrades('2', AS_PUT)
+        self.ask('account', 'leave')
+        self.rolls_back()
+        self.engset('purge', 'app', '--kill')
+        self.version('3', '-DTOTALS=int owed, paid')
+        self.refuses('3', 'has left the persistent memory totals with another type')
+        self.version('3')
+        self.assertNotIn('totals', self.upgrades('3', AS_PUT))
 
 
 class Fields(Account):
+    def test_the_line_is_suggested_only_where_it_works(self):
+        self.begin()
+        for name, flag, works in (('2', SWAPPED, True), ('3', '-DSTANDINGS=NEW, OPEN, BLOCKED', False)):
+            self.version(name, flag)
+            self.assertEqual('ES_CONVERT_FIELDS' in self.engset('upgrade', 'app', name, status=1), works)
+
+    def test_the_head_of_a_doubly_linked_list_is_not_moved(self):
+        flags = ('-DOWNER=char name[16]; LIST_ENTRY(owner) link', '-DNUMBERS=int64_t balance, limit; LIST_HEAD(, owner) owners')
+        self.begin('1', *flags)
+        self.version('2', *flags, '-DFIELDS_FROM="1"')
+        self.refuses('2', 'le_prev may point into the state')
+
+    def test_a_state_that_points_into_itself_is_not_moved(self):
+        self.begin('1', '-DSHOWN=!(self->context = &self->limit)')
+        self.version('2', SWAPPED, '-DFIELDS_FROM="1"')
+        self.refuses('2', 'its state points into itself')
+
+    def test_the_structs_of_an_array_are_copied_by_their_fields(self):
+        self.begin('1', '-DNUMBERS=int balance, limit; struct { int a; } all[2][3]', '-DSHOWN=!(self->all[1][2].a = 9)')
+        self.version('2', '-DNUMBERS=int balance, limit; struct { long b; int a; } all[2][3]', '-DSHOWN=self->all[1][2].a', '-DFIELDS_FROM="1"')
+        self.upgrades('2', 'Ada 120 of 5000 blocked 9')
+
+    def test_a_line_that_was_left_in_the_source_passes_over_no_function(self):
+        self.begin()
+        self.version('2', '-DFIELDS_FROM="1"')
+        self.version('3', '-DFIELDS_FROM="1"', '-DFROM="2"')
+        self.upgrades('3', CONVERTED)
+        self.rolls_back()
+
     def test_one_line_copies_the_fields_in_both_directions_and_new_ones_are_0(self):
         self.begin('1', '-DNUMBERS=int balance : 9; int64_t limit, gone')
         self.assertEqual(self.ask('outer', 'count'), '{1,2}')
@@ -213,6 +264,14 @@ class Chains(Account):
         self.engset('promote', 'app')
         self.upgrades('3', CONVERTED)
         self.rolls_back(CONVERTED)
+
+    def test_the_conversion_of_a_refused_version_raises_no_doubt(self):
+        self.begin()
+        self.version('2', '-DFROM="1"')
+        self.version('3')
+        self.upgrades('2', CONVERTED)
+        self.rolls_back()
+        self.upgrades('3', AS_PUT)
 
 
 class Notes(Account):

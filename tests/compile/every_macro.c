@@ -6,6 +6,12 @@
 
 ES_ATOMS(get, put);
 ES_ATOMS(ok); ES_ATOMS(later); /* two in one line */
+ES_CONVERT_FIELDS(framer, "2");
+
+frame *persists(void)
+{
+    return es_persistent_typed(last, frame);
+}
 ES_ATOM(node_down, "node.down");
 
 typedef struct {

@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include "cli/types/graph.h"
 
 enum { PATH_BYTES = 72 };
 
@@ -184,8 +185,12 @@ static bool compare_members(struct walk *w, struct path path, struct esi_entries
     ESI_ENTRIES_EACH(a, old) {
         const struct path here = path_member(path, a->name);
         const struct esi_entry *b = esi_entries_named(new, a->name).all;
-        if (!b && !is_declared && (b = entry_renamed(new, old, a->position)))
-            walk_print(w, "warning", here, "is renamed to %s", b->name);
+        const bool is_renamed = !b && (b = entry_renamed(new, old, a->position));
+        if (is_renamed && *a->name != '_' && *b->name != '_') /* _GNU_SOURCE renames members of libc */
+            walk_print(w, "warning", here,
+                       is_declared ? "is read as %s by the conversion" : "is renamed to %s", b->name);
+        if (is_renamed && is_declared && esi_type_tag(a->type) != esi_type_tag(b->type)) /* a filler */
+            continue;
         if (!b && !is_declared)
             return DIFFERS(w, here, "is removed");
         if (b && !compare_member(w, here, a, b))
@@ -331,7 +336,8 @@ static bool compare_types(struct walk *w, struct path path, Dwarf_Die old, Dwarf
     case DW_TAG_enumeration_type:
         return compare_tagged(w, path, old, new);
     default:
-        return !tag ||
+        /* The sign of a plain char depends on flags. */
+        return !tag || (strcmp(esi_type_name(old), "char") == 0 && strcmp(esi_type_name(new), "char") == 0) ||
                (esi_type_bytes(old) == esi_type_bytes(new) &&
                 esi_die_number(old, DW_AT_encoding) == esi_die_number(new, DW_AT_encoding)) ||
                report_other_type(w, path, old, new);
@@ -345,12 +351,46 @@ static bool type_is_programs_struct(Dwarf_Die type)
     return esi_type_tag(type) == DW_TAG_structure_type && !esi_type_is_of_engset(type);
 }
 
+/* Returns DW_ATE_signed or DW_ATE_unsigned. 0: it is no integer. */
+static unsigned type_sign(Dwarf_Die type)
+{
+    const uint64_t encoding =
+        esi_type_tag(type) == DW_TAG_base_type && strcmp(esi_type_name(type), "char") != 0
+            ? esi_die_number(type, DW_AT_encoding)
+            : 0;
+    if (encoding == DW_ATE_signed || encoding == DW_ATE_signed_char)
+        return DW_ATE_signed;
+    return encoding == DW_ATE_unsigned || encoding == DW_ATE_unsigned_char ? DW_ATE_unsigned : 0;
+}
+
 static bool type_is_widened(Dwarf_Die old, Dwarf_Die new)
 {
-    const uint64_t encoding = esi_die_number(old, DW_AT_encoding);
-    return esi_type_tag(old) == DW_TAG_base_type &&
-           (encoding == DW_ATE_signed || encoding == DW_ATE_unsigned) &&
-           encoding == esi_die_number(new, DW_AT_encoding) && esi_type_bytes(old) < esi_type_bytes(new);
+    return type_sign(old) && (type_sign(new) == DW_ATE_signed || type_sign(new) == type_sign(old)) &&
+           esi_type_bytes(old) < esi_type_bytes(new);
+}
+
+/* An array that has changed. In the value of a channel it may also grow. */
+static bool compare_elements(struct walk *w, struct path path, struct esi_entry old, struct esi_entry new,
+                             bool is_state)
+{
+    struct path a = {.text = ""}, b = a;
+    const uint64_t old_bits = 8 * esi_type_bytes(old.type), new_bits = 8 * esi_type_bytes(new.type);
+    old.type = array_describe(old.type, &a);
+    new.type = array_describe(new.type, &b);
+    const uint64_t old_step = 8 * esi_type_bytes(old.type), new_step = 8 * esi_type_bytes(new.type);
+    if (is_state ? strcmp(a.text, b.text) != 0 : old_bits * new_step > new_bits * old_step)
+        return DIFFERS(w, path, "changes from %s to %s", a.text, b.text);
+    path = path_append(path, "", "[]");
+    bool is_same = type_is_programs_struct(old.type) || compare_types(w, path, old.type, new.type);
+    for (uint64_t done = 0; is_same && done < old_bits; done += old_step) {
+        is_same = compare_fields(w, path, old, new, is_state);
+        old.position += old_step;
+        new.position += new_step;
+        path.is_private = true; /* the notes come once */
+        if (!is_state || w->comparison != ESI_COMPARE_FIELDS)
+            break;
+    }
+    return is_same;
 }
 
 /* For a state it prints the copies, and the positions count from the state's start. Otherwise it is the value
@@ -359,8 +399,11 @@ static bool compare_fields(struct walk *w, struct path path, struct esi_entry ol
                            bool is_state)
 {
     bool is_same = true;
+    if (esi_type_tag(old.type) == DW_TAG_array_type && esi_type_tag(new.type) == DW_TAG_array_type &&
+        esi_type_hash(old.type) != esi_type_hash(new.type))
+        return compare_elements(w, path, old, new, is_state);
     if (!type_is_programs_struct(old.type) || !type_is_programs_struct(new.type)) {
-        if (is_state)
+        if (is_state && w->comparison == ESI_COMPARE_FIELDS)
             printf("%s copy %" PRIu64 " %" PRIu64 " %" PRIu64 "\n", w->key, old.position, new.position,
                    old.bits ? old.bits : 8 * esi_type_bytes(old.type));
         return (!is_state && type_is_widened(old.type, new.type)) || compare_member(w, path, &old, &new);
@@ -370,7 +413,8 @@ static bool compare_fields(struct walk *w, struct path path, struct esi_entry ol
         struct esi_entry *a = &olds.all[i], *b = esi_entries_named(news, a->name).all;
         const struct path here = path_member(path, a->name);
         if (!b) {
-            walk_print(w, "warning", here, "is dropped: the newer version has no member of that name");
+            walk_print(w, "warning", here,
+                       "is dropped, and is 0 after a way back: the newer version has no such member");
         } else if ((a->union_bits < 0) != (b->union_bits < 0)) {
             is_same = DIFFERS(w, here, "moves into or out of a union");
         } else if (a->union_bits >= 0 &&
@@ -394,9 +438,12 @@ void esi_compare(const struct esi_debug_info *old_info, const struct esi_debug_i
 {
     struct walk w = {old_info, new_info, comparison, key, NULL};
     const struct path root = {.text = ""};
-    if (comparison == ESI_COMPARE_FIELDS
-            ? compare_fields(&w, root, (struct esi_entry){.type = old}, (struct esi_entry){.type = new}, true)
-            : compare_types(&w, root, old, new))
+    const char *link = comparison >= ESI_COMPARE_FIELDS ? esi_type_back_link(old) : NULL;
+    if (link)
+        walk_print(&w, "differs", path_member(root, link), "may point into the state, which would move");
+    else if (comparison >= ESI_COMPARE_FIELDS ? compare_fields(&w, root, (struct esi_entry){.type = old},
+                                                               (struct esi_entry){.type = new}, true)
+                                              : compare_types(&w, root, old, new))
         printf("%s same \n", key);
     tdestroy(w.seen, free);
 }

@@ -7,7 +7,8 @@
 enum esi_comparison {
     ESI_COMPARE_IN_PLACE, /* the data stay as they are */
     ESI_COMPARE_DECLARED, /* the new type is a conversion's description of the old one, and may omit things */
-    ESI_COMPARE_FIELDS    /* the members are copied by their names */
+    ESI_COMPARE_FIELDS,   /* the members are copied by their names */
+    ESI_COMPARE_COPYABLE  /* the same, without the list of copies */
 };
 
 /* Compares two types, and all types that can be reached from them. Prints the lines of code/types.h for `key`. */

@@ -117,14 +117,15 @@ static const char *type_path(Dwarf_Die type)
     return path ? path : dwarf_diecu(&type, &unit, NULL, NULL) ? esi_type_name(unit) : "";
 }
 
+/* es_chan_new() knows a struct by the text of its argument, so another name of it could hide it. */
 const char *esi_type_message_name(const struct esi_debug_info *info, Dwarf_Die die)
 {
     char variable[256];
-    const Dwarf_Die type = die_follow(die, DW_AT_type);
-    snprintf(variable, sizeof variable, "%s_entry_of_ES_STRUCT", esi_type_name(type));
-    return esi_type_tag(type) == DW_TAG_typedef && esi_entries_named(info->messages, variable).all
-               ? esi_type_name(type)
-               : NULL;
+    const char *name = esi_type_name(die_follow(die, DW_AT_type)), *tag = esi_type_name(esi_type_of(die));
+    snprintf(variable, sizeof variable, "%s_entry_of_ES_STRUCT", name);
+    const bool has_one_name =
+        (!*tag || strcmp(tag, name) == 0) && !esi_entries_named(info->aliased, name).all;
+    return has_one_name && esi_entries_named(info->messages, variable).all ? name : NULL;
 }
 
 bool esi_type_is_of_engset(Dwarf_Die type)
@@ -221,7 +222,8 @@ static bool variable_is_programs_data(Dwarf_Die variable, const char *name)
     Dwarf_Die type = die_follow(variable, DW_AT_type);
     for (; type_is_alias(type) || esi_type_tag(type) == DW_TAG_array_type;
          type = die_follow(type, DW_AT_type))
-        if (esi_type_tag(type) == DW_TAG_const_type || strcmp(esi_type_name(type), "es_atom") == 0)
+        if (esi_type_tag(type) == DW_TAG_const_type ||
+            fnmatch("@(es_atom|es_event_handler)", esi_type_name(type), FNM_EXTMATCH) == 0)
             return false;
     return type.addr && fnmatch("esi_*", esi_type_name(type), 0) != 0 &&
            fnmatch("@(|__*|esi_*|*_has_handler|*_ES_STRUCT)", name, FNM_EXTMATCH) != 0;
@@ -240,6 +242,10 @@ static void debug_info_collect(Dwarf_Die parent, struct esi_debug_info *out)
                                                           .type = esi_type_of(esi_type_of(die))});
         else if (tag == DW_TAG_variable && fnmatch("*_entry_of_ES_STRUCT", name, 0) == 0)
             entries_add(&out->messages, (struct esi_entry){.name = name});
+        else if (tag == DW_TAG_typedef && fnmatch("esi_*", name, 0) != 0 &&
+                 strcmp(name, esi_type_name(die_follow(die, DW_AT_type))) != 0)
+            entries_add(&out->aliased,
+                        (struct esi_entry){.name = esi_type_name(die_follow(die, DW_AT_type))});
         else if (tag == DW_TAG_variable && variable_is_static(die) && variable_is_programs_data(die, name))
             entries_add(&out->variables, (struct esi_entry){.name = name});
         else if ((tag == DW_TAG_structure_type || tag == DW_TAG_union_type) &&
@@ -261,5 +267,6 @@ struct esi_debug_info esi_debug_info_read(int fd)
     entries_sort(&info.variables);
     entries_sort(&info.definitions);
     entries_sort(&info.messages);
+    entries_sort(&info.aliased);
     return info;
 }

@@ -32,6 +32,7 @@ struct esi_debug_info {
     struct esi_entries variables;   /* the program's writable variables of static or thread storage */
     struct esi_entries definitions; /* structs and unions with a tag */
     struct esi_entries messages;    /* the variables NAME_entry_of_ES_STRUCT */
+    struct esi_entries aliased;     /* the types for which a typedef has another name */
 };
 
 /* Reads the file `fd`, which must stay open. Without debug information the lists are empty. */
@@ -47,7 +48,7 @@ const char *esi_type_name(Dwarf_Die type); /* "": it has none */
 uint64_t esi_type_bytes(Dwarf_Die type);   /* 0: unknown */
 uint64_t esi_die_number(Dwarf_Die die, unsigned attribute); /* 0: it has none */
 
-/* Returns the name of the typedef that is the type of `die`, if that has an ES_STRUCT(). Otherwise NULL. */
+/* Returns the name of the type of `die`, if that has an ES_STRUCT() and no other name. Otherwise NULL. */
 const char *esi_type_message_name(const struct esi_debug_info *info, Dwarf_Die die);
 
 /* True: a header of the library defines the type. */

@@ -4,10 +4,12 @@
  * cannot harm the node. code/types.h describes the output. */
 #include <err.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 #include "cli/types/compare.h"
+#include "cli/types/graph.h"
 
 static struct esi_debug_info module_read(const char *path)
 {
@@ -32,6 +34,17 @@ static void marker_compare(const struct esi_debug_info *old, const struct esi_de
         esi_compare(old, new, comparison, marker->name, before->type, marker->type);
     else
         printf("%s described \n", marker->name);
+    if (before && strcmp(marker->name, state) == 0) {
+        snprintf(state, sizeof state, "copyable%s", strchr(marker->name, '_'));
+        esi_compare(old, new, ESI_COMPARE_COPYABLE, state, before->type, marker->type);
+    }
+}
+
+static void markers_print_hashes(struct esi_entries markers, const char *kind)
+{
+    ESI_ENTRIES_EACH(marker, markers)
+        if (strncmp(marker->name, "persistent_", 11) == 0)
+            printf("%s %s %016" PRIx64 "\n", marker->name, kind, esi_type_hash(marker->type));
 }
 
 int main(int argc, char **argv)
@@ -41,6 +54,8 @@ int main(int argc, char **argv)
     const struct esi_debug_info old = module_read(argv[1]), new = module_read(argv[2]);
     ESI_ENTRIES_EACH(marker, new.markers)
         marker_compare(&old, &new, marker);
+    markers_print_hashes(old.markers, "older");
+    markers_print_hashes(new.markers, "newer");
     ESI_ENTRIES_EACH(variable, new.variables)
         if (esi_entries_named(old.variables, variable->name).all)
             printf("both static %s\n", variable->name);
