@@ -9,6 +9,7 @@ models = {
   'inbox': ['BUG=1', 'BUG=2', 'BUG=3'],
   'link': ['BUG=1', 'BUG=2', 'BUG=3', 'BUG=4', 'BUG=5', 'BUG=6', 'BUG=7'],
   'monitor_flush': ['BUG=1', 'BUG=2', 'BUG=3', 'BUG=4', 'BUG=5', 'BUG=6'],
+  'origin': ['BUG=1', 'BUG=2', 'BUG=3', 'BUG=4'],
   'par': ['BUG=1', 'BUG=2', 'BUG=3', 'BUG=4'],
   'placement': ['BUG=1', 'BUG=2', 'BUG=3', 'BUG=4', 'BUG=5'],
   'restart': ['BUG=1', 'BUG=2', 'BUG=3', 'BUG=4', 'BUG=5'],

@@ -81,15 +81,28 @@ void esi_origin_set_loaded(struct esi_origin *origin, struct link_map *map, uint
     origin->base = map->l_addr;
     origin->start = start;
     origin->end = end;
-    loading = NULL;
+    loading = NULL; /* after `end` (I3) */
     /* A debugger that has seen the first name takes a new one for another module, and loses its breakpoints. */
     if (!origin_is_traced())
         origin_rename(origin);
 }
 
+static int origin_stop_iteration(struct dl_phdr_info *info, size_t size, void *unused)
+{
+    (void)info, (void)size, (void)unused;
+    return 1;
+}
+
+/* A caller of esi_origin_find() holds the lock that dl_iterate_phdr() takes. */
+static void origin_await_readers(void)
+{
+    dl_iterate_phdr(origin_stop_iteration, NULL);
+}
+
 void esi_origin_detach(struct esi_origin *origin)
 {
     origin_rename(origin);
+    origin_await_readers(); /* one may still have the old name (I3) */
     origin->has_descriptor = false;
 }
 
@@ -98,6 +111,8 @@ void esi_origin_free(struct esi_origin *origin)
     loading = NULL;
     origin->end = 0;
     origin->is_retired = false;
+    origin->generation++;   /* I4 */
+    origin_await_readers(); /* I2 */
     if (*origin->copy_path)
         (void)unlink(origin->copy_path); /* otherwise it goes with its directory */
     free(origin->loader_name ? origin->loader_name : origin->file);
@@ -116,10 +131,18 @@ const struct esi_origin *esi_origin_find(uintptr_t base, const char *loader_name
     return origin;
 }
 
+/* Takes effect when it reads `is_retired`. */
+static bool origin_is_retired_at(const struct esi_origin *origin, uintptr_t address)
+{
+    const unsigned generation = origin->generation;
+    return origin->is_retired && address < origin->end && address >= origin->start &&
+           origin->generation == generation;
+}
+
 const struct esi_origin *esi_origin_retired_at(uintptr_t address)
 {
     const struct esi_origin *origin = origins;
-    while (origin && !(address < origin->end && address >= origin->start && origin->is_retired))
+    while (origin && !origin_is_retired_at(origin, address))
         origin = origin->next;
     return origin;
 }

@@ -1,9 +1,18 @@
 /* backtrace/origin.h - the names of a module that is loaded from a descriptor: for the loader, for debuggers
  * and for backtraces.
  *
- * One thread at a time changes origins. Any thread may call the last two functions meanwhile. The list only
- * grows, and a free entry is used again. A reader uses the plain fields of an entry only after an atomic one
- * has shown that it is the entry of a loaded module. The atomics are seq_cst. */
+ *   at the same time                        a change   find   retired_at
+ *   a change (the first four functions)     no         yes    yes
+ *   find (with the loader's lock)           yes        no     yes
+ *   retired_at (any thread, any signal)     yes        yes    yes
+ *
+ * I1  The list only grows; `next` and `number` of a listed entry never change. A free entry is used again.
+ * I2  find() and its caller read the names of an entry only if it is being loaded or has an `end`. The names
+ *     do not change until that caller has released the loader's lock.
+ * I3  find() finds each module of this file that is in the loader's list.
+ * I4  retired_at() never combines the bounds of two modules. Its result is valid while that module is loaded.
+ *
+ * The atomics are seq_cst. The model is models/origin.pml. */
 #ifndef BACKTRACE_ORIGIN_H
 #define BACKTRACE_ORIGIN_H
 
@@ -17,6 +26,7 @@ struct esi_origin {
     struct esi_origin *next;
     _Atomic uintptr_t base, start, end; /* end 0: it is not loaded yet */
     _Atomic(bool) is_retired, has_descriptor;
+    _Atomic unsigned generation; /* grows when the entry is freed */
     int number;
     struct link_map *map;
     char *file;        /* of which the descriptor is a copy. NULL: the entry is free */
