@@ -161,8 +161,10 @@ ES_API es_atom es_release_version(void);
  * Any thread. */
 ES_API es_err es_release_pass_fd(const char *name, int fd);
 
-/* Returns the descriptor that the OS process before this one has passed under `name`, once. The caller owns it.
- * ES_ENOTFOUND: there is none. ES_ENOMEM. Process only. */
+/* Returns the descriptor that the OS process before this one has passed under `name`. The caller owns it.
+ * Each is returned once. But while that OS process drains, a listener or a datagram socket that was closed is
+ * returned again, for a process that restarts. Closing a Unix listener that was passed on leaves its path.
+ * ES_ENOTFOUND: there is none. ES_ENOMEM, ES_ELIMIT, ES_EOS. Process only. */
 ES_API int64_t es_release_take_fd(const char *name);
 
 /* Returns the name that the OS process before this one has while it drains. An atom with w 0: there is none, or it

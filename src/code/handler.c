@@ -106,7 +106,7 @@ static bool handler_sees_start(void)
     if (!esi_release.is_recorded && esi_release_save() != ES_OK)
         es_log(ES_LOG_WARNING, "release: %s/record cannot be written: no upgrade is possible",
                esi_release.folder);
-    esi_successor_tell(true);
+    esi_successor_tell(NULL);
     esi_release.was_up = true;
     return true;
 }

@@ -210,7 +210,7 @@ static void open_main(es_term about)
     const es_err error = open_all(memcpy(&options, bytes.data, sizeof options));
     if (error != ES_OK) {
         snprintf(why, sizeof why, "%s", es_last_detail());
-        esi_successor_tell(false);
+        esi_successor_tell(why);
         esi_version_current = NULL;
         open_close();
         es_exit(ES_TUPLE(es_am_shutdown, ES_TUPLE((int)error, why)));
@@ -280,12 +280,18 @@ static bool run_tries_older(const struct run *run)
 int es_release_run(const es_release_options *options, es_args args, const es_options *node_options)
 {
     struct run run;
+    const char *failure;
     int status;
     do {
         run = (struct run){options, {NULL, args}};
         status = esi_run_to_the_end(run_main, &run, node_options);
-    } while (status != 0 && run_tries_older(&run));
+        failure = run.program.application ? esi_program_failure() : NULL;
+    } while (status != 0 && !failure && run_tries_older(&run));
     release->failed_count = 0;
+    if (failure) {
+        esi_successor_tell(failure);
+        return status;
+    }
     /* A good version that does not start says more of the machine than of itself. */
     if (status != 0 && run.program.application && (release->was_up || release->is_on_trial))
         esi_release_node_crashes();

@@ -364,6 +364,7 @@ es_err esi_restart(const struct esi_order *order)
             es_close((int)socket);
         return es_fail(error, "%s", why);
     }
+    esi_successor_keep_paths();
     drain.has_begun = true;
     drain.session = es_whereis(engset_release_command);
     drain.process = esi_spawn_unmarked(NULL, drain_main);

@@ -14,9 +14,12 @@
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <unistd.h>
 #include "base/uninterrupted.h"
 #include "code/folder.h"
 #include "dist/join.h"
+#include "port/inherit.h"
+#include "proc/schedule/schedule.h"
 
 ES_ATOMS(engset_successor, awaits, line, done);
 
@@ -31,8 +34,9 @@ struct descriptors {
     } all[FDS_MOST];
 };
 
-static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* guards these two */
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* guards these three; taken before a descriptor's */
 static struct descriptors to_pass, passed;
+static struct descriptors taken; /* the last duplicates of those that stay in `passed` */
 
 /* Written before main(). */
 static char version[ESI_VERSION_BYTES], old_node[NODE_BYTES];
@@ -89,22 +93,46 @@ es_err es_release_pass_fd(const char *name, int fd)
                 : es_fail(ES_ELIMIT, "release_pass_fd: at most %d descriptors are passed on", FDS_MOST);
 }
 
+/* Returns -1 if there is none, or it has been closed. */
+static int descriptors_get(const struct descriptors *list, const char *name)
+{
+    for (int i = 0; i < list->count; i++)
+        if (strcmp(list->all[i].name, name) == 0 && descriptor_inode(list->all[i].fd) == list->all[i].inode)
+            return list->all[i].fd;
+    return -1;
+}
+
+/* With the lock held. While the predecessor has an address, a process that restarts cannot bind it. So the
+ * original of such a socket stays here for that time. */
+static int64_t successor_take(struct esi_process *self, const char *name)
+{
+    const int original = descriptors_get(&passed, name);
+    if (original < 0)
+        return esi_fail(self, ES_ENOTFOUND, "release_take_fd: no OS process has passed on %s", name);
+    if (descriptors_get(&taken, name) >= 0)
+        return esi_fail(self, ES_ENOTFOUND, "release_take_fd: %s was taken, and is still open", name);
+    const int64_t fd = esi_inherit_duplicate(self, original, "release_take_fd");
+    if (fd < 0)
+        return fd;
+    (void)descriptors_take(&taken, name);
+    if (!predecessor || !esi_inherit_holds_address(original) || !descriptors_add(&taken, name, (int)fd))
+        close(descriptors_take(&passed, name));
+    return fd;
+}
+
 int64_t es_release_take_fd(const char *name)
 {
+    struct esi_process *self;
     if (!is_valid_name(name))
         return es_fail(ES_ENOTFOUND, "release_take_fd: no descriptor can have that name");
-    uint32_t before = esi_uninterrupted_lock(&lock);
-    const int fd = descriptors_take(&passed, name);
-    esi_uninterrupted_unlock(&lock, before);
-    if (fd < 0)
-        return es_fail(ES_ENOTFOUND, "release_take_fd: no OS process has passed on %s", name);
-    const es_err error = es_own_fd(fd);
-    if (error == ES_OK)
-        return fd;
-    before = esi_uninterrupted_lock(&lock);
-    (void)descriptors_add(&passed, name, fd); /* it was there before */
-    esi_uninterrupted_unlock(&lock, before);
-    return error;
+    const es_err error = esi_fd_enter("release_take_fd", &self);
+    if (error != ES_OK)
+        return error;
+    pthread_mutex_lock(&lock);
+    const int64_t fd = successor_take(self, name);
+    pthread_mutex_unlock(&lock);
+    esi_leave();
+    return fd;
 }
 
 /* ---- both ---- */
@@ -141,6 +169,16 @@ bool esi_successor_describe(const char *to, int socket, const char *node, posix_
         is_done &= posix_spawn_file_actions_adddup2(actions, list.all[i].fd, list.all[i].fd) == 0;
     }
     return is_done;
+}
+
+void esi_successor_keep_paths(void)
+{
+    esi_enter();
+    pthread_mutex_lock(&lock);
+    for (int i = 0; i < to_pass.count; i++)
+        esi_inherit_keep_path(to_pass.all[i].fd);
+    pthread_mutex_unlock(&lock);
+    esi_leave();
 }
 
 es_err esi_release_join(const es_release_options *options, const char *node, bool is_hidden)
@@ -228,6 +266,15 @@ static void successor_relay_main(void)
         }
 }
 
+static void successor_forget_predecessor(void)
+{
+    uint32_t before = esi_uninterrupted_lock(&lock);
+    while (taken.count > 0)
+        close(descriptors_take(&passed, taken.all[--taken.count].name));
+    predecessor = 0;
+    esi_uninterrupted_unlock(&lock, before);
+}
+
 static void successor_await_end(void)
 {
     char byte;
@@ -235,7 +282,7 @@ static void successor_await_end(void)
     const es_pid relay = es_spawn_opt(ES_WITH(.name = "engset_successor"), successor_relay_main);
     for (int64_t got = 1; got > 0 || got == ES_ENOMEM;)
         got = esi_successor_read(old_socket, &byte, 1, ES_INFINITY);
-    predecessor = 0;
+    successor_forget_predecessor();
     if (!es_pid_is_none(relay))
         es_send_exit(relay, es_am_shutdown);
 }
@@ -256,11 +303,11 @@ es_err esi_successor_await_name(const char *application)
     return es_pid_is_none(es_spawn(successor_await_end)) ? es_last_error() : ES_OK;
 }
 
-void esi_successor_tell(bool is_up)
+void esi_successor_tell(const char *failure)
 {
     char text[300];
-    snprintf(text, sizeof text, "%c%s", is_up ? ESI_SUCCESSOR_UP : ESI_SUCCESSOR_FAILED,
-             is_up ? "" : es_last_detail());
+    snprintf(text, sizeof text, "%c%s", failure ? ESI_SUCCESSOR_FAILED : ESI_SUCCESSOR_UP,
+             failure ? failure : "");
     if (old_socket >= 0)
         successor_say(text);
 }

@@ -37,6 +37,9 @@ bool esi_successor_describe(const char *version, int socket, const char *node,
                             posix_spawn_file_actions_t *actions,
                             char out[static ESI_SUCCESSOR_VARIABLE_BYTES]);
 
+/* The old one: leaves the paths of its Unix listeners to the new one. Process only. */
+void esi_successor_keep_paths(void);
+
 /* The old one: lets the new one, `node`, end the command of `client` with success and the line `text`. False:
  * that client has not called there. Process only. */
 bool esi_successor_relay(const char *node, es_pid client, es_ref tag, const char *text);
@@ -48,8 +51,8 @@ const char *esi_successor_version(void);
 /* Says LOADED, and waits for GO. ES_ECLOSED. Process only. */
 es_err esi_successor_await_name(const char *application);
 
-/* Says UP, or FAILED with es_last_detail(). Process only. */
-void esi_successor_tell(bool is_up);
+/* Sends FAILED with the text `failure`; for NULL, UP. Any thread. */
+void esi_successor_tell(const char *failure);
 
 /* Joins the cluster as the options say, under `node`. */
 es_err esi_release_join(const es_release_options *options, const char *node, bool is_hidden);

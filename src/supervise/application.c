@@ -307,8 +307,16 @@ static void say_why(const char *what)
     fprintf(stderr, "engset: %s: %s\n", what, es_last_detail());
 }
 
+static char program_failure[512];
+
+const char *esi_program_failure(void)
+{
+    return *program_failure ? program_failure : NULL;
+}
+
 static ES_NORETURN void application_leave(const char *what)
 {
+    snprintf(program_failure, sizeof program_failure, "%s: %s", what, es_last_detail());
     say_why(what);
     es_exit(es_am_error);
 }
@@ -562,6 +570,7 @@ void esi_program_main(void *argument)
 {
     struct esi_program *program = argument;
     es_ref start;
+    *program_failure = '\0';
     es_trap_exit(true);
     es_pid controller = esi_application_controller();
     es_ref watch = es_monitor(controller);

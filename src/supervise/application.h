@@ -26,6 +26,10 @@ struct esi_program {
 };
 void esi_program_main(void *program);
 
+/* Returns why the last esi_program_main() has ended before it started the application, as for a wrong setting.
+ * NULL: it has not. Call it when the node has ended. */
+const char *esi_program_failure(void);
+
 /* Returns the controller's pid, and starts the controller if there is none. */
 es_pid esi_application_controller(void);
 

@@ -135,6 +135,47 @@ class Restart(Node):
             self.soon((self.home / 'app/record').exists)
             self.assertIn('ENGSET_NODE=stdin', self.engset('upgrade', 'app', '2', '--restart', status=1))
 
+    def test_a_wrong_setting_is_shown_and_is_no_crash_of_the_version(self) -> None:
+        (self.home / 'settings').write_text('#{}')
+        self.launch(ENGSET, 'run', 'app', '--version', '1', '--config', 'settings')
+        (self.home / 'settings').write_text('#{relay => #{}')
+        self.assertRegex(self.engset('upgrade', 'app', '2', '--restart', status=1), 'has failed: settings: .*column')
+        self.assertEqual((self.home / 'app/crashes').read_text(), '')
+
+    def test_listeners_are_passed_on_and_their_processes_may_restart(self) -> None:
+        holder = socket.socket()
+        self.addCleanup(holder.close)
+        holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        holder.bind(('127.0.0.1', 0))
+        path = str(self.home / 'socket')
+        self.env.update(TCP_ADDRESS=f'127.0.0.1:{holder.getsockname()[1]}', UNIX_ADDRESS=f'unix:{path}')
+
+        def answers(request: bytes) -> bytes:
+            result = b''
+            for family, address in (socket.AF_INET, holder.getsockname()), (socket.AF_UNIX, path):
+                with socket.socket(family) as client, contextlib.suppress(ConnectionError, FileNotFoundError):
+                    client.settimeout(PATIENCE_S)
+                    client.connect(address)
+                    client.send(request)
+                    result += client.recv(1)
+            return result
+
+        for version in 1, 2:
+            self.build(version, 'listener.c')
+        self.start(within=('setsid',))
+        assert self.node
+        self.addCleanup(self.end_group, self.node.pid)
+        (self.home / 'rests-1').touch()
+        self.soon(lambda: self.log().count('a listener rests') == 2)
+        self.restart()
+        self.engset('promote', 'app', '2')
+        self.assertEqual((answers(b'x'), answers(b'?')), (b'22', b'22'))
+        (self.home / 'drained').touch()
+        self.assertEqual(self.node.wait(PATIENCE_S), 0)
+        self.soon(lambda: 'drains' not in self.engset('status', 'app'))
+        self.assertEqual(answers(b'x'), b'22')
+        self.soon(lambda: answers(b'?') == b'22')
+
     def draining(self) -> tuple[subprocess.Popen[bytes], int]:
         """Returns the old OS process, which has the call 1, and the new one."""
         old = self.launch(ENGSET, 'run', 'app', '--version', '1')
