@@ -91,6 +91,17 @@ static bool directory_make(const char *parent)
     return directory_fd >= 0;
 }
 
+/* A cleaner that ignores the lock may have removed the directory. */
+static void directory_forget_removed(void)
+{
+    struct stat about;
+    if (directory_fd < 0 || fstat(directory_fd, &about) != 0 || !S_ISDIR(about.st_mode) ||
+        (about.st_nlink > 0 && access(directory, F_OK) == 0))
+        return;
+    close(directory_fd);
+    directory_fd = -1;
+}
+
 static bool named_copy_write(int from, const char *name)
 {
     struct stat about;
@@ -117,6 +128,7 @@ int esi_named_copy_open(int fd, int number, const char *name, char path[static E
     char file[ESI_NAMED_COPY_PATH_BYTES - sizeof directory];
     const char *chosen = secure_getenv("TMPDIR");
     *path = '\0';
+    directory_forget_removed();
     if (directory_fd < 0 &&
         !(chosen && *chosen ? directory_make(chosen) : directory_make("/tmp") || directory_make("/var/tmp")))
         return -1;

@@ -25,7 +25,6 @@ enum {
     HOPS = 16,
     SKIP_ROUNDS = 3,
     LISTED_MAX = 20,
-    RESTARTS_MS = 5000, /* for supervisors to restart the children that were killed */
 };
 
 static struct esi_change *const change = &esi_change;
@@ -51,6 +50,13 @@ static struct esi_member *member_at(struct esi_list *node)
 static struct esi_member *first_in(enum esi_member_state state)
 {
     return change->count[state] ? member_at(change->in_state[state].next) : NULL;
+}
+
+/* A stranded process keeps its slot, but never comes back into the runtime. */
+static bool member_has_ended(const struct esi_member *member)
+{
+    const uint64_t id = esi_member_id(member);
+    return esi_process_has_ended(id) || esi_process_slot(id)->state == ES_STATE_STRANDED;
 }
 
 /* ---- members that wait for others ---- */
@@ -94,7 +100,7 @@ static void look_at_late(enum esi_member_state state, bool follows)
         struct esi_member *member = first_in(state);
         esi_list_remove(&member->in_state); /* the next look begins with others */
         esi_list_push_back(&change->in_state[state], &member->in_state);
-        if (!esi_process_has_ended(esi_member_id(member))) {
+        if (!member_has_ended(member)) {
             ids[count++] = esi_member_id(member);
             continue;
         }
@@ -215,7 +221,7 @@ static void skip_asked(void)
 static void fail_for_ended_supervisors(void)
 {
     for (const struct esi_member *member = change->newest; member; member = member->older)
-        if (member->is_needed && !member->is_lazy && esi_process_has_ended(esi_member_id(member)))
+        if (member->is_needed && !member->is_lazy && member_has_ended(member))
             esi_member_fail(esi_member_id(member), ES_ECLOSED, "this supervisor has ended during the change");
 }
 
@@ -310,7 +316,7 @@ static bool is_hurried(void)
 {
     return change->phase == ESI_CHANGE_COMMITTED && !change->is_forced &&
            (esi_release.trouble == ESI_TROUBLE_CRASHES || esi_release.trouble == ESI_TROUBLE_INTENSITY ||
-            esi_release.trouble == ESI_TROUBLE_TIMEOUTS);
+            esi_release.trouble == ESI_TROUBLE_TIMEOUTS || esi_release.trouble == ESI_TROUBLE_HANG);
 }
 
 /* Waits as long as members finish. One that is in a long callback is left behind. */
@@ -343,7 +349,7 @@ static void kill_working(void)
         unlock();
         esi_leave();
         if (is_working)
-            es_send_exit((es_pid){.id = esi_member_id(member)}, es_am_kill);
+            esi_release_kill((es_pid){.id = esi_member_id(member)});
     }
 }
 
@@ -379,10 +385,8 @@ static void late_act(enum late_action action, const char *outcome)
             esi_process_describe(pid, process, sizeof process);
             esi_release_tell("  %s is busy in version %s%s", process, left_version->name, outcome);
         }
-        if (action != LATE_LIST) {
-            esi_release.killing_until_ns = (int64_t)esi_deadline_in_ms(RESTARTS_MS);
-            es_send_exit(pid, es_am_kill);
-        }
+        if (action != LATE_LIST)
+            esi_release_kill(pid);
     }
     if (count > LISTED_MAX)
         esi_release_tell("  and %lld more", (long long)(count - LISTED_MAX));

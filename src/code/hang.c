@@ -4,6 +4,7 @@
  * scan sets that flag in each one with a stack. One that has both at a later scan is in the same callback. */
 #include "code/hang.h"
 
+#include <stdio.h>
 #include "code/describe.h"
 #include "code/member.h"
 #include "code/state.h"
@@ -19,6 +20,9 @@ static struct {
     int64_t since_ns;
 } busy[BUSY_MAX];
 static int busy_count;
+
+static _Atomic(uint64_t) hanging; /* the pid id of the process that has raised the alarm */
+static int64_t hang_limit_ns;
 
 void esi_hang_reset(void)
 {
@@ -64,6 +68,15 @@ es_pid esi_hang_since(int64_t time_ns)
     return busy_count > 0 && busy[0].since_ns <= time_ns ? busy[0].pid : ES_NO_PID;
 }
 
+/* In the runtime. A probe may arrive when the callback has returned, or the trial is over. */
+static void hang_alarm(es_pid pid)
+{
+    if (!esi_release.is_on_trial || !hang_is_in_callback(pid))
+        return;
+    hanging = pid.id;
+    esi_release_alarm(ESI_TROUBLE_HANG);
+}
+
 static void hang_probe_arrive(struct esi_process *self, struct esi_message *signal)
 {
     int left = MESSAGES_MAX;
@@ -73,7 +86,7 @@ static void hang_probe_arrive(struct esi_process *self, struct esi_message *sign
         const struct esi_message *message = ESI_CONTAINER_OF(node, struct esi_message, in_list);
         const bool is_call = message != self->hand && message->tag == esi_tuple_tag(3, es_am_gen_call);
         if (is_call)
-            esi_release_timed_out(self->id, false);
+            hang_alarm(esi_process_pid(self));
         if (is_call || --left == 0)
             return;
     }
@@ -86,7 +99,7 @@ static void hang_probe(const es_info *info, int64_t time_ns)
 {
     if (info->state == ES_STATE_RUNNING && info->since_ns <= time_ns) {
         if (esi_inbox_has_any(&esi_process_slot(info->pid.id)->inbox))
-            esi_release_timed_out(info->pid.id, false);
+            hang_alarm(info->pid);
         return;
     }
     struct esi_message *signal = esi_request_new(&hang_probe_kind);
@@ -94,12 +107,22 @@ static void hang_probe(const es_info *info, int64_t time_ns)
         (void)esi_signal_send(info->pid.id, signal);
 }
 
-void esi_hang_count_timeouts(int64_t time_ns)
+void esi_hang_check(int64_t limit_ns)
 {
+    const int64_t time_ns = es_now_ns() - limit_ns;
     es_info info;
+    hang_limit_ns = limit_ns;
     esi_enter();
     for (int i = 0; i < busy_count && busy[i].since_ns <= time_ns; i++)
         if (es_process_info(busy[i].pid, &info))
             hang_probe(&info, time_ns);
     esi_leave();
+}
+
+void esi_hang_explain(char *out, size_t size)
+{
+    const int length =
+        snprintf(out, size, "it hangs: a call waits behind a callback that has run for %.0f s, in ",
+                 (double)hang_limit_ns / 1e9);
+    esi_process_describe((es_pid){.id = hanging}, out + length, size - (size_t)length);
 }

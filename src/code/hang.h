@@ -14,8 +14,11 @@ void esi_hang_scan(void);
 /* Returns a process that has been in its callback from `time_ns` until the last scan. ES_NO_PID: none. */
 es_pid esi_hang_since(int64_t time_ns);
 
-/* Counts one timeout for each such process if calls wait behind its callback. That stands for the callers
+/* Raises ESI_TROUBLE_HANG if a call waits behind a callback that has run for `limit_ns`. That covers the callers
  * whose timeouts this node does not see: those of other nodes, and those without a time limit. */
-void esi_hang_count_timeouts(int64_t time_ns);
+void esi_hang_check(int64_t limit_ns);
+
+/* Writes the cause of that alarm, with the process. `size` is at least ESI_WHY_BYTES. */
+void esi_hang_explain(char *out, size_t size);
 
 #endif

@@ -282,3 +282,19 @@ int64_t esi_holders_find(struct esi_span span, int64_t wait_ms, esi_holder_found
     esi_watched_code.size = 0;
     return s.count;
 }
+
+/* The stack pointer of such a thread is not known, so each word of the stack counts. */
+es_pid esi_holders_find_stranded(struct esi_span span)
+{
+    uint64_t index = 0;
+    for (struct esi_process *p; (p = esi_table_next(&index));) {
+        /* The closing of the inbox publishes the other fields, which never change again. */
+        if (p->state != ES_STATE_STRANDED || p->inbox != ESI_INBOX_CLOSED)
+            continue;
+        const struct esi_stack *stack = p->fiber.stack;
+        if (!stack || esi_span_has(span, (uintptr_t)p->function) ||
+            words_point(stack->low, (uintptr_t)stack->high - (uintptr_t)stack->low, span))
+            return esi_process_pid(p);
+    }
+    return ES_NO_PID;
+}

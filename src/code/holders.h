@@ -26,4 +26,8 @@ typedef bool esi_holder_found(es_pid pid, enum esi_hold hold, void *context);
 /* Returns how many holders it has found. It asks all processes, and waits up to `wait_ms` for them. */
 int64_t esi_holders_find(struct esi_span span, int64_t wait_ms, esi_holder_found *found, void *context);
 
+/* Returns a stranded process whose thread may still run code of `span`. ES_NO_PID: there is none. Such a version
+ * may be retired, but not unloaded. */
+es_pid esi_holders_find_stranded(struct esi_span span);
+
 #endif

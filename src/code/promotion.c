@@ -67,7 +67,7 @@ static bool promotion_is_due(const struct esi_version *version)
     const int64_t hang_ns = promotion_time_ns(HANG_MIN_MS, HANG_MAX_MS);
     esi_hang_scan();
     const int64_t now_ns = es_now_ns();
-    esi_hang_count_timeouts(now_ns - hang_ns);
+    esi_hang_check(hang_ns);
     esi_health_poll();
     const struct esi_crashes timeouts = esi_release_timeouts_of(version);
     if (timeouts.count > promotion.timeouts &&

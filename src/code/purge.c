@@ -70,9 +70,21 @@ static bool purge_found(es_pid pid, enum esi_hold hold, void *context)
     if ((kills || p->lists) && ++p->count <= LISTED_MOST)
         esi_release_say("  %s %s%s", whom, hold_texts[hold], kills ? ": killed" : "");
     if (kills)
-        es_send_exit(pid, es_am_kill);
+        esi_release_kill(pid);
     p->unknown += hold == ESI_HOLD_UNKNOWN;
     return true;
+}
+
+static es_err purge_check_stranded(const char *name, struct esi_span span)
+{
+    char process[96];
+    const es_pid pid = esi_holders_find_stranded(span);
+    if (es_pid_is_none(pid))
+        return ES_OK;
+    esi_print_whom(process, sizeof process, es_lend(pid));
+    esi_release_say("  %s could not be ended (E0121), and its thread may still run its code", process);
+    return es_fail(ES_EBUSY, "version %s stays loaded until this OS process ends, as by upgrade --restart",
+                   name);
 }
 
 /* Processes that are new or that end need a moment, so there are several rounds. The last one lists. */
@@ -91,7 +103,7 @@ static es_err purge_check_holders(const char *name, struct esi_span span, bool k
     if (p.count > LISTED_MOST)
         esi_release_say("  and %lld more", (long long)(p.count - LISTED_MOST));
     if (holders == 0)
-        return ES_OK;
+        return purge_check_stranded(name, span);
     return es_fail(ES_EBUSY, "version %s stays loaded: it has %lld holders%s", name, (long long)holders,
                    kills ? " that were not ended" : "; --kill ends the processes among them");
 }
@@ -169,6 +181,12 @@ static bool purge_is_on_the_way(const struct esi_version *version)
     return version->is_on_a_route && esi_release.is_on_trial;
 }
 
+static bool purge_may_unmap(const struct esi_version *version)
+{
+    return esi_release.options.auto_purge &&
+           es_pid_is_none(esi_holders_find_stranded(esi_version_span(version)));
+}
+
 bool esi_purge_spent(void)
 {
     bool is_done = true;
@@ -177,6 +195,6 @@ bool esi_purge_spent(void)
     for (struct esi_version *v = esi_versions; v < esi_versions + ESI_VERSIONS; v++)
         if (v->end && v->is_spent && !v->is_builtin && !purge_is_in_use(v) && !purge_is_on_the_way(v))
             is_done &= esi_holders_find(esi_version_span(v), UNASKED_MS, first_is_enough, NULL) == 0 &&
-                       purge_unload(v, esi_release.options.auto_purge) == ES_OK;
+                       purge_unload(v, purge_may_unmap(v)) == ES_OK;
     return is_done;
 }

@@ -121,10 +121,16 @@ static es_err record_bad_line(const char *text, size_t size, int number)
     return es_fail(ES_ESYNTAX, "line %d is neither \"good VERSION\" nor \"refused VERSION CAUSE\"", number);
 }
 
+/* Returns the size of the byte order mark. */
+static size_t record_mark_bytes(const char *text, size_t size)
+{
+    return size >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
+}
+
 es_err esi_record_parse(const char *text, size_t size, struct esi_record *out)
 {
     char line[LINE_BYTES];
-    size_t at = size >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0 ? 3 : 0, start = at;
+    size_t at = record_mark_bytes(text, size), start = at;
     out->good_count = out->refused_count = 0;
     if (at == size || !record_line(text, size, &at, line) || strcmp(line, first_line) != 0)
         return record_bad_line(text + start, size - start, 1);
@@ -143,6 +149,27 @@ size_t esi_record_print(const struct esi_record *record, char out[static ESI_REC
         length += (size_t)snprintf(out + length, ESI_RECORD_BYTES - length, "refused %s %s\n",
                                    record->refused[i].version, record->refused[i].why);
     return length;
+}
+
+es_err esi_record_parse_starts(const char *text, size_t size, char *out, size_t capacity)
+{
+    char line[LINE_BYTES];
+    es_err error = ES_OK;
+    size_t at = record_mark_bytes(text, size), length = 0;
+    *out = '\0';
+    if (at == size || !record_line(text, size, &at, line) || strcmp(line, ESI_STARTS_FORMAT) != 0)
+        return es_fail(ES_ESYNTAX, "line 1 is not \"%s\": the file is ignored", ESI_STARTS_FORMAT);
+    for (int number = 2; at < size && length + LINE_BYTES < capacity; number++) {
+        *line = '\0';
+        if (record_line(text, size, &at, line) && !*line)
+            continue;
+        char *version = line + strspn(line, blanks), *hash = record_split(version);
+        if (esi_version_name_is_valid(version) && *hash && !*record_split(hash))
+            length += (size_t)snprintf(out + length, capacity - length, "%s %s\n", version, hash);
+        else if (error == ES_OK)
+            error = es_fail(ES_ESYNTAX, "line %d is not \"VERSION HASH\", and is ignored", number);
+    }
+    return error;
 }
 
 /* ---- crashes of the node ---- */

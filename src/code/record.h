@@ -25,6 +25,12 @@ es_err esi_record_parse(const char *text, size_t size, struct esi_record *out);
 /* Returns the length. */
 size_t esi_record_print(const struct esi_record *record, char out[static ESI_RECORD_BYTES]);
 
+#define ESI_STARTS_FORMAT "engset-starts 1"
+
+/* Reads the text of `starts` by the same rules. Writes as many lines "VERSION HASH" as fit, also after
+ * ES_ESYNTAX: then es_last_detail() has the first line that was left out. */
+es_err esi_record_parse_starts(const char *text, size_t size, char *out, size_t capacity);
+
 /* Returns the known good version for `back` 0, the one before it for 1; NULL: there is none. */
 const char *esi_record_good(const struct esi_record *record, int back);
 /* Returns why `version` is refused; NULL: it is not. */

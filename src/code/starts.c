@@ -11,7 +11,7 @@
 
 enum { LINES_BYTES = 4096, LINE_BYTES = ESI_VERSION_BYTES + ESI_HASH_DIGITS + 4 };
 
-static const char format[] = "engset-starts 1\n";
+static const char format[] = ESI_STARTS_FORMAT "\n";
 
 struct starts {
     char path[PATH_MAX + 16];
@@ -21,7 +21,6 @@ struct starts {
 /* True: the file has the line of `version`. */
 static bool starts_read(const struct esi_version *version, struct starts *out)
 {
-    const size_t skipped = strlen(format);
     es_term text = es_none();
     es_bin bytes;
     snprintf(out->path, sizeof out->path, "%s/starts", esi_release.folder);
@@ -29,12 +28,11 @@ static bool starts_read(const struct esi_version *version, struct starts *out)
              version->is_builtin ? "builtin" : version->loaded.files.hash);
     memset(out->lines, 0, sizeof out->lines);
     out->lines[0] = '\n';
-    if (es_file_read_all(out->path, &text) == ES_OK && es_get_bin(text, &bytes) && bytes.size > skipped &&
-        memcmp(bytes.data, format, skipped) == 0)
-        memcpy(out->lines + 1, (const char *)bytes.data + skipped,
-               bytes.size - skipped < LINES_BYTES - 2 ? bytes.size - skipped : LINES_BYTES - 2);
+    if (es_file_read_all(out->path, &text) == ES_OK && es_get_bin(text, &bytes) &&
+        esi_record_parse_starts((const char *)bytes.data, bytes.size, out->lines + 1, LINES_BYTES - 1) !=
+            ES_OK)
+        es_log(ES_LOG_WARNING, "release: %s: %s", out->path, es_last_detail());
     es_drop(text);
-    strrchr(out->lines, '\n')[1] = '\0';
     return strstr(out->lines, out->line) != NULL;
 }
 

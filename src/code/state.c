@@ -284,11 +284,20 @@ void esi_release_timed_out(uint64_t server, bool is_call)
     if (!version || (is_call && esi_release.is_on_trial && !esi_release.has_good_rates))
         return;
     esi_release.timeouts[version - esi_versions]++;
-    if (version == esi_version_current && esi_release.is_on_trial &&
-        esi_trial_crashes_too_often(
+    if (version != esi_version_current || !esi_release.is_on_trial)
+        return;
+    esi_release.timed_out = server;
+    if (esi_trial_crashes_too_often(
             esi_release_timeouts_of(version),
             (struct esi_crashes){esi_release.good_timeouts, esi_release.good_time_ns}))
         esi_release_alarm(ESI_TROUBLE_TIMEOUTS);
+}
+
+void esi_release_kill(es_pid pid)
+{
+    enum { RESTARTS_MS = 5000 };
+    esi_release.killing_until_ns = (int64_t)esi_deadline_in_ms(RESTARTS_MS);
+    es_send_exit(pid, es_am_kill);
 }
 
 bool esi_release_goes_back(const void *address)

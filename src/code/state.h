@@ -16,6 +16,7 @@ enum esi_trouble {
     ESI_TROUBLE_CRASHES,
     ESI_TROUBLE_INTENSITY,
     ESI_TROUBLE_TIMEOUTS,
+    ESI_TROUBLE_HANG,
     ESI_TROUBLE_HEALTH,
     ESI_TROUBLE_ASKED, /* by command, while a proxy runs */
     ESI_TROUBLE_STUCK  /* it cannot go back */
@@ -37,6 +38,7 @@ struct esi_release {
     _Atomic int64_t good_crashes, good_timeouts,
         good_time_ns;                       /* of the known good version, before the trial */
     _Atomic int64_t timeouts[ESI_VERSIONS]; /* by slot, since the version's `since_ns` */
+    _Atomic(uint64_t) timed_out;            /* the pid id of the last server with a timeout in a trial */
     _Atomic int64_t killing_until_ns; /* until then no supervisor gives up: the node kills its children */
     es_pid client;                    /* none: no command runs */
     es_ref tag;
@@ -81,6 +83,9 @@ bool esi_release_reaches(es_pid client);
 
 /* Copies the last line that was logged. Any process. */
 void esi_release_last_line(char *out, size_t size);
+
+/* Kills a process. For a while its supervisor does not give up. */
+void esi_release_kill(es_pid pid);
 
 /* Notes the trouble if there is none yet, and wakes the handler. In the runtime. */
 void esi_release_alarm(enum esi_trouble trouble);

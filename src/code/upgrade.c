@@ -4,6 +4,8 @@
 #include <string.h>
 #include "code/changeover.h"
 #include "code/commands.h"
+#include "code/describe.h"
+#include "code/hang.h"
 #include "code/health.h"
 #include "code/notes.h"
 #include "code/promotion.h"
@@ -366,11 +368,13 @@ static void upgrade_explain(const struct esi_version *bad, char why[static ESI_W
     const long long timeouts = esi_release_timeouts_of(bad).count;
     if (release->trouble == ESI_TROUBLE_HEALTH)
         snprintf(why, ESI_WHY_BYTES, "its health check has failed: %s", esi_health_failure());
+    else if (release->trouble == ESI_TROUBLE_HANG)
+        esi_hang_explain(why, ESI_WHY_BYTES);
     else if (release->trouble == ESI_TROUBLE_TIMEOUTS)
         snprintf(why, ESI_WHY_BYTES,
-                 "it has timed out %lld times in %.1f s, and version %s %lld times in %.1f s", timeouts,
-                 (double)crashes.time_ns / 1e9, esi_release_good(), (long long)release->good_timeouts,
-                 (double)release->good_time_ns / 1e9);
+                 "it has timed out %lld times in %.1f s, and version %s %lld times in %.1f s; last in ",
+                 timeouts, (double)crashes.time_ns / 1e9, esi_release_good(),
+                 (long long)release->good_timeouts, (double)release->good_time_ns / 1e9);
     else if (release->trouble == ESI_TROUBLE_INTENSITY && timeouts > 0)
         snprintf(why, ESI_WHY_BYTES, "a supervisor would have given up, after %lld crashes and %lld timeouts",
                  (long long)crashes.count, timeouts);
@@ -382,6 +386,9 @@ static void upgrade_explain(const struct esi_version *bad, char why[static ESI_W
                  "it has crashed %lld times in %.1f s, and version %s %lld times in %.1f s",
                  (long long)crashes.count, (double)crashes.time_ns / 1e9, esi_release_good(),
                  (long long)release->good_crashes, (double)release->good_time_ns / 1e9);
+    if (release->trouble == ESI_TROUBLE_TIMEOUTS)
+        esi_process_describe((es_pid){.id = release->timed_out}, why + strlen(why),
+                             ESI_WHY_BYTES - strlen(why));
 }
 
 void esi_upgrade_go_back(void)

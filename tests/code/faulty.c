@@ -5,7 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
-ES_ATOMS(work, count, begin, flood, drain, silence, time_out, relay, load, exercise, a, away);
+ES_ATOMS(work, count, begin, flood, drain, silence, time_out, relay, load, exercise, helper, a, away);
 
 static bool is_on(const char *file)
 {
@@ -41,6 +41,9 @@ static void worker_work(void)
 {
     while (has_fault("sleeps"))
         es_sleep(20);
+    if (has_fault("blocks"))
+        for (;;)
+            sleep(1000);
     for (volatile bool spins = has_fault("spins"); spins;) {
     }
 }
@@ -60,6 +63,11 @@ static void caller_main(void)
         (void)!es_try_ask(a, ES_TUPLE(work, ++key), 200, ES_ANY);
 }
 
+static void helper_main(void)
+{
+    es_sleep(ES_INFINITY);
+}
+
 static es_answer worker_call(worker *self, es_term request, es_from from)
 {
     es_term what;
@@ -77,7 +85,10 @@ static es_answer worker_call(worker *self, es_term request, es_from from)
         es_cast(es_self(), what);
     else if (es_is(request, drain))
         (void)!es_read(ends()[0], es_alloc(1 << 20), 1 << 20, 0);
-    else if (es_is(request, load))
+    else if (es_is(request, helper)) {
+        es_trap_exit(false);
+        es_spawn_link(helper_main);
+    } else if (es_is(request, load))
         es_spawn(caller_main);
     else if (!es_match(request, ES_TUPLE(time_out, &times)))
         worker_work();

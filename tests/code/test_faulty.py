@@ -67,6 +67,7 @@ class Hangs(Faulty):
         self.engset('upgrade', 'app', '3')
         self.ask('b', '{time_out, 5000}')
         self.logs('version 3 is refused, and 2 runs again: it has timed out')
+        self.assertRegex(self.log(), r'; last in a <\S+> \(lazy_server\)')
 
     def test_after_a_restart_there_is_no_rate_to_compare_the_timeouts_of_calls_with(self) -> None:
         self.start()
@@ -86,12 +87,25 @@ class Hangs(Faulty):
     def test_a_server_that_waits_while_another_node_calls_is_killed_at_the_fall_back(self) -> None:
         self.hang_with_little_work_done('sleeps')
         self.assertIn('killed', self.ask('a', 'work'))
-        self.falls_back('it has timed out')
+        self.falls_back('it hangs')
+        self.assertRegex(self.record(), r'refused 2 it hangs: a call waits behind a callback that has run for 5 s, in a <\S+> \(lazy_server\)')
 
     def test_so_is_a_server_that_never_yields(self) -> None:
         self.hang_with_little_work_done('spins')
         self.assertIn('killed', self.ask('a', 'work'))
-        self.falls_back('it has timed out')
+        self.falls_back('it hangs')
+
+    def test_a_server_that_cannot_be_ended_blocks_no_command_and_keeps_its_code(self) -> None:
+        self.on('blocks')
+        self.upgraded()
+        self.begin('a')
+        self.engset('rollback', 'app', '--kill', '--timeout', '0.1')
+        self.logs('E0121')
+        self.off('blocks')
+        self.answers('a', '1')
+        self.engset('upgrade', 'app', '3')
+        self.logs('version 2 is retired')
+        self.assertRegex(self.engset('purge', 'app', '2', '--kill', status=1), r'(?s)> could not be ended.*version 2 stays loaded.*--restart')
 
     def test_heartbeat_kills_end_the_trial_and_not_the_node(self) -> None:
         self.on('heartbeat', 'sleeps')
@@ -141,6 +155,24 @@ class Commands(Faulty):
         for server in 'a', 'b', 'c', 'held':
             self.answers(server, '1')
         self.assertEqual(self.ask('c', 'count'), '2')
+
+    def test_a_purge_ends_more_processes_than_the_intensity_allows(self) -> None:
+        self.start()
+        for server in 'abc':
+            self.ask(server, 'helper')
+        self.engset('upgrade', 'app', '2')
+        self.engset('promote', 'app')
+        self.assertIn('version 1 is unloaded', self.engset('purge', 'app', '--kill'))
+        for server in 'abc':
+            self.answers(server, '2')
+
+    def test_the_directory_of_the_copies_is_made_again(self) -> None:
+        self.env['TMPDIR'] = str(self.home)
+        self.start()
+        [directory] = self.home.glob('engset-modules.*')
+        shutil.rmtree(directory)
+        self.engset('upgrade', 'app', '2')
+        self.assertEqual(len(list(self.home.glob('engset-modules.*/*app.so@2'))), 1)
 
     def test_a_plain_rollback_names_the_process_that_hangs_and_the_way_to_end_it(self) -> None:
         self.on('sleeps')
@@ -233,6 +265,14 @@ class Starts(Faulty):
             self.assertIn('starts in version 1', self.engset('run', 'app', status=1))
         self.assertEqual(self.record(), self.GOOD)
 
+    def test_a_wrong_setting_tries_no_older_version(self) -> None:
+        self.assertNotIn('starts in version 2', self.engset('run', 'app', '--set', 'app.key={', status=1))
+
+    def test_a_damaged_file_of_starts_is_reported(self) -> None:
+        (self.home / 'app/starts').write_text('engset-starts 1\n3\n')
+        self.start()
+        self.assertIn('starts: line 2 is', self.log())
+
     def test_a_version_that_has_started_once_stays(self) -> None:
         starts = self.home / 'app/starts'
         sample = 'engset-starts 1\n0.9 builtin\n'
@@ -242,7 +282,10 @@ class Starts(Faulty):
         self.assertRegex(starts.read_text(), r'\Aengset-starts 1\n3 [0-9a-f]{64}\n0.9 builtin\n\Z')
         self.kill()
         self.on('init-fails')
-        self.assertNotIn('starts in version 2', self.engset('run', 'app', status=1))
+        text = starts.read_text()
+        for saved in text, '\ufeff' + text, text.replace('\n', '\r\n'), text.replace('\n', ' \t\n\n'), text.replace('\n3 ', '\n 3\t '), text.split('\n0.9')[0]:
+            starts.write_bytes(saved.encode())
+            self.assertNotIn('starts in version 2', self.engset('run', 'app', status=1))
         self.assertEqual(self.record(), self.GOOD)
 
 
