@@ -17,7 +17,12 @@ static source sources[] = {
 
 enum { SOURCES = sizeof sources / sizeof *sources };
 
-static void counts_to_five(const source *s)
+typedef struct {
+    es_chan_out(int) line;
+    int step;
+} counter;
+
+static void counts_to_five(const counter *s)
 {
     for (int i = 1; i <= 5; i++)
         es_chan_send(s->line, i * s->step);
@@ -30,7 +35,8 @@ ES_MAIN(args)
     for (int i = 0; i < SOURCES; i++) {
         sources[i].line = es_chan_new(int, 0);
         sources[i].is_open = true;
-        es_spawn(counts_to_five, &sources[i]);
+        counter c = {es_out(sources[i].line), sources[i].step};
+        es_spawn(counts_to_five, ES_WITH_ENDS(&c, line));
     }
     while (open > 0)
         es_alt {

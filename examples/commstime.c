@@ -11,41 +11,45 @@
 
 enum { LAST = 100000 };
 
-static es_chan(int) to_delta, to_successor, to_prefix, to_main;
+typedef struct {
+    es_chan_in(int) in;
+    es_chan_out(int) out, copy;
+} stage;
 
-static void prefix(void)
+static void prefix(stage *self)
 {
     int number = 0;
     do
-        es_chan_send(to_delta, number);
-    while (es_chan_recv(to_prefix, &number) == ES_OK);
+        es_chan_send(self->out, number);
+    while (es_chan_recv(self->in, &number) == ES_OK);
 }
 
-static void delta(void)
+static void delta(stage *self)
 {
     int number;
-    while (es_chan_recv(to_delta, &number) == ES_OK && es_chan_send(to_main, number) == ES_OK)
-        es_chan_send(to_successor, number);
+    while (es_chan_recv(self->in, &number) == ES_OK && es_chan_send(self->copy, number) == ES_OK)
+        es_chan_send(self->out, number);
 }
 
-static void successor(void)
+static void successor(stage *self)
 {
     int number;
-    while (es_chan_recv(to_successor, &number) == ES_OK)
-        es_chan_send(to_prefix, number + 1);
+    while (es_chan_recv(self->in, &number) == ES_OK)
+        es_chan_send(self->out, number + 1);
 }
 
 ES_MAIN(args)
 {
+    es_chan(int) to_delta = es_chan_new(int, 0), to_successor = es_chan_new(int, 0);
+    es_chan(int) to_prefix = es_chan_new(int, 0), to_main = es_chan_new(int, 0);
+    stage ring[] = {{es_in(to_prefix), es_out(to_delta), NULL},
+                    {es_in(to_delta), es_out(to_successor), es_out(to_main)},
+                    {es_in(to_successor), es_out(to_prefix), NULL}};
     int number = 0;
     (void)args;
-    to_delta = es_chan_new(int, 0);
-    to_successor = es_chan_new(int, 0);
-    to_prefix = es_chan_new(int, 0);
-    to_main = es_chan_new(int, 0);
-    es_spawn(prefix);
-    es_spawn(delta);
-    es_spawn(successor);
+    es_spawn(prefix, ES_WITH_ENDS(&ring[0], in, out));
+    es_spawn(delta, ES_WITH_ENDS(&ring[1], in, out, copy));
+    es_spawn(successor, ES_WITH_ENDS(&ring[2], in, out));
     int64_t start_ns = es_now_ns();
     while (number < LAST && es_chan_recv(to_main, &number) == ES_OK) {
     }

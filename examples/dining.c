@@ -13,16 +13,22 @@
 
 enum { SEATS = 5, MEALS = 20 };
 
-/* From the philosophers to the forks at their left and right. */
-static es_chan(int) left[SEATS], right[SEATS];
-static bool all_begin_left;
+typedef struct {
+    int seat;
+    es_chan_in(int) one, other; /* from the two philosophers beside it */
+} fork_ends;
 
-static void fork_main(int *place)
+typedef struct {
+    int seat;
+    es_chan_out(int) first, second; /* to the two forks */
+} philosopher_ends;
+
+static void fork_main(fork_ends *self)
 {
-    int unused, neighbour = (*place + SEATS - 1) % SEATS;
-    es_chan_in(int) one = es_in(left[*place]), other = es_in(right[neighbour]);
+    int unused;
+    es_chan_in(int) one = self->one, other = self->other;
     bool is_open[2] = {true, true};
-    es_label("fork %d", *place);
+    es_label("fork %d", self->seat);
     while (is_open[0] || is_open[1])
         es_alt {
             es_alt_recv_if(is_open[0], one, &unused) is_open[0] = es_chan_recv(one, &unused) == ES_OK;
@@ -30,34 +36,34 @@ static void fork_main(int *place)
         }
 }
 
-static void philosopher(int *place)
+static void philosopher(philosopher_ends *self)
 {
-    bool begins_left = all_begin_left || *place != SEATS - 1;
-    es_chan_out(int) first = es_out(begins_left ? left[*place] : right[*place]);
-    es_chan_out(int) second = es_out(begins_left ? right[*place] : left[*place]);
-    es_label("philosopher %d", *place);
+    es_label("philosopher %d", self->seat);
     for (int meal = 0; meal < MEALS; meal++) {
         es_yield(); /* thinks */
-        es_chan_send(first, 0);
-        es_chan_send(second, 0);
-        es_chan_send(second, 0);
-        es_chan_send(first, 0);
+        es_chan_send(self->first, 0);
+        es_chan_send(self->second, 0);
+        es_chan_send(self->second, 0);
+        es_chan_send(self->first, 0);
     }
 }
 
 ES_MAIN(args)
 {
-    int places[SEATS];
-    all_begin_left = args.count > 1 && strcmp(args.values[1], "left") == 0;
+    es_chan(int) left[SEATS], right[SEATS];
+    const bool all_begin_left = args.count > 1 && strcmp(args.values[1], "left") == 0;
     for (int i = 0; i < SEATS; i++) {
         left[i] = es_chan_new(int, 0);
         right[i] = es_chan_new(int, 0);
-        places[i] = i;
     }
     es_par {
         for (int i = 0; i < SEATS; i++) {
-            es_branch(fork_main, &places[i]);
-            es_branch(philosopher, &places[i]);
+            fork_ends f = {i, es_in(left[i]), es_in(right[(i + SEATS - 1) % SEATS])};
+            philosopher_ends p = {i, es_out(left[i]), es_out(right[i])};
+            if (i == SEATS - 1 && !all_begin_left)
+                p = (philosopher_ends){i, p.second, p.first};
+            es_branch(fork_main, ES_WITH_ENDS(&f, one, other));
+            es_branch(philosopher, ES_WITH_ENDS(&p, first, second));
         }
     }
     printf("all have eaten %d times\n", MEALS);

@@ -15,7 +15,8 @@ ES_STRUCT(frame, made_at, pixels);
 
 typedef struct {
     int line;
-    es_chan(frame *) in, out;
+    es_chan_in(frame *) in;
+    es_chan_out(frame *) out;
 } painter;
 
 static void paints(painter *self)
@@ -32,14 +33,13 @@ static void paints(painter *self)
 ES_MAIN(args)
 {
     es_chan(frame *) ways[PAINTERS + 1];
-    painter painters[PAINTERS];
     (void)args;
     for (int i = 0; i <= PAINTERS; i++)
         ways[i] = es_chan_new(frame *, 0);
     es_par {
         for (int i = 0; i < PAINTERS; i++) {
-            painters[i] = (painter){i, ways[i], ways[i + 1]};
-            es_branch(paints, &painters[i]);
+            painter next = {i, es_in(ways[i]), es_out(ways[i + 1])};
+            es_branch(paints, ES_WITH_ENDS(&next, in, out));
         }
         frame *f = es_new(frame);
         f->made_at = (uintptr_t)f;

@@ -60,15 +60,21 @@ static void host(void)
     ES_ON_END
 }
 
-static void door(door_server_Open *s)
+typedef struct {
+    door_server_Open *client;
+    es_chan_in(visitor_client_PreConnected *) arrivals;
+} door_ends;
+
+static void door(door_ends *self)
 {
+    door_server_Open *s = self->client;
     visitor_client_PreConnected *who;
     for (int i = 0; i <= VISITORS; i++) {
         door_server_Open_RECV(s, m)
             ES_ON(Wait, asked) {
                 if (i == VISITORS)
                     door_server_Waiting_send_Closed(asked);
-                else if (es_chan_recv(es_in(arrivals), &who) == ES_OK)
+                else if (es_chan_recv(self->arrivals, &who) == ES_OK)
                     s = door_server_Waiting_send_Visitor(asked, who);
             }
             ES_ON(PEER_GONE)
@@ -115,7 +121,8 @@ ES_MAIN(args)
     arrivals = es_chan_new(visitor_client_PreConnected *, 0);
     es_chan_share(es_out(arrivals));
     door_new(&s, &server);
-    es_spawn(door, server);
+    door_ends ends = {server, es_in(arrivals)};
+    es_spawn(door, ES_WITH_ENDS(&ends, client, arrivals));
     for (int i = 0; i < VISITORS; i++) {
         es_spawn(host);
         es_spawn(visit, &at);

@@ -75,7 +75,6 @@ static void buys_or_not(customer *self)
 
 ES_MAIN(args)
 {
-    customer customers[CUSTOMERS + 1];
     (void)args;
     seats = es_chan_new(uint32_t, SEATS);
     es_chan_share(seats);
@@ -84,10 +83,10 @@ ES_MAIN(args)
     es_par {
         for (int i = 0; i < CUSTOMERS; i++) {
             tickets_server_Open *counter;
-            customers[i].number = i;
-            tickets_new(&customers[i].office, &counter);
+            customer next = {.number = i};
+            tickets_new(&next.office, &counter);
             es_branch(clerk, counter);
-            es_branch(buys_or_not, &customers[i]);
+            es_branch(buys_or_not, ES_WITH_ENDS(&next, office));
         }
     }
     tickets_server_Open *counter;

@@ -18,7 +18,8 @@
  * A channel has two ends of different types: what receives on a sending end does not compile. Each end
  * belongs to one process: the one that has used it last, first the one that has made the channel. When that
  * process ends, or calls es_chan_close(), the end is closed, and the process at the other end is told.
- * es_chan_share() lets several processes use an end.
+ * A new process gets the end that is its argument, or several by ES_WITH_ENDS(). es_chan_share() lets several
+ * processes use an end.
  *
  * After an upgrade (engset/release.h) the two ends may be in different versions of a module. A struct of
  * ES_STRUCT(), sent or given, is then converted by the names of its fields, as a message is. If a field does
@@ -73,6 +74,7 @@ ES_API ESI_OFTEN es_err esi_chan_recv(void *chan, void *value, int64_t timeout_m
 ES_API es_err esi_chan_close(void *chan, es_term reason);
 ES_API es_term esi_chan_reason(void *chan);
 ES_API es_err esi_chan_share(void *chan);
+ES_API es_err esi_chan_close_after_senders(void *chan);
 
 static inline void *esi_chan_end(void *chan, int end)
 {
@@ -147,6 +149,53 @@ ES_API void *es_chan_give_wait(void *out, void *object, int64_t timeout_ms) ESI_
  * that one ends. Those that wait get their turn in the order in which they came. */
 #define es_chan_share(c) esi_chan_share((void *)(c))
 
+/* Gives up a shared sending end: it closes when its last sender has ended, with that one's exit reason, or at
+ * once if there is none. A sender is another process that was started with this end, or that has sent on it. So
+ * share the end, start all senders, and then call this:
+ *
+ *     es_chan_share(es_out(results));
+ *     for (int i = 0; i < 4; i++)
+ *         es_spawn(worker, es_out(results));
+ *     es_chan_close_after_senders(results);
+ *
+ * ES_ECLOSED: it was closed before. If the end is not shared, the caller ends with badarg. Source: Rust's
+ * mpsc::Sender. */
+#define es_chan_close_after_senders(c) esi_chan_close_after_senders(ESI_CHAN_MAY_SEND(c))
+
+/* ------------------------ several ends for a new process */
+
+struct esi_ends_field {
+    const char *name; /* NULL: the end of the list */
+    size_t offset, size;
+};
+
+struct esi_ends {
+    const void *object;
+    size_t size;
+    const struct esi_ends_field *fields;
+};
+ES_API void *esi_ends_argument(const struct esi_ends *ends);
+
+/* Only as the argument of es_spawn(), its other forms, and es_branch(): the new process gets a pointer to its
+ * own copy of `*pointer`, and has the ends in the named fields from its start.
+ *
+ *     typedef struct { es_chan_in(int) in; es_chan_out(int) out; int factor; } stage;
+ *     static void multiply(stage *self);
+ *
+ *     stage s = {es_in(numbers), es_out(products), 3};
+ *     es_spawn(multiply, ES_WITH_ENDS(&s, in, out));
+ *
+ * A field is an end, an endpoint of a conversation, NULL, or an array of these. With another one, such as a
+ * whole channel, the caller ends with {badarg, {not_an_end, Field}}. An end that is shared, or that another
+ * process has, stays where it is. The copy is memory of es_alloc(); what its pointers and terms refer to is
+ * not copied. */
+#define ES_WITH_ENDS(pointer, ...)                                        \
+    ((__typeof__(&*(pointer)))esi_ends_argument(&(const struct esi_ends){ \
+        (pointer), sizeof *(pointer),                                     \
+        (const struct esi_ends_field[]){ESI_EACH(ESI_ENDS_FIELD, pointer, __VA_ARGS__){0, 0, 0}}}))
+#define ESI_ENDS_FIELD(pointer, field) \
+    {#field, offsetof(__typeof__(*(pointer)), field), sizeof((pointer)->field)},
+
 /* ------------------------ who waits */
 
 /* Processes that wait for channels at one place in the program. */
@@ -173,9 +222,13 @@ enum { ESI_ALT_ENABLE, ESI_ALT_SELECT, ESI_ALT_DONE };
 enum { ESI_ALT_FEW = 8 };
 
 struct esi_guard {
-    void *chan;  /* NULL: it is false, or no channel */
-    void *value; /* where to copy from or to */
+    void *chan; /* NULL: it is false, or no channel */
+    union {
+        void *value;       /* where to copy from or to */
+        uint64_t ready_ns; /* of a time, and of a conversation: it is ready from then on */
+    };
     int kind;
+    int moved; /* the guard that is tried in this one's turn is so many further on */
     union {
         int fd;
         uint32_t size; /* of the value */
@@ -200,7 +253,8 @@ enum {
     ESI_GUARD_MESSAGE,
     ESI_GUARD_TALK,
     ESI_GUARD_READABLE,
-    ESI_GUARD_WRITABLE
+    ESI_GUARD_WRITABLE,
+    ESI_GUARD_TIME
 };
 
 ES_API bool esi_alt_next(struct esi_alt *alt);
@@ -224,7 +278,7 @@ static inline struct esi_alt *esi_alt_begin(struct esi_alt *alt, bool is_ordered
 static inline void esi_alt_note(struct esi_alt *alt, int kind, void *chan, void *value, int64_t timeout_ms)
 {
     if (kind <= ESI_GUARD_SEND && alt->count < ESI_ALT_FEW)
-        alt->few[alt->count++] = (struct esi_guard){chan, value, kind, {(int)timeout_ms}};
+        alt->few[alt->count++] = (struct esi_guard){chan, {value}, kind, 0, {(int)timeout_ms}};
     else
         esi_alt_add(alt, kind, chan, value, timeout_ms);
 }
@@ -258,11 +312,11 @@ static inline bool esi_alt_is(struct esi_alt *alt)
  *         es_alt_after(100)                give_up();
  *     }
  *
- * Of several that are ready any may be chosen: es_alt chooses fairly, and es_pri_alt takes the first in the
+ * Of several that are ready, es_alt takes each with the same chance, and es_pri_alt takes the first in the
  * text. All others are as if they had not been there. The block runs twice: first to collect the guards,
  * whose arguments are evaluated once, then for the chosen one. So no statement may stand between the guards,
  * but they may stand in an ordinary loop. Guards that are all false, and no time-out, end the process with
- * {badarg, alt}. */
+ * {badarg, alt}. `break` and `continue` in a statement leave the es_alt, not a loop around it. */
 #define es_alt     ESI_ALT(false)
 #define es_pri_alt ESI_ALT(true)
 
@@ -284,8 +338,9 @@ static inline bool esi_alt_is(struct esi_alt *alt)
 #define es_alt_readable(fd) ESI_ALT_GUARD(ESI_GUARD_READABLE, NULL, NULL, (fd))
 #define es_alt_writable(fd) ESI_ALT_GUARD(ESI_GUARD_WRITABLE, NULL, NULL, (fd))
 
-/* Ready when the endpoint of a conversation (engset/contract.h) has a message, or the other side is gone. The
- * statement receives it. NULL is never ready. An old state ends the process with {protocol, stale_state}. */
+/* Ready when the endpoint of a conversation (engset/contract.h) has a message, the time of its state is over,
+ * or the other side is gone. The statement receives that without a wait. NULL is never ready. An old state ends
+ * the process with {protocol, stale_state}. */
 #define es_alt_talk(endpoint) ESI_ALT_GUARD(ESI_GUARD_TALK, (endpoint), NULL, 0)
 
 /* Ready when a message is in the mailbox. The statement receives it. */
@@ -295,8 +350,12 @@ static inline bool esi_alt_is(struct esi_alt *alt)
 #define es_alt_after(time_ms) ESI_ALT_GUARD(ESI_GUARD_AFTER, NULL, NULL, (time_ms))
 #define es_alt_skip           es_alt_after(0)
 
-/* Chosen at the time `tick`, if no other guard was ready before: occam's AFTER. */
+/* Chosen at the time `tick`, if no other guard was ready before. */
 #define es_alt_at(tick) es_alt_after(esi_ms_until_tick(tick))
+
+/* Ready from the time `tick` on, like a channel with a value: as the first guard of es_pri_alt it wins against
+ * a busy channel. es_alt_from(es_tick()) is always ready. Source: occam's AFTER and SKIP guards. */
+#define es_alt_from(tick) ESI_ALT_GUARD(ESI_GUARD_TIME, NULL, NULL, esi_ms_until_tick(tick))
 
 /* Returns the node's clock in milliseconds, which wraps after 49 days, as sums of it do. Any thread. Source:
  * occam's TIMER and PLUS. */

@@ -64,12 +64,13 @@ void esi_alt_add(struct esi_alt *alt, int kind, void *chan, void *value, int64_t
         if (!chan)
             esi_talk_stale();
     }
-    alt->guards[alt->count++] = (struct esi_guard){chan, value, kind, {(int)timeout_ms}};
-    if (kind != ESI_GUARD_AFTER)
+    alt->guards[alt->count++] = (struct esi_guard){chan, {value}, kind, 0, {(int)timeout_ms}};
+    if (kind != ESI_GUARD_AFTER && kind != ESI_GUARD_TIME)
         return;
     if (timeout_ms < 0 && timeout_ms != ES_INFINITY)
         esi_badarg(enter(), "alt");
     uint64_t deadline_ns = timeout_ms == 0 ? 0 : esi_deadline_in_ms(timeout_ms);
+    alt->guards[alt->count - 1].ready_ns = deadline_ns;
     if (deadline_ns < alt->deadline_ns) {
         alt->deadline_ns = deadline_ns;
         alt->chosen = alt->count - 1; /* until a guard is ready */
@@ -160,8 +161,10 @@ struct round {
     struct esi_process *self;
     struct esi_chooser *chooser;
     struct esi_alt *alt;
-    int start; /* the guard that is tried first */
-    bool has_channel, has_descriptor, sees_messages;
+    uint64_t random; /* odd. 0: the order of the guards is settled */
+    int channels;
+    uint8_t nothing; /* the value of an empty struct */
+    bool has_descriptor, sees_messages;
     size_t bytes;           /* of all values */
     struct esi_cargo cargo; /* of the value that was received */
     uintptr_t place;        /* in the program */
@@ -169,8 +172,20 @@ struct round {
 
 static int guard_number(const struct round *r, int i)
 {
-    int number = r->start + i;
-    return number < r->alt->count ? number : number - r->alt->count;
+    return i + r->alt->guards[i].moved;
+}
+
+/* One step of a Fisher-Yates shuffle. After a random start alone, the guard behind idle ones would win more often. */
+static inline int guard_draw(struct round *r, int i)
+{
+    const int left = r->alt->count - i;
+    if (!r->random || left == 1)
+        return guard_number(r, i);
+    r->random *= UINT64_C(0xf1357aea2e62a9c5); /* a Lehmer generator */
+    const int k = i + (int)((r->random >> 32) * (uint64_t)left >> 32), number = guard_number(r, k);
+    r->alt->guards[k].moved = guard_number(r, i) - k;
+    r->alt->guards[i].moved = number - i;
+    return number;
 }
 
 static void choose(struct round *r, int number, es_err error)
@@ -190,7 +205,7 @@ static bool has_message(struct esi_process *self)
 static bool try_all(struct round *r)
 {
     for (int i = 0; i < r->alt->count; i++) {
-        int number = guard_number(r, i);
+        int number = guard_draw(r, i);
         const struct esi_guard *guard = &r->alt->guards[number];
         es_err error = ES_EBUSY;
         if (is_channel(guard))
@@ -199,11 +214,14 @@ static bool try_all(struct round *r)
             error = has_message(r->self) ? ES_OK : ES_EBUSY;
         else if (is_descriptor(guard))
             error = try_descriptor(r->self, guard);
+        else if (guard->kind == ESI_GUARD_TIME)
+            error = esi_clock_now_ns() >= guard->ready_ns ? ES_OK : ES_EBUSY;
         if (error != ES_EBUSY) {
             choose(r, number, error);
             return true;
         }
     }
+    r->random = 0;
     return false;
 }
 
@@ -261,6 +279,8 @@ static bool try_or_enter(struct round *r, struct esi_process **woken)
             return true;
         }
     }
+    if (r->alt->deadline_ns == 0) /* no guard is ready at this one moment, so the skip stays chosen */
+        return true;
     atomic_store_explicit(&r->chooser->state, ESI_CHOICE_OPEN, memory_order_relaxed);
     for (int i = 0; i < r->alt->count; i++) {
         const struct esi_guard *guard = &r->alt->guards[i];
@@ -352,12 +372,16 @@ static void wait_for_one(struct round *r)
     } /* else the time-out, which alt->chosen says already */
 }
 
-/* From here on the guard exchanges a box in place of the program's value. */
+/* From here on the guard exchanges a box in place of the program's value, or `nothing` for an empty struct. */
 static __attribute__((noinline)) void alt_box_guard(struct esi_process *self, struct esi_alt *alt,
-                                                    const struct esi_guard *guard)
+                                                    const struct esi_guard *guard, uint8_t *nothing)
 {
     struct esi_chooser *chooser = self->extra->chooser;
     const ptrdiff_t number = guard - alt->guards;
+    if (guard->size == 0 && esi_value_is_plain(guard->chan, 1)) {
+        alt->guards[number].value = nothing;
+        return;
+    }
     const struct es_struct_descriptor *type = esi_value_type(self, guard->chan, guard->size, alt->scope);
     if (!type)
         return;
@@ -393,26 +417,28 @@ static void alt_choose(struct esi_alt *alt, uintptr_t place)
     for (int i = 0; i < alt->count; i++) {
         const struct esi_guard *guard = &alt->guards[i];
         if (is_channel(guard)) {
-            r.has_channel = true;
+            r.channels++;
             if (__builtin_expect(!esi_value_is_plain(guard->chan, guard->size), 0) &&
                 guard->kind != ESI_GUARD_TALK)
-                alt_box_guard(self, alt, guard);
+                alt_box_guard(self, alt, guard, &r.nothing);
             use_end(self, guard, r.chooser);
         } else {
             r.has_descriptor |= is_descriptor(guard);
             r.sees_messages |= guard->kind == ESI_GUARD_MESSAGE;
         }
     }
-    if (!r.has_channel && !r.has_descriptor && !r.sees_messages && alt->deadline_ns == ESI_NO_DEADLINE)
+    if (r.channels == 0 && !r.has_descriptor && !r.sees_messages && alt->deadline_ns == ESI_NO_DEADLINE)
         esi_badarg(self, "alt");
     struct esi_scheduler *scheduler = esi_worker_here()->scheduler;
     if (!alt->is_ordered && alt->count > 1 && scheduler)
-        r.start = (int)esi_random_below(&scheduler->random, (uint64_t)alt->count);
-    if (!try_all(&r) && alt->deadline_ns != 0 && !let_others_run(&r))
+        r.random = esi_random_next(&scheduler->random) | 1;
+    if (!try_all(&r) && (alt->deadline_ns != 0 ? !let_others_run(&r) : r.channels > 1))
         wait_for_one(&r);
     const struct esi_guard *chosen = &alt->guards[alt->chosen];
     if (alt->error == ES_EINVAL)
         esi_badarg(self, "alt");
+    if (alt->error == ES_ECLOSED && chosen->kind == ESI_GUARD_SEND)
+        esi_exchange_explain_closed(esi_chan_of(chosen->chan), esi_chan_generation(chosen->chan), self);
     const bool is_done = __builtin_expect(r.chooser->boxed != NULL, 0) && alt_unbox(self, alt);
     if (!is_done && chosen->kind == ESI_GUARD_RECV && alt->error == ES_OK && r.cargo.kind)
         esi_value_unload(self, r.cargo, chosen->value, alt->scope);

@@ -14,7 +14,8 @@ void *esi_chan_new_as(size_t size, int64_t capacity, const char *type_name, stru
     struct esi_process *self = esi_enter();
     if (!self)
         esi_needs_process("es_chan_new");
-    if (capacity < 0 || capacity > UINT32_MAX || size == 0 || size > UINT32_MAX ||
+    size += size == 0; /* an empty struct travels as a byte */
+    if (capacity < 0 || capacity > UINT32_MAX || size > UINT32_MAX ||
         (uint64_t)capacity > SIZE_MAX / 4 / size)
         esi_badarg(self, "chan_new");
     const struct es_struct_descriptor *boxed =
@@ -124,4 +125,32 @@ es_err esi_chan_share(void *handle)
     }
     esi_leave();
     return is_there ? ES_OK : ES_ECLOSED;
+}
+
+es_err esi_chan_close_after_senders(void *handle)
+{
+    esi_chan_look_at(handle, &(const char){0});
+    struct esi_process *self = esi_enter();
+    if (!self)
+        return ES_ENOPROC;
+    struct esi_chan *chan = esi_chan_of(handle);
+    es_err error = ES_ECLOSED;
+    if (esi_chan_lock(chan, handle)) {
+        error = !chan->is_shared[ESI_CHAN_OUT]  ? ES_EINVAL
+                : chan->is_closed[ESI_CHAN_OUT] ? ES_ECLOSED
+                                                : ES_OK;
+        if (error == ES_OK && self->extra && self->extra->chooser)
+            esi_chooser_remove_sender(self->extra->chooser, chan);
+        if (error == ES_OK)
+            atomic_store_explicit(&chan->owner[ESI_CHAN_OUT], ESI_OWNED_BY_SENDERS, memory_order_relaxed);
+        if (error == ES_OK && chan->senders == 0) {
+            chan->reason = es_is_none(chan->reason) ? es_from_atom(es_am_normal) : chan->reason;
+            esi_exchange_abandon(chan, ESI_CHAN_OUT);
+        }
+        esi_chan_unlock_or_free(chan);
+    }
+    if (error == ES_EINVAL)
+        esi_badarg(self, "chan_close_after_senders");
+    esi_leave();
+    return error;
 }

@@ -1,7 +1,8 @@
 /* chan/chan.h - a channel: values that wait in it, and processes that wait for it.
  *
  * The memory of a channel is never used for anything else, and only another channel takes its place. So an
- * old handle can be followed, and shows by its generation that the channel is gone.
+ * old handle can be followed, and shows by its generation that the channel is gone. No generation comes
+ * twice: memory that has had them all is not used again.
  *
  * A channel's lock guards all its fields. While it is held no other lock is taken, but for the locks of other
  * channels, in the order of their addresses (alt.c), and those that wake a process. */
@@ -26,6 +27,7 @@ struct esi_chan {
     _Atomic(uint16_t) generation;    /* esi_generation_next(); written under the lock */
     bool is_closed[2], is_shared[2]; /* by end: ESI_CHAN_IN, ESI_CHAN_OUT */
     bool is_barrier;                 /* barrier.h */
+    bool is_abandoned;               /* the end of a sender has closed it; not logged yet */
     uint32_t size, capacity;         /* the bytes of a value, and how many may wait here */
     uint32_t count, first;           /* the values in `values`, which is a ring */
     _Atomic(uint32_t) plain_size;    /* `size`; 0: the values are boxed (value.h) */
@@ -39,12 +41,20 @@ struct esi_chan {
     /* One direction of a conversation, for the side that receives: talk.c. */
     struct esi_chan *back;   /* the other direction */
     _Atomic(uint32_t) stage; /* the number of the step in the high half, and the state */
-    uint16_t level;          /* how many levels of the contract both sides know */
-    bool is_far;             /* the other side is on another node */
+    union {
+        struct {
+            uint16_t level; /* how many levels of the contract both sides know */
+            bool is_far;    /* the other side is on another node */
+        };
+        uint32_t senders; /* of a plain channel: the processes that use its shared sending end */
+    };
 };
 
 _Static_assert(sizeof(struct esi_chan) <= 128, "an idle end takes 64 bytes");
 _Static_assert(_Alignof(struct esi_chan) % 64 == 0, "two channels share no cache line");
+
+/* The owner of a shared end after es_chan_close_after_senders(). No process has this id. */
+#define ESI_OWNED_BY_SENDERS UINT64_MAX
 
 /* ---- handles: what the program has instead of a pointer ---- */
 

@@ -56,7 +56,7 @@ struct esi_chooser {
     size_t value_room;
     uint8_t *values; /* of all clauses */
     /* Handles of the ends that the process has, or had, and of the barriers in which it is enrolled: a set
-     * with open addressing; 0: free, 1: removed. */
+     * with open addressing; 0: free, 1: removed. A whole channel: it is one of chan->senders. */
     uint64_t *ends;
     uint32_t end_count, end_room; /* the room is a power of two, or 0 */
     struct esi_clause one;
@@ -142,6 +142,9 @@ static inline es_err esi_chooser_take_end(struct esi_chan *chan, int end, struct
 
 /* The process has made `chan`, and has both ends. ES_ENOMEM: `chan` is freed. */
 ES_CHECKED es_err esi_chooser_take_both(struct esi_chan *chan, struct esi_chooser *chooser);
+
+/* The process no longer counts as a sender of `chan`, if it did. With the lock of the channel. */
+void esi_chooser_remove_sender(struct esi_chooser *chooser, struct esi_chan *chan);
 
 /* Is the process enrolled in `barrier`? Enrols it, or removes it. With the lock of the barrier. */
 bool esi_chooser_has_barrier(const struct esi_chooser *chooser, const struct esi_chan *barrier);

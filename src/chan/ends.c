@@ -21,7 +21,7 @@ static bool is_still_owned(const struct esi_chooser *chooser, uint64_t handle)
     const void *pointer = (const void *)(uintptr_t)handle;
     struct esi_chan *chan = esi_chan_of(pointer);
     return chan->generation == esi_chan_generation(pointer) &&
-           (esi_handle_kind(pointer) == ESI_HANDLE_OTHER ||
+           (esi_handle_kind(pointer) == ESI_HANDLE_OTHER || esi_handle_kind(pointer) == ESI_HANDLE_WHOLE ||
             atomic_load_explicit(&chan->owner[esi_end_of(pointer)], memory_order_relaxed) ==
                 chooser->process->id);
 }
@@ -61,11 +61,37 @@ static es_err note_end(struct esi_chooser *chooser, const void *pointer)
     return ES_OK;
 }
 
+/* Returns the entry by which the process is a sender of `chan`; NULL: it is none. */
+static uint64_t *sender_find(const struct esi_chooser *chooser, const struct esi_chan *chan)
+{
+    const uint64_t handle = (uintptr_t)esi_handle_make(chan, chan->generation, ESI_HANDLE_WHOLE);
+    uint64_t *entry = chooser->end_room ? &chooser->ends[place_of_end(chooser, handle)] : NULL;
+    return entry && *entry ? entry : NULL;
+}
+
+static es_err sender_add(struct esi_chooser *chooser, struct esi_chan *chan)
+{
+    if (sender_find(chooser, chan))
+        return ES_OK;
+    const es_err error = note_end(chooser, esi_handle_make(chan, chan->generation, ESI_HANDLE_WHOLE));
+    chan->senders += error == ES_OK;
+    return error;
+}
+
+void esi_chooser_remove_sender(struct esi_chooser *chooser, struct esi_chan *chan)
+{
+    uint64_t *entry = sender_find(chooser, chan);
+    if (entry) {
+        *entry = REMOVED;
+        chan->senders--;
+    }
+}
+
 es_err esi_chooser_take_other_end(struct esi_chan *chan, int end, struct esi_chooser *chooser)
 {
     uint64_t id = chooser->process->id;
     if (chan->is_shared[end])
-        return ES_OK;
+        return end == ESI_CHAN_OUT ? sender_add(chooser, chan) : ES_OK;
     if (!esi_list_is_empty(&chan->waiting[end]))
         return ES_EBUSY;
     es_err error = note_end(chooser, esi_chan_handle(chan, end));

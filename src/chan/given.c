@@ -1,13 +1,21 @@
-/* given.c - an end that is passed to a new process as its argument belongs to it. */
+/* given.c - the ends that are passed to a new process, as its argument or by ES_WITH_ENDS(), belong to it. */
+#include <string.h>
 #include "chan/endpoint.h"
 #include "proc/node/hooks.h"
+#include "proc/process/memory.h"
+#include "proc/schedule/schedule.h"
+
+ES_ATOMS(not_an_end);
+
+/* Marks the address of a struct esi_ends. es_spawn() takes it for a handle, which never has that low bit. */
+#define ENDS_MARK (UINT64_C(1) << ESI_CHAN_GENERATION_AT | 4)
 
 /* An end that is shared, that another process has, or on which somebody waits stays where it is. */
 static es_err give_end(const struct esi_process *self, struct esi_chooser *to, struct esi_chan *chan, int end)
 {
-    bool is_own = !chan->is_shared[end] && esi_list_is_empty(&chan->waiting[end]) &&
+    bool is_own = esi_list_is_empty(&chan->waiting[end]) &&
                   atomic_load_explicit(&chan->owner[end], memory_order_relaxed) == self->id;
-    return is_own ? esi_chooser_take_end(chan, end, to) : ES_OK;
+    return is_own || chan->is_shared[end] ? esi_chooser_take_end(chan, end, to) : ES_OK;
 }
 
 static es_err end_given(struct esi_process *self, struct esi_process *child, uint64_t word)
@@ -30,7 +38,58 @@ static es_err end_given(struct esi_process *self, struct esi_process *child, uin
     return error;
 }
 
+static uint64_t ends_word(const struct esi_ends *ends, const struct esi_ends_field *field, size_t index)
+{
+    uint64_t word;
+    memcpy(&word, (const char *)ends->object + field->offset + index * sizeof word, sizeof word);
+    return word;
+}
+
+static bool word_is_end(uint64_t word)
+{
+    const void *handle = (const void *)(uintptr_t)word;
+    const uint16_t generation = esi_chan_generation(handle);
+    if (generation == 0 || generation == UINT16_MAX || word % ESI_CHAN_ALIGNMENT - 1 >= ESI_HANDLE_OTHER)
+        return false;
+    esi_chan_look_at(handle, &word);
+    return true;
+}
+
+/* Outside the runtime: a wild pointer faults here, as the program's own error. */
+void *esi_ends_argument(const struct esi_ends *ends)
+{
+    if (es_pid_is_none(es_self()))
+        esi_needs_process("ES_WITH_ENDS");
+    for (const struct esi_ends_field *field = ends->fields; field->name; field++) {
+        bool is_valid = field->size % sizeof(void *) == 0;
+        for (size_t i = 0; is_valid && i < field->size / sizeof(void *); i++)
+            is_valid = !ends_word(ends, field, i) || word_is_end(ends_word(ends, field, i));
+        if (!is_valid)
+            es_exit(ES_TUPLE(es_am_badarg, ES_TUPLE(not_an_end, field->name)));
+    }
+    return (void *)((uintptr_t)ends | ENDS_MARK);
+}
+
+static es_err argument_given(struct esi_process *self, struct esi_process *child, uint64_t word)
+{
+    if ((word & ENDS_MARK) != ENDS_MARK)
+        return end_given(self, child, word);
+    const struct esi_ends *ends = (const void *)(uintptr_t)(word & ~ENDS_MARK);
+    struct esi_message *block = esi_message_new_zeroed(ends->size);
+    es_err error = ES_OK;
+    if (!block)
+        return ES_ENOMEM;
+    block->is_typed = true;
+    block->type = NULL;
+    esi_memory_hang(child, block);
+    child->argument = (uintptr_t)memcpy(block->words, ends->object, ends->size);
+    for (const struct esi_ends_field *field = ends->fields; field->name; field++)
+        for (size_t i = 0; error == ES_OK && i < field->size / sizeof(void *); i++)
+            error = end_given(self, child, ends_word(ends, field, i));
+    return error;
+}
+
 __attribute__((constructor(150))) static void given_register(void)
 {
-    esi_end_given_hook = end_given;
+    esi_end_given_hook = argument_given;
 }

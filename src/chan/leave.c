@@ -1,5 +1,6 @@
 /* leave.c - what a process has that uses channels, and what becomes of it when the process ends. */
 #include "base/alloc.h"
+#include "base/assert.h"
 #include "chan/chooser.h"
 #include "chan/exchange.h"
 #include "chan/members.h"
@@ -48,6 +49,15 @@ static es_term keep_why(es_term reason)
     return esi_keep_outside(reason, &kept) == ES_OK ? kept : es_from_atom(es_am_system_limit);
 }
 
+static bool end_loses_last_owner(const struct esi_chooser *chooser, struct esi_chan *chan, const void *handle)
+{
+    const uint64_t owner = atomic_load_explicit(&chan->owner[esi_end_of(handle)], memory_order_relaxed);
+    if (esi_handle_kind(handle) != ESI_HANDLE_WHOLE)
+        return owner == chooser->process->id;
+    esi_assert(chan->senders > 0);
+    return --chan->senders == 0 && owner == ESI_OWNED_BY_SENDERS;
+}
+
 static void leave_end(struct esi_chooser *chooser, const void *handle, es_term reason)
 {
     struct esi_chan *chan = esi_chan_of(handle);
@@ -60,13 +70,12 @@ static void leave_end(struct esi_chooser *chooser, const void *handle, es_term r
     }
     if (esi_handle_kind(handle) == ESI_HANDLE_OTHER) {
         esi_members_leave(chan);
-    } else if (atomic_load_explicit(&chan->owner[esi_end_of(handle)], memory_order_relaxed) ==
-               chooser->process->id) {
+    } else if (end_loses_last_owner(chooser, chan, handle)) {
         if (es_is_none(chan->reason)) {
             chan->reason = why;
             why = es_none();
         }
-        esi_exchange_close(chan, esi_end_of(handle));
+        esi_exchange_abandon(chan, esi_end_of(handle));
     }
     esi_chan_unlock_or_free(chan);
     esi_drop_outside(why);

@@ -1,15 +1,16 @@
 /* slab.c - the memory of channels, which only channels use. */
-#include <string.h>
+#include <sys/mman.h>
 #include "base/alloc.h"
 #include "chan/chan.h"
 #include "proc/process/memory.h"
 
-enum { SLAB_CHANNELS = 128 };
+enum { SLAB_CHANNELS = 128, SLAB_BYTES = SLAB_CHANNELS * sizeof(struct esi_chan) };
 
-/* The slabs are never given back, so each may be looked at without the lock. */
+/* The slabs are never unmapped, so each may be looked at without the lock. */
 struct slab {
     struct slab *next;
     struct esi_chan *first;
+    _Atomic int usable; /* channels that have generations left. seq_cst */
 };
 static _Atomic(struct slab *) slabs; /* newest first; written under the lock */
 
@@ -18,15 +19,16 @@ static struct esi_list free_channels = {&free_channels, &free_channels}; /* thro
 
 static bool add_slab(void)
 {
-    struct slab *slab = esi_alloc(sizeof *slab + (SLAB_CHANNELS + 1) * sizeof(struct esi_chan));
-    if (!slab)
+    struct slab *slab = esi_alloc(sizeof *slab);
+    void *first = slab ? mmap(NULL, SLAB_BYTES, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0)
+                       : MAP_FAILED;
+    if (first == MAP_FAILED) {
+        esi_free(slab);
         return false;
-    uintptr_t first =
-        ((uintptr_t)(slab + 1) + ESI_CHAN_ALIGNMENT - 1) / ESI_CHAN_ALIGNMENT * ESI_CHAN_ALIGNMENT;
-    *slab = (struct slab){atomic_load_explicit(&slabs, memory_order_relaxed), (struct esi_chan *)first};
+    }
+    *slab = (struct slab){atomic_load_explicit(&slabs, memory_order_relaxed), first, SLAB_CHANNELS};
     for (int i = 0; i < SLAB_CHANNELS; i++) {
         struct esi_chan *chan = slab->first + i;
-        memset(chan, 0, sizeof *chan);
         esi_spin_init(&chan->lock);
         atomic_init(&chan->generation, 1);
         esi_list_push_back(&free_channels, &chan->waiting[0]);
@@ -39,7 +41,7 @@ static bool add_slab(void)
 void esi_chan_each(void (*look)(struct esi_chan *chan, void *context), void *context)
 {
     for (struct slab *slab = atomic_load_explicit(&slabs, memory_order_acquire); slab; slab = slab->next)
-        for (int i = 0; i < SLAB_CHANNELS; i++) {
+        for (int i = 0; i < SLAB_CHANNELS && slab->usable > 0; i++) {
             struct esi_chan *chan = slab->first + i;
             esi_spin_lock(&chan->lock);
             if (chan->size > 0)
@@ -80,9 +82,8 @@ struct esi_chan *esi_chan_make(size_t size, size_t capacity)
     chan->reason = es_none();
     chan->cargo = (struct esi_cargo){0};
     chan->back = NULL;
-    chan->level = 0;
-    chan->is_far = false;
-    chan->is_barrier = false;
+    chan->senders = 0; /* and the fields of a conversation */
+    chan->is_barrier = chan->is_abandoned = false;
     esi_spin_unlock(&chan->lock);
     return chan;
 }
@@ -110,7 +111,19 @@ static void next_generation(struct esi_chan *chan)
     if (chan->back)
         atomic_store_explicit(&chan->stage, stage + (UINT32_C(1) << 16), memory_order_relaxed);
     chan->back = NULL;
-    chan->generation = esi_generation_next(chan->generation);
+    const uint16_t next = esi_generation_next(chan->generation);
+    chan->generation = next > chan->generation ? next : 0; /* no handle has 0 */
+}
+
+/* The kernel takes the pages of a slab without usable channels back. An old handle then finds zeros there: a
+ * free lock, and the generation 0. The lock of libc, for ThreadSanitizer, is not free at 0. */
+static void slab_retire_channel(const struct esi_chan *chan)
+{
+    struct slab *slab = atomic_load_explicit(&slabs, memory_order_acquire);
+    while ((uintptr_t)chan - (uintptr_t)slab->first >= SLAB_BYTES)
+        slab = slab->next;
+    if (--slab->usable == 0 && !ESI_TSAN)
+        (void)madvise(slab->first, SLAB_BYTES, MADV_DONTNEED); /* at worst the pages stay */
 }
 
 void esi_chan_unlock_and_free(struct esi_chan *chan)
@@ -135,9 +148,12 @@ void esi_chan_unlock_and_free(struct esi_chan *chan)
         r.reason = chan->reason;
         chan->reason = es_none();
     }
+    const bool is_used_up = chan->generation == 0;
     esi_spin_unlock(&chan->lock);
     free_remains(&r);
-    if (!is_over)
+    if (is_used_up)
+        slab_retire_channel(chan);
+    if (!is_over || is_used_up)
         return;
     pthread_mutex_lock(&lock);
     esi_list_push_back(&free_channels, &chan->waiting[0]);

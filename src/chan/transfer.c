@@ -60,7 +60,8 @@ static inline es_err transfer_locked(struct esi_process *self, struct esi_choose
     return error;
 }
 
-es_err esi_transfer(struct esi_process *self, struct esi_transfer *t, void *value, uint64_t deadline_ns)
+static inline es_err transfer_and_wait(struct esi_process *self, struct esi_transfer *t, void *value,
+                                       uint64_t deadline_ns)
 {
     struct esi_chooser *chooser = esi_chooser_of(self);
     es_err error = chooser ? ES_EBUSY : ES_ENOMEM;
@@ -87,6 +88,14 @@ es_err esi_transfer(struct esi_process *self, struct esi_transfer *t, void *valu
         memcpy(value, chooser->clauses[0].value, chooser->clauses[0].size);
         t->cargo = chooser->cargo;
     }
+    return error;
+}
+
+es_err esi_transfer(struct esi_process *self, struct esi_transfer *t, void *value, uint64_t deadline_ns)
+{
+    const es_err error = transfer_and_wait(self, t, value, deadline_ns);
+    if (error == ES_ECLOSED && t->end == ESI_CHAN_OUT)
+        esi_exchange_explain_closed(t->chan, t->generation, self);
     return error;
 }
 
@@ -146,7 +155,9 @@ static __attribute__((noinline)) es_err transfer_boxed(struct esi_transfer *t, v
                                                        int64_t timeout_ms, uint32_t size,
                                                        struct esi_struct_scope *scope)
 {
-    esi_chan_look_at(chan, value);
+    if (size == 0 && esi_value_is_plain(chan, 1)) /* an empty struct */
+        return transfer_value(chan, t->end, (uint64_t[2]){0}, timeout_ms, t->place, NULL);
+    esi_chan_look_at(chan, size ? value : t);
     struct esi_process *self = esi_enter();
     if (!self)
         return ES_ENOPROC;
