@@ -210,11 +210,21 @@ typedef struct es_waiters {
  * there are. ES_ENOMEM. Any thread while a node runs. */
 ES_API int64_t es_chan_waiters(int64_t longer_than_ms, es_waiters *out, int64_t max);
 
-/* Finds processes that wait for each other, by channels and es_call(), so that none of them can go on. Writes
- * one circle of them as text to `text`, cut at `size` bytes, a line for each: who waits where for whom. Returns
- * how many processes cannot go on. An end may still get another owner, and a call may have a time-out: in a
- * running node the answer is a suspicion. ES_ENOMEM. Any thread while a node runs. */
+/* Finds processes that wait for each other, by calls, channels, contracts, es_par, barriers, mutexes and
+ * es_send_wait(), so that none of them can go on. Writes one cycle of them as text to `text`, cut at `size`
+ * bytes, a line for each: who waits where for whom. Returns how many processes cannot go on. An unused end
+ * counts as its maker's, although another process may still use it, so the answer may be a suspicion.
+ * ES_ENOMEM. Any thread while a node runs. */
 ES_API int64_t es_deadlock(char *text, size_t size);
+
+/* Writes to `text`, cut at `size` bytes: the proved cycles of waiting processes, then the suspected ones,
+ * which lead through shared or unused ends, and then a line for each waiting process. Returns the number of
+ * cycles, of which it finds at most 20 of each kind. ES_ENOMEM. Any thread while a node runs. */
+ES_API int64_t es_deadlock_report(char *text, size_t size);
+
+#if !defined(ESI_RUNTIME)
+__asm__(".globl es_deadlock"); /* as the linker's option -u: a static link includes the node's own checks */
+#endif
 
 /* ------------------------ es_alt */
 

@@ -129,11 +129,13 @@ struct found {
     uint64_t low, high;
     struct row row; /* the last one at or before the wanted address, if the next one lies behind it */
     bool has_row;
+    struct row outer; /* the last one up to `row` in the file of the function's first row; line 0: none */
 };
 
 /* Runs one sequence, up to the wanted address if it is there. False: the program ended
- * before the sequence. */
-static bool run_sequence(const struct unit *u, struct esi_dwarf *r, uint64_t wanted, struct found *found)
+ * before the sequence. `function`: where the function with that address starts, or UINT64_MAX. */
+static bool run_sequence(const struct unit *u, struct esi_dwarf *r, uint64_t wanted, uint64_t function,
+                         struct found *found)
 {
     struct row row = {0, 1, 1}, last = row;
     bool has_last = false, ends = false;
@@ -158,6 +160,8 @@ static bool run_sequence(const struct unit *u, struct esi_dwarf *r, uint64_t wan
             found->has_row = true;
             return true;
         }
+        if (row.address >= function && row.line > 0 && (!found->outer.line || row.file == found->outer.file))
+            found->outer = row;
         last = row;
         has_last = true;
     }
@@ -204,7 +208,8 @@ bool esi_line_index_build(const struct esi_line_tables *tables, struct esi_line_
         if (!is_good && r.at <= unit_at + 4)
             break; /* the next unit cannot be found */
         struct found found;
-        for (program_at = u.program.at; is_good && run_sequence(&u, &u.program, UINT64_MAX, &found);
+        for (program_at = u.program.at;
+             is_good && run_sequence(&u, &u.program, UINT64_MAX, UINT64_MAX, &found);
              program_at = u.program.at) {
             struct esi_line_sequence sequence = {found.low, found.high,
                                                  (uint32_t)(unit_at - tables->lines.data),
@@ -365,8 +370,8 @@ static void write_path(const char *directory, const char *path, char *file, size
     file[at + length] = '\0';
 }
 
-bool esi_line_find(const struct esi_line_tables *tables, const struct esi_line_index *index, uint64_t address,
-                   char *file, size_t size, int *line)
+bool esi_line_find_outer(const struct esi_line_tables *tables, const struct esi_line_index *index,
+                         uint64_t address, uint64_t function, char *file, size_t size, int *line)
 {
     const struct esi_line_sequence *sequence = find_sequence(index, address);
     if (!sequence)
@@ -377,7 +382,9 @@ bool esi_line_find(const struct esi_line_tables *tables, const struct esi_line_i
     if (!read_header(&r, &u))
         return false;
     u.program.at = tables->lines.data + sequence->program;
-    run_sequence(&u, &u.program, address, &found);
+    run_sequence(&u, &u.program, address, function, &found);
+    if (found.outer.line)
+        found.row = found.outer;
     if (!found.has_row || found.row.line <= 0 || found.row.line > INT32_MAX)
         return false;
     struct name name = {"", 0};
@@ -391,4 +398,10 @@ bool esi_line_find(const struct esi_line_tables *tables, const struct esi_line_i
     write_path(directory, name.path, file, size);
     *line = (int)found.row.line;
     return true;
+}
+
+bool esi_line_find(const struct esi_line_tables *tables, const struct esi_line_index *index, uint64_t address,
+                   char *file, size_t size, int *line)
+{
+    return esi_line_find_outer(tables, index, address, UINT64_MAX, file, size, line);
 }

@@ -38,4 +38,9 @@ bool esi_line_index_build(const struct esi_line_tables *tables, struct esi_line_
 bool esi_line_find(const struct esi_line_tables *tables, const struct esi_line_index *index, uint64_t address,
                    char *file, size_t size, int *line);
 
+/* As esi_line_find(), in the function that starts at `function`. For code that was inlined from another file
+ * it finds the last line of the function's own file before that code, which is usually the call. */
+bool esi_line_find_outer(const struct esi_line_tables *tables, const struct esi_line_index *index,
+                         uint64_t address, uint64_t function, char *file, size_t size, int *line);
+
 #endif

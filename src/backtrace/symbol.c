@@ -234,7 +234,7 @@ static void symbol_forget(enum kept kept)
     memset(lines_cached, 0, sizeof lines_cached);
 }
 
-void esi_symbol_find(uintptr_t pc, bool wants_line, struct esi_symbol *out)
+static void symbol_find(uintptr_t pc, bool wants_line, bool is_outer, struct esi_symbol *out)
 {
     *out = (struct esi_symbol){.offset = pc};
     const struct esi_module *module = esi_module_of(pc);
@@ -255,7 +255,20 @@ void esi_symbol_find(uintptr_t pc, bool wants_line, struct esi_symbol *out)
     symbol_find_function(file, pc - module->base, out);
     if (wants_line)
         symbol_find_line(file, module, pc, out);
+    if (is_outer && out->function[0])
+        esi_line_find_outer(&file->lines, &file->line_index, pc - module->base,
+                            pc - module->base - out->offset, out->file, sizeof out->file, &out->line);
     pthread_mutex_unlock(&lock);
+}
+
+void esi_symbol_find(uintptr_t pc, bool wants_line, struct esi_symbol *out)
+{
+    symbol_find(pc, wants_line, false, out);
+}
+
+void esi_symbol_find_outer(uintptr_t pc, struct esi_symbol *out)
+{
+    symbol_find(pc, true, true, out);
 }
 
 void esi_symbol_text(const struct esi_symbol *symbol, uintptr_t pc, struct esi_text *text)

@@ -27,6 +27,10 @@ struct esi_symbol {
  * (base/uninterrupted.h). */
 void esi_symbol_find(uintptr_t pc, bool wants_line, struct esi_symbol *out);
 
+/* As esi_symbol_find(), with a line of the function's own file also for code that was inlined from a
+ * header. */
+void esi_symbol_find_outer(uintptr_t pc, struct esi_symbol *out);
+
 /* Appends "function+0x1c in module", "module+0x1234", or "0x7f..." */
 void esi_symbol_text(const struct esi_symbol *symbol, uintptr_t pc, struct esi_text *text);
 

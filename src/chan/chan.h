@@ -53,8 +53,18 @@ struct esi_chan {
 _Static_assert(sizeof(struct esi_chan) <= 128, "an idle end takes 64 bytes");
 _Static_assert(_Alignof(struct esi_chan) % 64 == 0, "two channels share no cache line");
 
-/* The owner of a shared end after es_chan_close_after_senders(). No process has this id. */
-#define ESI_OWNED_BY_SENDERS UINT64_MAX
+/* Set in `owner` while the maker of the channel has the end and has not used it. Its first use so misses the
+ * fast path, and clears the bit. Pids have 61 bits. */
+#define ESI_END_UNUSED (UINT64_C(1) << 63)
+
+/* `owner` of a shared end after es_chan_close_after_senders(). */
+#define ESI_OWNED_BY_SENDERS ESI_END_UNUSED
+
+/* The id of the process that has the end, used or not; 0: none. relaxed: a hint without the lock. */
+static inline uint64_t esi_chan_owner(const struct esi_chan *chan, int end)
+{
+    return atomic_load_explicit(&chan->owner[end], memory_order_relaxed) & ~ESI_END_UNUSED;
+}
 
 /* ---- handles: what the program has instead of a pointer ---- */
 

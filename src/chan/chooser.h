@@ -47,9 +47,10 @@ struct esi_chooser {
     /* What the value has that waits to be sent, or that a partner has sent, until the process takes it. */
     struct esi_cargo cargo;
     es_term gone; /* why the last PEER_GONE came: by esi_keep_outside() */
-    /* For waits.c: where in the program it waits, and whether only a partner can end that. */
+    /* For deadlock/: where in the program it waits, and whether only a partner can end that. */
     uintptr_t place;
     bool is_patient;
+    uint32_t cycle_mark;       /* proc/process/cycle.h */
     struct esi_watch *watches; /* ready.h */
     int count, room;           /* clauses */
     struct esi_clause *clauses;
@@ -63,6 +64,7 @@ struct esi_chooser {
     uint64_t small[8];
     struct esi_boxed_guard *boxed; /* by the index of the guard; NULL if the es_alt has no such guard */
     int boxed_count;
+    const struct esi_chan *last_shared[2]; /* by end: the shared one that it used last. Only compared */
 };
 
 /* Returns the chooser of `self`, which is made if there is none; NULL: no memory. On behalf of `self`. */

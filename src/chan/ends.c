@@ -22,8 +22,7 @@ static bool is_still_owned(const struct esi_chooser *chooser, uint64_t handle)
     struct esi_chan *chan = esi_chan_of(pointer);
     return chan->generation == esi_chan_generation(pointer) &&
            (esi_handle_kind(pointer) == ESI_HANDLE_OTHER || esi_handle_kind(pointer) == ESI_HANDLE_WHOLE ||
-            atomic_load_explicit(&chan->owner[esi_end_of(pointer)], memory_order_relaxed) ==
-                chooser->process->id);
+            esi_chan_owner(chan, esi_end_of(pointer)) == chooser->process->id);
 }
 
 static es_err make_room_for_ends(struct esi_chooser *chooser)
@@ -90,8 +89,14 @@ void esi_chooser_remove_sender(struct esi_chooser *chooser, struct esi_chan *cha
 es_err esi_chooser_take_other_end(struct esi_chan *chan, int end, struct esi_chooser *chooser)
 {
     uint64_t id = chooser->process->id;
-    if (chan->is_shared[end])
+    if (esi_chan_owner(chan, end) == id) { /* the first use by its maker */
+        atomic_store_explicit(&chan->owner[end], id, memory_order_relaxed);
+        return ES_OK;
+    }
+    if (chan->is_shared[end]) {
+        chooser->last_shared[end] = chan;
         return end == ESI_CHAN_OUT ? sender_add(chooser, chan) : ES_OK;
+    }
     if (!esi_list_is_empty(&chan->waiting[end]))
         return ES_EBUSY;
     es_err error = note_end(chooser, esi_chan_handle(chan, end));
@@ -106,6 +111,8 @@ es_err esi_chooser_take_both(struct esi_chan *chan, struct esi_chooser *chooser)
     es_err error = esi_chooser_take_end(chan, ESI_CHAN_IN, chooser);
     if (error == ES_OK)
         error = esi_chooser_take_end(chan, ESI_CHAN_OUT, chooser);
+    for (int end = 0; end < 2 && error == ES_OK; end++)
+        atomic_store_explicit(&chan->owner[end], chooser->process->id | ESI_END_UNUSED, memory_order_relaxed);
     chan->is_closed[ESI_CHAN_IN] = chan->is_closed[ESI_CHAN_OUT] = error != ES_OK;
     esi_chan_unlock_or_free(chan);
     return error;

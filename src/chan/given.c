@@ -13,8 +13,7 @@ ES_ATOMS(not_an_end);
 /* An end that is shared, that another process has, or on which somebody waits stays where it is. */
 static es_err give_end(const struct esi_process *self, struct esi_chooser *to, struct esi_chan *chan, int end)
 {
-    bool is_own = esi_list_is_empty(&chan->waiting[end]) &&
-                  atomic_load_explicit(&chan->owner[end], memory_order_relaxed) == self->id;
+    bool is_own = esi_list_is_empty(&chan->waiting[end]) && esi_chan_owner(chan, end) == self->id;
     return is_own || chan->is_shared[end] ? esi_chooser_take_end(chan, end, to) : ES_OK;
 }
 

@@ -51,11 +51,10 @@ static es_term keep_why(es_term reason)
 
 static bool end_loses_last_owner(const struct esi_chooser *chooser, struct esi_chan *chan, const void *handle)
 {
-    const uint64_t owner = atomic_load_explicit(&chan->owner[esi_end_of(handle)], memory_order_relaxed);
     if (esi_handle_kind(handle) != ESI_HANDLE_WHOLE)
-        return owner == chooser->process->id;
+        return esi_chan_owner(chan, esi_end_of(handle)) == chooser->process->id;
     esi_assert(chan->senders > 0);
-    return --chan->senders == 0 && owner == ESI_OWNED_BY_SENDERS;
+    return --chan->senders == 0 && chan->owner[ESI_CHAN_OUT] == ESI_OWNED_BY_SENDERS;
 }
 
 static void leave_end(struct esi_chooser *chooser, const void *handle, es_term reason)

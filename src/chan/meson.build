@@ -16,7 +16,6 @@ module_sources = files(
   'talk.c',
   'transfer.c',
   'value.c',
-  'waits.c',
   'wire.c',
   'ready.c',
   'relay.c',

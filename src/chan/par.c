@@ -3,6 +3,8 @@
  * The process counts in frame_refs how many of its es_par have branches. As long as that is not 0, its
  * stack is neither hibernated nor used from the top again, also if the process is killed or has a fault:
  * the scheduler then calls branches_end() and waits for the last of them. */
+#include "chan/par.h"
+
 #include <engset/par.h>
 #include <pthread.h>
 #include "base/list.h"
@@ -20,6 +22,8 @@ struct esi_par {
     struct esi_process *starter;
     es_barrier barrier;       /* NULL: none */
     bool is_paused;           /* the starter takes no part in it */
+    bool is_joining;          /* the starter waits for the branches */
+    uint32_t cycle_mark;      /* proc/process/cycle.h */
     pthread_spinlock_t lock;  /* guards what follows */
     struct esi_list branches; /* those that run */
     bool is_over;             /* one has failed, or the block is left: all are killed */
@@ -221,6 +225,7 @@ static void join(struct esi_process *self, struct esi_par_block *block)
         esi_barrier_pause(block->barrier, true);
         block->par->is_paused = true;
     }
+    block->par->is_joining = true;
     while (has_branches(block->par))
         esi_wait(self, ESI_NO_DEADLINE);
     es_term reason = free_par(self, block->par), own = es_from_atom(es_am_normal);
@@ -270,6 +275,27 @@ void esi_par_end(struct esi_par_block *block)
         esi_wait(self, ESI_NO_DEADLINE);
     esi_drop_outside(free_par(self, block->par));
     esi_leave();
+}
+
+const struct esi_par *esi_par_awaited(struct esi_process *p, uint32_t **cycle_mark)
+{
+    struct esi_par *par = p->extra ? p->extra->pars : NULL;
+    if (!par || !par->is_joining)
+        return NULL;
+    *cycle_mark = &par->cycle_mark;
+    return par;
+}
+
+const struct esi_par *esi_par_of_branch(struct esi_process *p)
+{
+    struct esi_attachment *attachment = esi_attachment_find(p, ESI_ATTACHMENT_BRANCH, 0);
+    return attachment ? ESI_CONTAINER_OF(attachment, struct branch, attachment)->par : NULL;
+}
+
+bool esi_par_pauses(const struct esi_process *p, const struct esi_chan *barrier)
+{
+    const struct esi_par *par = p->extra ? p->extra->pars : NULL;
+    return par && par->is_paused && esi_chan_of(par->barrier) == barrier;
 }
 
 __attribute__((constructor(150))) static void par_register(void)

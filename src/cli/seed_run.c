@@ -83,7 +83,10 @@ static bool silence(int said_fd)
 /* Runs in the child. If one of the settings fails, the program is not run. */
 static _Noreturn void seed_run_become(const struct esi_seed_job *job, int report_fd, int said_fd)
 {
-    if (set_number("ES_SIM", job->seed) && set_number("ES_SIM_REPORT", (uint64_t)report_fd) &&
+    /* A world that does not end lists its waiting processes before it is killed. */
+    const int64_t list_ms = job->timeout_ms <= INT32_MAX ? job->timeout_ms * 3 / 4 : 0;
+    if (set_number("ES_SIM", job->seed) && set_number("ES_SIM_LIST_MS", (uint64_t)list_ms) &&
+        set_number("ES_SIM_REPORT", (uint64_t)report_fd) &&
         set_number("ES_SIM_TRACE", (uint64_t)job->trace_level) && set_text("ES_SIM_FAULTS", job->faults) &&
         set_text("ES_SIM_STRIKES", job->injected) && (job->is_shown || silence(said_fd)) &&
         fcntl(report_fd, F_SETFD, 0) == 0)

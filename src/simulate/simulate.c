@@ -84,6 +84,7 @@ static es_err simulate_read_wishes(struct esi_world *world, const es_simulation 
     if (error == ES_OK)
         error = read_plan(world);
     esi_order_init(&world->order, mine->seed);
+    world->list_after_ms = simulate_number_from("ES_SIM_LIST_MS", 0);
     world->trace_level = simulate_number_from("ES_SIM_TRACE", 0);
     return error;
 }

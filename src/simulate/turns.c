@@ -5,8 +5,11 @@
  * each call of the runtime, the running process may crash or give way. */
 #include <stdarg.h>
 #include <stdio.h>
+#include <time.h>
 #include <unistd.h>
 #include <engset/link.h>
+#include "deadlock/report.h"
+#include "deadlock/watch.h"
 #include "platform/sim/cluster.h"
 #include "platform/clock.h"
 #include "proc/process/end.h"
@@ -22,7 +25,7 @@
 #include "simulate/world.h"
 
 #define FROZEN_MOST_NS (ESI_NS_PER_S)
-enum { FAIR_ONE_IN = 1000, CALLS_A_TURN = 10000 };
+enum { FAIR_ONE_IN = 1000, CALLS_A_TURN = 10000, TURNS_A_CHECK = 10000 };
 
 struct esi_world esi_world;
 
@@ -58,15 +61,17 @@ static void tell_failure(const char *why)
     (void)dprintf(STDERR_FILENO, "simulation: seed %llu: %s\n", (unsigned long long)w->seed, why);
 }
 
-/* Reports why the simulation failed, and ends the node. */
-static void turns_fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
-static void turns_fail(const char *format, ...)
+/* Reports why the simulation failed, and ends the node. `hangs`: it does not come to its end. */
+static void turns_fail(bool hangs, const char *format, ...) __attribute__((format(printf, 2, 3)));
+static void turns_fail(bool hangs, const char *format, ...)
 {
     char why[200];
     va_list arguments;
     va_start(arguments, format);
     vsnprintf(why, sizeof why, format, arguments);
     va_end(arguments);
+    if (hangs)
+        esi_deadlock_log_waits();
     tell_failure(why);
     esi_node_end(1);
 }
@@ -183,14 +188,14 @@ static void look_at_promises(void)
 {
     uint64_t now = esi_clock_now_ns();
     if (w->how.holds && !w->how.holds(w->argument))
-        turns_fail("%s", does_not_hold);
+        turns_fail(false, "%s", does_not_hold);
     else if (now >= w->faults_until_ns && w->how.settled && w->how.settled(w->argument))
         esi_node_end(0);
     else if (now > w->settle_until_ns)
-        turns_fail("it has not settled %lld ms after the last fault may be injected",
+        turns_fail(true, "it has not settled %lld ms after the last fault may be injected",
                    (long long)w->how.settle_ms);
     else if (++w->turns > w->how.turns_most)
-        turns_fail("it has not ended after %lld turns (.turns_most)", (long long)w->how.turns_most);
+        turns_fail(true, "it has not ended after %lld turns (.turns_most)", (long long)w->how.turns_most);
 }
 
 /* The turn in which the first process ended is the last one that counts: the others end after it. */
@@ -231,6 +236,30 @@ static struct esi_process *next_of(struct esi_scheduler *s)
     return w->order.is_by_rank ? next_by_rank(s) : esi_runq_draw(&s->runq, &w->order.random);
 }
 
+static int64_t turns_real_ms(void)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
+}
+
+/* A check is due after a second, or after many turns if the clock stands. It visits each process, so at least
+ * as many turns lie between two checks. It draws no random number and wakes no process. */
+static void turns_check_cycles(void)
+{
+    const int64_t turns = w->turns - w->checked_at_turn;
+    const uint64_t now_ns = esi_clock_now_ns();
+    if ((turns < TURNS_A_CHECK && now_ns - w->checked_at_ns < ESI_NS_PER_S) || turns < esi_table_count())
+        return;
+    w->checked_at_turn = w->turns;
+    w->checked_at_ns = now_ns;
+    esi_deadlock_check();
+    if (w->list_after_ms > 0 && turns_real_ms() - w->real_start_ms >= w->list_after_ms) {
+        w->list_after_ms = 0;
+        esi_deadlock_log_waits();
+    }
+}
+
 static struct esi_process *pick(struct esi_scheduler *s)
 {
     thaw(s);
@@ -239,6 +268,7 @@ static struct esi_process *pick(struct esi_scheduler *s)
     else if (w->has_begun)
         esi_world_holds_at_the_end();
     if (w->has_begun && !is_over()) {
+        turns_check_cycles();
         kill_somebody();
         wake_somebody();
     }
@@ -296,6 +326,7 @@ static uint64_t later(uint64_t from_ns, int64_t ms)
 void esi_world_begin(void)
 {
     w->has_begun = true;
+    w->real_start_ms = turns_real_ms();
     /* A machine that starts again keeps the phases of its cluster. Otherwise its faults might never end. */
     const uint64_t start_ns = esi_sim_machine() >= 0 ? ESI_SIM_CLUSTER_START_NS : esi_clock_now_ns();
     w->faults_from_ns = later(start_ns, w->how.faults_from_ms);

@@ -18,6 +18,9 @@ struct esi_world {
     void *argument;
     uint64_t faults_from_ns, faults_until_ns, settle_until_ns; /* ESI_NO_DEADLINE: never */
     int64_t turns;
+    int64_t checked_at_turn; /* the last check for cycles of waiting processes */
+    uint64_t checked_at_ns;
+    int64_t real_start_ms, list_after_ms; /* ES_SIM_LIST_MS; 0: never */
     struct {
         struct esi_process *process; /* runnable, in no queue */
         uint64_t until_ns;

@@ -366,10 +366,35 @@ SWEEP(esi_talk_accept, MAY_END)
 
 /* ---- who waits ---- */
 
-SWEEP(es_deadlock, 0)
+static void calls_back(es_term caller)
+{
+    es_call(caller, ask, ES_INFINITY);
+}
+
+static void calls_its_caller(void)
+{
+    es_call(es_spawn_link(calls_back, es_self()), ask, ES_INFINITY);
+}
+
+static void finds_cycle(int64_t (*find)(char *text, size_t size), int64_t expected)
 {
     char text[200];
-    went_well((es_err)TRY(es_deadlock(text, sizeof text)));
+    const es_pid member = es_spawn(calls_its_caller);
+    es_sleep(1);
+    const int64_t found = TRY(find(text, sizeof text));
+    EXPECT(!went_well(found) || found == expected);
+    es_send_exit(member, es_am_kill);
+    es_sleep(1);
+}
+
+SWEEP(es_deadlock, 0)
+{
+    finds_cycle(es_deadlock, 2);
+}
+
+SWEEP(es_deadlock_report, 0)
+{
+    finds_cycle(es_deadlock_report, 1);
 }
 
 SWEEP(es_chan_waiters, 0)

@@ -287,6 +287,9 @@ static __attribute__((noinline)) void say_failure(struct esi_process *self, es_e
     esi_print_whom(whom, sizeof whom, to);
     if (error == ES_ECLOSED)
         say_ended(self, whom, call);
+    else if (error == ES_ETIMEOUT && call->cycle_mark)
+        esi_fail(self, error,
+                 "call: %s: no answer in time; deadlock: the call waited in a cycle, see the log", whom);
     else
         esi_fail(self, error, "call: %s: %s", whom,
                  error == ES_ETIMEOUT ? "no answer in time" : es_strerror(error));

@@ -15,6 +15,7 @@ struct esi_call {
     bool is_vain;              /* `is_vain` found that no answer can come */
     /* The answer came from the server itself, which no longer keeps the call. */
     bool is_from_server;
+    uint32_t cycle_mark; /* proc/process/cycle.h */
     es_term answer;
     struct esi_message *block; /* the block that holds the answer, or NULL */
 };

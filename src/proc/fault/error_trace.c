@@ -69,16 +69,24 @@ static enum whose whose(uintptr_t frame)
     return symbol.is_global || strncmp(symbol.function, "esi_rx_", 7) == 0 ? PUBLIC : RUNTIMES;
 }
 
-int esi_error_trace_of_user(const struct esi_process *p, uintptr_t frames[ESI_FAULT_FRAMES])
+int esi_error_trace_first_of_user(const struct esi_error_trace *trace)
 {
-    const struct esi_error_trace *trace = p->extra ? p->extra->trace : NULL;
-    int first = 0, count = trace ? trace->count : 0;
+    int first = 0, count = trace->count;
     while (first < count && whose(trace->frames[first]) != PUBLIC)
         first++;
     if (first == count) /* all were inlined into the user's function, or there are no names */
         first = 0;
     while (first < count && whose(trace->frames[first]) != USERS)
         first++;
+    return first;
+}
+
+int esi_error_trace_of_user(const struct esi_process *p, uintptr_t frames[ESI_FAULT_FRAMES])
+{
+    const struct esi_error_trace *trace = p->extra ? p->extra->trace : NULL;
+    if (!trace)
+        return 0;
+    const int first = esi_error_trace_first_of_user(trace), count = trace->count;
     for (int i = first; i < count; i++)
         frames[i - first] = trace->frames[i];
     if (first < count)

@@ -23,6 +23,10 @@ void esi_error_trace_note(struct esi_process *self);
  * names; in the runtime. */
 int esi_error_trace_of_user(const struct esi_process *p, uintptr_t frames[ESI_FAULT_FRAMES]);
 
+/* Returns the index of the innermost frame in user code; trace->count: there is none. Reads files for
+ * names. */
+int esi_error_trace_first_of_user(const struct esi_error_trace *trace);
+
 /* Frees the addresses. On behalf of `p`. */
 void esi_error_trace_free(struct esi_process *p);
 

@@ -1,5 +1,7 @@
 /* send_wait.c - es_send_wait(): a sender waits until the receiver's mailbox has room. room.c has the rules,
  * and the receiver's side. */
+#include "proc/mailbox/send_wait.h"
+
 #include "platform/clock.h"
 #include "proc/call/call.h"
 #include "proc/call/shortcut.h"
@@ -11,7 +13,7 @@
 
 struct asking_attachment {
     struct esi_attachment attachment; /* held by the sender; the key is the receiver */
-    uint64_t reference;
+    uint64_t reference, deadline_ns;
 };
 
 /* If there is no memory for the signal, a waiting sender may lose its turn until the next message leaves the
@@ -67,6 +69,7 @@ static es_err wait_for_room(struct esi_process *self, uint64_t to, uint64_t dead
         return ES_ENOMEM;
     }
     uint64_t reference = asking->reference = esi_reference_next();
+    asking->deadline_ns = deadline_ns;
     esi_attachment_insert(self, &asking->attachment, &asking_kind, to);
     es_term answer = es_none();
     es_err error = esi_ask_until(self, to, question, reference, deadline_ns, closes_a_circle, &answer);
@@ -178,4 +181,12 @@ es_err esi_send_wait(es_term to, es_term message, int64_t timeout_ms)
     esi_charge(self, 2);
     esi_leave();
     return error;
+}
+
+bool esi_send_waits_for(struct esi_process *p, uint64_t receiver, uint64_t *deadline_ns)
+{
+    const struct esi_attachment *asking = esi_attachment_find(p, ESI_ATTACHMENT_ASKS_FOR_ROOM, receiver);
+    if (asking)
+        *deadline_ns = ((const struct asking_attachment *)asking)->deadline_ns;
+    return asking != NULL;
 }

@@ -1,6 +1,8 @@
 /* hooks.c - the variables of hooks.h and of proc/call/shortcut.h. */
 #include "proc/node/hooks.h"
 
+#include "proc/process/cycle.h"
+
 #include "proc/call/shortcut.h"
 
 struct esi_name_hooks esi_name_hooks;
@@ -8,6 +10,7 @@ struct esi_link_hooks esi_link_hooks;
 es_err (*esi_send_exit_hook)(es_pid to, es_term reason);
 es_err (*esi_end_given_hook)(struct esi_process *self, struct esi_process *child, uint64_t handle);
 void (*esi_stuck_hook)(void);
+struct esi_cycle_hooks esi_cycle_hooks;
 bool (*esi_branches_end_hook)(struct esi_process *starter);
 void (*esi_wait_left_hook)(struct esi_process *self);
 enum esi_alias_answer (*esi_alias_admits_hook)(struct esi_process *self, uint64_t ref_id);

@@ -105,23 +105,6 @@ static AS_THEY_ARE void read_kin(const struct esi_process *p, struct esi_kin *ou
     out->parent = v->parent;
 }
 
-static AS_THEY_ARE uint64_t caller_of(const struct esi_process *p)
-{
-    const volatile struct esi_process *v = p;
-    return v->serving.reference ? v->serving.caller : 0;
-}
-
-bool esi_unanswered_next(uint64_t *index, struct esi_unanswered *out)
-{
-    for (struct esi_process *p; (p = esi_table_next(index));) {
-        out->server = esi_process_pid(p).id;
-        out->caller = caller_of(p);
-        if (out->server && out->caller && !esi_process_has_ended(out->caller))
-            return true;
-    }
-    return false;
-}
-
 bool esi_kin_next(uint64_t *index, struct esi_kin *out)
 {
     for (struct esi_process *p; (p = esi_table_next(index));) {

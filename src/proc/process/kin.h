@@ -16,13 +16,4 @@ struct esi_kin {
  * runtime or not. */
 bool esi_kin_next(uint64_t *index, struct esi_kin *out);
 
-/* A call that has no answer yet. */
-struct esi_unanswered {
-    uint64_t caller, server; /* pid ids */
-};
-
-/* Reads the next process at or behind place `*index` of the table that owes an answer to a process of this node,
- * and one of these calls; otherwise as esi_kin_next(). */
-bool esi_unanswered_next(uint64_t *index, struct esi_unanswered *out);
-
 #endif

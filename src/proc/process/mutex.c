@@ -13,6 +13,8 @@
  *
  * The words are accessed once before the runtime is entered: an invalid pointer then ends only the caller,
  * not the node. */
+#include "proc/process/mutex.h"
+
 #include <sched.h>
 #include <stdatomic.h>
 #include "platform/clock.h"
@@ -40,7 +42,8 @@ struct claim {
     /* It holds the lock. The thread that passes the lock on writes it with release; its owner reads it
      * with acquire. */
     _Atomic(bool) is_granted;
-    bool is_entered; /* lock() has returned to its owner's code */
+    bool is_entered;     /* lock() has returned to its owner's code */
+    uint32_t cycle_mark; /* proc/process/cycle.h */
 };
 
 /* Reads and writes the mutex without a change. */
@@ -290,4 +293,22 @@ es_err es_mutex_unlock(es_mutex *mutex)
     esi_charge(self, 1);
     esi_leave();
     return error;
+}
+
+bool esi_mutex_claim_next(struct esi_process *p, struct esi_mutex_claim *out)
+{
+    if (!p->extra)
+        return false;
+    struct esi_list *head = &p->extra->owned;
+    for (struct esi_list *it = (out->cursor ? out->cursor : head)->next; it != head; it = it->next) {
+        const struct esi_owned *owned = ESI_CONTAINER_OF(it, struct esi_owned, in_owned);
+        if (owned->destructor != claim_abandoned)
+            continue;
+        struct claim *claim = owned->resource;
+        /* relaxed: the caller reads nothing that the mutex guards. */
+        const bool is_granted = atomic_load_explicit(&claim->is_granted, memory_order_relaxed);
+        *out = (struct esi_mutex_claim){it, claim->mutex, is_granted, &claim->cycle_mark};
+        return true;
+    }
+    return false;
 }

@@ -3,6 +3,7 @@
 
 #include "platform/clock.h"
 #include "proc/node/hooks.h"
+#include "proc/process/cycle.h"
 #include "proc/process/process.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/wheel.h"
@@ -30,11 +31,20 @@ bool esi_timer_cancel(struct esi_timer *timer)
     return was_armed;
 }
 
+/* The calls of a cycle often time out together. Only before the first alarm do all their processes sleep. */
+static void timer_wake_process(struct esi_timer *timer, struct esi_cycle **cycles)
+{
+    if (esi_cycle_hooks.before_alarm)
+        esi_cycle_hooks.before_alarm(ESI_CONTAINER_OF(timer, struct esi_process, timeout), cycles);
+    esi_alarm_rings(timer);
+}
+
 void esi_scheduler_fire_timers(struct esi_scheduler *scheduler, uint64_t now_ns)
 {
     /* relaxed: a hint; another thread that starts an earlier timer wakes this scheduler. */
     if (now_ns < atomic_load_explicit(&scheduler->wheel_next_ns, memory_order_relaxed))
         return;
+    struct esi_cycle *cycles = NULL;
     struct esi_list fired;
     esi_list_init(&fired);
     esi_woken_gather();
@@ -45,11 +55,13 @@ void esi_scheduler_fire_timers(struct esi_scheduler *scheduler, uint64_t now_ns)
         if (timer->rings == ESI_RINGS_MESSAGE)
             esi_timer_rings_hook(timer);
         else
-            esi_alarm_rings(timer);
+            timer_wake_process(timer, &cycles);
     }
     atomic_store_explicit(&scheduler->wheel_next_ns, esi_wheel_next(&scheduler->wheel), memory_order_seq_cst);
     esi_wheel_unlock((unsigned)scheduler->index);
     esi_woken_queue();
+    if (cycles)
+        esi_cycle_hooks.log(&cycles);
 }
 
 uint64_t esi_deadline_in_ms(int64_t time_ms)

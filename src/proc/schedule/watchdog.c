@@ -18,7 +18,8 @@
  *   them has arrived:
  *                  they end in another thread
  *
- * The watchdog also ensures that a worker reads the poller while others compute.
+ * The watchdog also ensures that a worker reads the poller while others compute, and it checks for cycles of
+ * waiting processes after a process has run.
  *
  * In a simulated world it only reports a process that has kept the world, and its clock, from advancing for a
  * second of real time. */
@@ -36,6 +37,7 @@
 #include "platform/park.h"
 #include "platform/thread.h"
 #include "proc/fault/fault.h"
+#include "proc/process/cycle.h"
 #include "proc/process/label.h"
 #include "proc/fault/place.h"
 #include "proc/fault/report.h"
@@ -347,6 +349,18 @@ static bool somebody_is_awake(void)
     return atomic_load_explicit(&esi_node.idle_count, memory_order_seq_cst) < esi_node.scheduler_count;
 }
 
+static uint64_t watchdog_check_cycles(bool has_run)
+{
+    return esi_cycle_hooks.tick ? esi_cycle_hooks.tick(esi_clock_now_ns(), has_run) : ESI_NO_DEADLINE;
+}
+
+/* Sleeps until a worker wakes the watchdog. The check for cycles that is still due interrupts the sleep. */
+static void watchdog_sleep(uint64_t check_ns)
+{
+    while (!esi_park_wait(&dog.park, check_ns))
+        check_ns = watchdog_check_cycles(false);
+}
+
 static void watchdog_main(void *argument)
 {
     (void)argument;
@@ -356,6 +370,7 @@ static void watchdog_main(void *argument)
             quiet = 0;
         else
             quiet++;
+        const uint64_t check_ns = watchdog_check_cycles(true);
         if (quiet < QUIET_TICKS) {
             esi_park_wait(&dog.park, esi_clock_now_ns() + (dog.saw_blocked ? SOON_NS : TICK_NS));
             continue;
@@ -364,7 +379,7 @@ static void watchdog_main(void *argument)
          * wakes up and then reads is_asleep. */
         atomic_store_explicit(&dog.is_asleep, 1, memory_order_seq_cst);
         if (!somebody_is_awake())
-            esi_park_wait(&dog.park, ESI_NO_DEADLINE);
+            watchdog_sleep(check_ns);
         atomic_store_explicit(&dog.is_asleep, 0, memory_order_seq_cst);
         quiet = 0;
     }

@@ -1,0 +1,139 @@
+/* waiters.c - es_chan_waiters(): counts the processes that wait for channels, by call site. */
+#include <engset/chan.h>
+#include <engset/process.h>
+#include <stdlib.h>
+#include <string.h>
+#include "base/alloc.h"
+#include "base/uninterrupted.h"
+#include "chan/chooser.h"
+#include "proc/fault/where.h"
+#include "proc/process/process.h"
+
+struct wait {
+    uint64_t from; /* the id of the waiting process */
+    uintptr_t place;
+    void (*function)(void); /* with which `from` was spawned */
+};
+
+struct waits {
+    struct wait *all;
+    size_t count, room;
+    bool has_failed; /* no memory */
+};
+
+/* ---- collecting ---- */
+
+static void add_wait(struct waits *w, struct wait wait)
+{
+    if (w->count == w->room) {
+        size_t room = w->room ? 2 * w->room : 64;
+        struct wait *more = esi_alloc(room * sizeof *more);
+        if (!more) {
+            w->has_failed = true;
+            return;
+        }
+        if (w->count)
+            memcpy(more, w->all, w->count * sizeof *more);
+        esi_free(w->all);
+        w->all = more;
+        w->room = room;
+    }
+    w->all[w->count++] = wait;
+}
+
+static void look_at_channel(struct esi_chan *chan, void *context)
+{
+    for (int end = 0; end < 2 && !chan->is_barrier; end++)
+        ESI_LIST_EACH(it, &chan->waiting[end])
+        {
+            const struct esi_clause *clause = ESI_CONTAINER_OF(it, struct esi_clause, in_waiting);
+            const struct esi_chooser *chooser = clause->chooser;
+            add_wait(context,
+                     (struct wait){chooser->process->id, chooser->place, chooser->process->function});
+        }
+}
+
+static int by_process(const void *a, const void *b)
+{
+    const struct wait *x = a, *y = b;
+    return x->from < y->from ? -1 : x->from > y->from;
+}
+
+/* ---- places ---- */
+
+static int by_place(const void *a, const void *b)
+{
+    const struct wait *x = a, *y = b;
+    return x->place != y->place ? (x->place < y->place ? -1 : 1) : by_process(a, b);
+}
+
+static int most_first(const void *a, const void *b)
+{
+    const es_waiters *x = a, *y = b;
+    return x->count > y->count ? -1 : x->count < y->count;
+}
+
+/* How long the process has waited; -1: it does not, or has ended. */
+static int64_t waited_ms(uint64_t id)
+{
+    es_info info;
+    if (!es_process_info((es_pid){.id = id}, &info) ||
+        (info.state != ES_STATE_WAITING && info.state != ES_STATE_HIBERNATED))
+        return -1;
+    return (es_now_ns() - info.since_ns) / 1000000;
+}
+
+/* Counts the processes at each place into `places`, which has room for all waits. */
+static int64_t count_places(struct waits *w, int64_t longer_than_ms, es_waiters *places,
+                            struct esi_where *known)
+{
+    int64_t count = 0;
+    uintptr_t last = 0;
+    for (size_t i = 0; i < w->count; i++) {
+        const struct wait *wait = &w->all[i];
+        bool is_again = i > 0 && by_place(wait, wait - 1) == 0; /* another guard of the same es_alt */
+        int64_t ms = wait->place && !is_again ? waited_ms(wait->from) : -1;
+        if (ms < 0 || ms < longer_than_ms)
+            continue;
+        if (wait->place != last) {
+            const struct esi_where *where = esi_where_of(known, wait->place - 1, wait->function);
+            places[count] = (es_waiters){0};
+            memcpy(places[count].where, where->text, where->length);
+            count++;
+            last = wait->place;
+        }
+        places[count - 1].count++;
+        if (ms > places[count - 1].longest_ms)
+            places[count - 1].longest_ms = ms;
+    }
+    qsort(places, (size_t)count, sizeof *places, most_first);
+    return count;
+}
+
+static int64_t find_places(int64_t longer_than_ms, es_waiters *out, int64_t max)
+{
+    struct waits w = {0};
+    esi_chan_each(look_at_channel, &w);
+    es_waiters *places = esi_alloc((w.count ? w.count : 1) * sizeof *places);
+    struct esi_where *known = esi_alloc_zeroed(ESI_WHERE_KNOWN, sizeof *known);
+    int64_t count = ES_ENOMEM;
+    if (!w.has_failed && places && known) {
+        if (w.count)
+            qsort(w.all, w.count, sizeof *w.all, by_place);
+        count = count_places(&w, longer_than_ms, places, known);
+        if (max > 0)
+            memcpy(out, places, (size_t)(count < max ? count : max) * sizeof *out);
+    }
+    esi_free(known);
+    esi_free(places);
+    esi_free(w.all);
+    return count;
+}
+
+int64_t es_chan_waiters(int64_t longer_than_ms, es_waiters *out, int64_t max)
+{
+    uint32_t before = esi_uninterrupted_begin();
+    int64_t count = find_places(longer_than_ms, out, max);
+    esi_uninterrupted_end(before);
+    return count;
+}

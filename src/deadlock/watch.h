@@ -1,0 +1,11 @@
+/* deadlock/watch.h - the checks that a node makes by itself. */
+#ifndef DEADLOCK_WATCH_H
+#define DEADLOCK_WATCH_H
+
+/* Logs the proved cycles that were not logged before. Not in a process. */
+void esi_deadlock_check(void);
+
+/* Sets the hooks of proc/process/cycle.h. Once, before main(). */
+void esi_deadlock_watch_register(void);
+
+#endif

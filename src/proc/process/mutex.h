@@ -1,0 +1,17 @@
+/* proc/process/mutex.h - lists the mutexes that a process holds or waits for. */
+#ifndef PROC_PROCESS_MUTEX_H
+#define PROC_PROCESS_MUTEX_H
+
+#include "proc/process/process.h"
+
+struct esi_mutex_claim {
+    struct esi_list *cursor;
+    const void *mutex; /* only to be compared: the program may have freed it */
+    bool is_granted;
+    uint32_t *cycle_mark; /* cycle.h */
+};
+
+/* Moves `*out`, which is zero at first, to the next claim of `p`. False: there is none. On behalf of `p`. */
+bool esi_mutex_claim_next(struct esi_process *p, struct esi_mutex_claim *out);
+
+#endif
