@@ -96,7 +96,12 @@ enum {
     ESI_FIELD_BYTES,     /* es_term, a binary that the sender owns: moved */
     ESI_FIELD_OBJECT,    /* a pointer to a struct of es_new(): moved. type: struct es_struct_descriptor */
     ESI_FIELD_ENDPOINT,  /* the end of another conversation: moved. type: struct es_contract_place */
-    ESI_FIELD_STRUCT     /* one or more structs. type: struct es_struct_descriptor */
+    ESI_FIELD_STRUCT,    /* one or more structs. type: struct es_struct_descriptor */
+    /* The type of the following kinds is a struct es_contract_type. */
+    ESI_FIELD_ENUM,   /* a uint32_t below `count`; `values` has the atoms */
+    ESI_FIELD_RECORD, /* a struct with `count` fields, which may have these kinds */
+    ESI_FIELD_FIXED,  /* `count` elements; fields[0] is the first */
+    ESI_FIELD_BOUNDED /* a uint32_t up to `count`, and so many elements; fields[0] is the first */
 };
 
 /* One argument of a message. */
@@ -105,6 +110,14 @@ struct es_contract_field {
     uint32_t offset, size; /* in the struct of the message, which is behind the number */
     uint32_t kind;
     const void *type; /* see above; else NULL */
+};
+
+/* An enumeration, a bounded array, or a type that contains one. */
+struct es_contract_type {
+    const char *name;
+    uint32_t count;
+    const struct es_contract_field *fields;
+    const char *const *values;
 };
 
 /* One message. */
@@ -173,9 +186,22 @@ struct es_contract_place {
 /* Makes a conversation; both ends belong to the caller. */
 ES_API void esi_talk_new(const struct es_contract *contract, void **client, void **server);
 
+/* The same, with both ends in the state of this number. */
+ES_API void esi_talk_new_in(const struct es_contract *contract, uint16_t state, void **client, void **server);
+
+/* Returns `endpoint` if its contract is `contract` or extends it, and otherwise NULL. */
+ES_API void *esi_talk_narrow(void *endpoint, const struct es_contract *contract);
+
+/* Logs that the string `argument` does not fit into `size_bytes`, and ends the caller with badarg. */
+ES_API ES_NORETURN void esi_contract_too_long(const char *argument, size_t length, size_t size_bytes);
+
+/* Does the same if an enumeration or a bounded array in `message`, of this number, is out of its range. */
+ES_API void esi_contract_check_ranges(const struct es_contract *contract, unsigned number,
+                                      const void *message);
+
 /* Sends `message`, of the type `sent`, by the step `taken` of the state. Returns the next endpoint; NULL: the
- * conversation is over. Does not wait, and does not tell whether the other side is gone: the next receive
- * does. */
+ * conversation is over. Waits only at the bound of a stream. Does not tell whether the other side is gone:
+ * the next receive does. */
 ES_API ESI_OFTEN void *esi_talk_post(void *endpoint, const struct es_contract_place *place,
                                      const struct es_contract_step *taken,
                                      const struct es_contract_message *sent, void *message);
@@ -208,8 +234,15 @@ ES_API bool esi_talk_knows(const void *endpoint, const struct es_contract_place 
 ES_API void *esi_talk_connect(const struct es_contract *contract, es_term to, int64_t timeout_ms);
 
 /* Accepts the call `request` of a client, and answers it. Returns the server's end; NULL: the request is no such
- * call, and is not answered, or there is no common version, which the client is told. */
+ * call or is for another contract, and is not answered; or there is no common version, which the client is
+ * told. */
 ES_API void *esi_talk_accept(const struct es_contract *contract, es_term from, es_term request);
+
+/* Is `request` the call of a client whose contract has the name of `contract`, or extends one of that name? */
+ES_API bool esi_talk_is_requested(const struct es_contract *contract, es_term request);
+
+/* Has the other side closed its end, or ended? A sender in a stream has no receive that would tell it. */
+ES_API bool esi_talk_is_peer_gone(const void *endpoint);
 
 /* Ends the conversation in any state. The other side gets PEER_GONE. NULL has no effect. */
 ES_API void esi_talk_close(void *endpoint);

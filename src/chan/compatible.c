@@ -12,23 +12,30 @@ static bool struct_moves_a_name(const struct es_struct_descriptor *a, const stru
     return false;
 }
 
-static bool message_moves_a_name(const struct es_contract_message *a, const struct es_contract_message *b)
+/* As deep as types are nested: an array in a struct in an array. */
+static bool fields_move_a_name(const struct es_contract_field *a, const struct es_contract_field *b,
+                               uint32_t count)
 {
-    for (int i = 0; i < a->field_count; i++)
-        for (int k = 0; k < b->field_count; k++) {
-            const struct es_contract_field *x = &a->fields[i], *y = &b->fields[k];
-            if (i != k && strcmp(x->name, y->name) == 0)
+    for (uint32_t i = 0; i < count; i++) {
+        for (uint32_t k = 0; k < count; k++)
+            if (i != k && strcmp(a[i].name, b[k].name) == 0)
                 return true;
-            if (i == k && x->kind == ESI_FIELD_STRUCT && struct_moves_a_name(x->type, y->type))
+        if (a[i].kind == ESI_FIELD_STRUCT && struct_moves_a_name(a[i].type, b[i].type))
+            return true;
+        if (a[i].kind > ESI_FIELD_ENUM) {
+            const struct es_contract_type *x = a[i].type, *y = b[i].type;
+            if (fields_move_a_name(x->fields, y->fields, a[i].kind == ESI_FIELD_RECORD ? x->count : 1))
                 return true;
         }
+    }
     return false;
 }
 
 bool esi_contract_moves_a_name(const struct es_contract *a, const struct es_contract *b, unsigned level_count)
 {
     for (int i = 0; a != b && i < a->message_count && i < b->message_count; i++)
-        if (a->messages[i].level < level_count && message_moves_a_name(&a->messages[i], &b->messages[i]))
+        if (a->messages[i].level < level_count &&
+            fields_move_a_name(a->messages[i].fields, b->messages[i].fields, a->messages[i].field_count))
             return true;
     return false;
 }
@@ -42,4 +49,11 @@ bool esi_contract_is_same(const struct es_contract *a, const struct es_contract 
             a->size[side] != b->size[side])
             return false;
     return !esi_contract_moves_a_name(a, b, a->level_count);
+}
+
+bool esi_contract_extends(const struct es_contract *derived, const struct es_contract *base)
+{
+    const unsigned count = base->level_count;
+    return count <= derived->level_count && derived->levels[count - 1].hash == base->levels[count - 1].hash &&
+           !esi_contract_moves_a_name(derived, base, count);
 }

@@ -17,6 +17,7 @@ module_sources = files(
   'transfer.c',
   'value.c',
   'wire.c',
+  'range.c',
   'ready.c',
   'relay.c',
 )

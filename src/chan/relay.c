@@ -13,7 +13,14 @@
  *
  * A monitor that comes after the end tells `noproc` in place of the reason. So the server answers only when
  * its relay monitors the client. The client's monitor follows that answer, so the server's relay also sends
- * its reason in a message: {Name, Ref, '$closed', Reason}. */
+ * its reason in a message: {Name, Ref, '$closed', Reason}.
+ *
+ * Two messages of a race can cross on either side of a relay. The relay passes messages one after the other, and
+ * takes each step as the receiver of the message does. It drops a loser that comes after the winner.
+ *
+ * Only a stream sends more messages in a row than the contract has capacity for. Before the next one the sender
+ * sends {Name, Ref, '$sync'}, and waits until the receiver has come to it and answers {Name, Ref, '$synced'}. It
+ * does not do so in a state in which the receiver may send, too: no cycle of a stream has such a state. */
 #include <engset/build.h>
 #include <engset/call.h>
 #include <engset/contract.h>
@@ -34,6 +41,8 @@
 
 ES_ATOM(converse, "$converse");
 ES_ATOM(closed, "$closed");
+ES_ATOM(sync_request, "$sync");
+ES_ATOM(sync_reply, "$synced");
 ES_ATOMS(start, no_common_version);
 
 /* ---- levels ---- */
@@ -55,6 +64,24 @@ static int common_levels(const struct es_contract *contract, es_term levels)
     return count;
 }
 
+static bool has_level(es_term levels, const char *name)
+{
+    es_term level;
+    while (es_get_cons(levels, &level, &levels))
+        if (es_match(level, ES_TUPLE(es_bytes(name, strlen(name)), ES_ANY, ES_ANY)))
+            return true;
+    return false;
+}
+
+/* Are `levels` those of any release of the contract? */
+static bool is_related(const struct es_contract *contract, es_term levels)
+{
+    for (int i = 0; i < contract->level_count; i++)
+        if (has_level(levels, contract->levels[i].name))
+            return true;
+    return false;
+}
+
 static es_term build_levels(const struct es_contract *contract)
 {
     es_builder *b = es_builder_new();
@@ -74,54 +101,113 @@ struct relay {
     const struct es_contract *contract;
     uint16_t side; /* that it stands for */
     es_pid peer;
-    es_term ref;   /* of the conversation; kept */
-    void *message; /* room for one */
+    es_term ref;          /* of the conversation; kept */
+    void *message;        /* room for one */
+    es_ref monitor;       /* of the peer */
+    uint32_t run;         /* how many messages it has sent to the peer since it has heard from it */
+    bool *may_be_late[2]; /* by sender and message: it can have crossed a message that the relay has passed */
 };
+
+/* Returns the step that the receiver of a message takes. NULL: the message has lost a race. `*can_cross`: the
+ * receiver may send in this state, too. Ends the relay if the message is not allowed; `name` is for that. */
+static const struct es_contract_step *relay_step(struct relay *r, unsigned number, es_term name,
+                                                 bool *can_cross)
+{
+    const struct es_contract *contract = r->contract;
+    const uint16_t sender = contract->messages[number].sender, receiver = !sender;
+    struct es_contract_place place = esi_talk_place(r->end, contract, receiver);
+    const struct es_contract_state *state = &contract->states[receiver][place.state];
+    const struct es_contract_step *step = esi_talk_step(&place, number);
+    if (step ? step->is_ignored : r->may_be_late[sender][number])
+        return NULL;
+    place.side = r->side;
+    if (!step)
+        esi_talk_breach(&place, name);
+    memset(r->may_be_late[sender], 0, contract->message_count);
+    for (int i = 0; i < state->step_count; i++)
+        if (contract->messages[state->steps[i].message].sender == receiver)
+            *can_cross = r->may_be_late[receiver][state->steps[i].message] = true;
+    return step;
+}
+
+/* Waits until the peer has passed on all that it was sent. False: the conversation is over. */
+static bool relay_sync(struct relay *r)
+{
+    es_term reason;
+    es_send(r->peer, ES_TUPLE(r->contract->name, r->ref, sync_request));
+    es_receive {
+        es_case(ES_TUPLE(ES_ANY, r->ref, sync_reply)) {
+            r->run = 0;
+            return true;
+        }
+        es_case(ES_TUPLE(ES_ANY, r->ref, closed))
+            esi_talk_close(r->end);
+        es_case(ES_TUPLE(ES_ANY, r->ref, closed, &reason))
+            esi_talk_close_with(r->end, reason);
+        es_case(ES_TUPLE(es_am_DOWN, r->monitor, ES_ANY, ES_ANY, &reason))
+            esi_talk_close_with(r->end, reason);
+    }
+    return false;
+}
 
 /* Sends a message of its own side to the other node. False: the conversation is over. */
 static bool send_on(struct relay *r)
 {
-    struct es_contract_place place = esi_talk_place(r->end, r->contract, r->side);
-    void *next;
     es_term term;
-    unsigned step = esi_talk_recv(r->end, &place, r->message, &next, 0);
-    r->end = next;
-    if (step == ESI_TALK_NOTHING)
+    es_err error = esi_talk_take(r->end, r->message);
+    if (error == ES_ETIMEOUT)
         return true;
-    if (step >= ESI_TALK_GONE) { /* the other side gets the same reason as in one node */
+    if (error != ES_OK) { /* the other side gets the same reason as in one node */
         if (r->side == ESI_CLIENT)
             es_send(r->peer, ES_TUPLE(r->contract->name, r->ref, closed, es_peer_reason()));
         es_exit(es_peer_reason());
     }
-    es_err error = esi_wire_write(r->contract, r->ref, r->message, &term);
+    error = esi_wire_write(r->contract, r->ref, r->message, &term);
     esi_talk_drop(r->contract, r->message);
     if (error != ES_OK) /* esi_talk_send() has refused endpoints */
         es_exit(es_am_system_limit);
-    es_send(r->peer, term);
+    bool can_cross = false;
+    const struct es_contract_step *step =
+        relay_step(r, *(uint32_t *)r->message, es_tuple_get(term, 2), &can_cross);
+    if (step) {
+        if (r->run >= r->contract->room[r->side] && !can_cross && !relay_sync(r))
+            return false;
+        r->run++;
+        es_send(r->peer, term);
+        r->end = esi_talk_go_on(r->end, step->next);
+    }
     es_drop(term);
     return r->end != NULL;
 }
 
-/* A message has come from the other node. */
+/* A message has come from the other node. Waits at the bound of a stream. */
 static bool pass_in(struct relay *r, es_term term)
 {
     struct es_contract_place place = esi_talk_place(r->end, r->contract, r->side);
+    const es_term name = es_tuple_get(term, 2);
     int number = esi_wire_number(r->contract, term);
-    int step = number < 0 ? -1 : esi_talk_step(&place, (unsigned)number);
-    if (step < 0 || esi_wire_read(r->contract, number, term, r->message) != ES_OK)
-        esi_talk_breach(&place, es_tuple_get(term, 2));
-    r->end = esi_talk_send(r->end, &place, (unsigned)step, r->message);
+    if (number < 0 || r->contract->messages[number].sender != r->side)
+        esi_talk_breach(&place, name);
+    const struct es_contract_step *step = relay_step(r, (unsigned)number, name, &(bool){false});
+    if (!step)
+        return true;
+    if (esi_wire_read(r->contract, number, term, r->message) != ES_OK)
+        esi_talk_breach(&place, name);
+    r->run = 0;
+    r->end = esi_talk_post(r->end, &place, step, &r->contract->messages[number], r->message);
     return r->end != NULL;
 }
 
-static bool receive_one(struct relay *r, es_ref monitor)
+static bool receive_one(struct relay *r)
 {
     es_term message, reason;
     es_receive {
-        es_case(ES_TUPLE(es_am_DOWN, monitor, ES_ANY, ES_ANY, &reason)) {
+        es_case(ES_TUPLE(es_am_DOWN, r->monitor, ES_ANY, ES_ANY, &reason)) {
             esi_talk_close_with(r->end, reason);
             return false;
         }
+        es_case(ES_TUPLE(ES_ANY, r->ref, sync_request))
+            es_send(r->peer, ES_TUPLE(r->contract->name, r->ref, sync_reply));
         es_case(&message) {
             if (es_tuple_size(message) < 3 || !es_equal(es_tuple_get(message, 1), r->ref))
                 return true;
@@ -137,7 +223,7 @@ static bool receive_one(struct relay *r, es_ref monitor)
     return true;
 }
 
-static void relay_until_end(struct relay *r, es_ref monitor)
+static void relay_until_end(struct relay *r)
 {
     bool goes_on = true;
     while (goes_on) {
@@ -146,7 +232,7 @@ static void relay_until_end(struct relay *r, es_ref monitor)
             es_alt_talk(r->end) ready = OWN_SIDE;
             es_alt_message ready = OTHER_NODE;
         }
-        goes_on = ready == OWN_SIDE ? send_on(r) : receive_one(r, monitor);
+        goes_on = ready == OWN_SIDE ? send_on(r) : receive_one(r);
     }
 }
 
@@ -168,7 +254,7 @@ static void relay_main(void *end)
             return;
     }
     es_demonitor(maker, ES_DEMONITOR_FLUSH);
-    es_ref monitor = es_monitor(r.peer);
+    r.monitor = es_monitor(r.peer);
     es_reply_to(from, es_am_ok);
     es_drop(from);
     r.contract = (const struct es_contract *)(uintptr_t)contract;
@@ -177,7 +263,9 @@ static void relay_main(void *end)
     if (size < r.contract->size[ESI_SERVER])
         size = r.contract->size[ESI_SERVER];
     r.message = es_alloc(size);
-    relay_until_end(&r, monitor);
+    for (int sender = 0; sender < 2; sender++)
+        r.may_be_late[sender] = memset(es_alloc(r.contract->message_count), 0, r.contract->message_count);
+    relay_until_end(&r);
 }
 
 /* Returns when the relay monitors `peer`. A relay that has ended has closed its end, which tells the caller. */
@@ -350,13 +438,21 @@ static void *accept_far(const struct es_contract *contract, es_term from, es_pid
     return server;
 }
 
+bool esi_talk_is_requested(const struct es_contract *contract, es_term request)
+{
+    es_term levels;
+    return es_match(request, ES_TUPLE(converse, ES_ANY, ES_ANY, ES_ANY, &levels)) &&
+           has_level(levels, contract->name);
+}
+
 void *esi_talk_accept(const struct es_contract *contract, es_term from, es_term request)
 {
     es_pid peer;
     es_term ref, levels;
     es_ref offered;
     es_bin name;
-    if (!es_match(request, ES_TUPLE(converse, &peer, &ref, &name, &levels)) || !es_get_ref(ref, &offered))
+    if (!es_match(request, ES_TUPLE(converse, &peer, &ref, &name, &levels)) || !es_get_ref(ref, &offered) ||
+        !is_related(contract, levels))
         return NULL;
     int count = common_levels(contract, levels);
     if (count == 0) {

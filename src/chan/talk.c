@@ -2,6 +2,7 @@
 #include "chan/talk.h"
 
 #include <engset/build.h>
+#include <engset/memory.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -79,6 +80,21 @@ void esi_talk_stale(void)
     es_exit(ES_TUPLE(es_am_protocol, es_am_stale_state));
 }
 
+void esi_talk_badarg(void)
+{
+    if (!es_pid_is_none(es_self()))
+        leave_to_crash();
+    es_exit(es_am_badarg);
+}
+
+/* Does the caller use the endpoint as one of a contract that its own extends? */
+static __attribute__((noinline)) bool talk_is_derived(const struct esi_chan *in,
+                                                      const struct es_contract *base)
+{
+    return in->cargo.contract->level_count > base->level_count &&
+           esi_contract_extends(in->cargo.contract, base);
+}
+
 /* The endpoint is not at `place` by the address of its table. Returns if the caller has the same contract from
  * another version of a module. The endpoint then has the caller's table, and holds the other version no more. */
 static __attribute__((noinline)) void talk_rebind(struct esi_process *self, const void *endpoint,
@@ -98,7 +114,7 @@ static __attribute__((noinline)) void talk_rebind(struct esi_process *self, cons
 }
 
 /* `got`: what the caller is about to do. An endpoint of another state comes from a cast, and an old one
- * from a variable that was kept. */
+ * from a variable that was kept. NULL: the endpoint is of a derived contract. */
 static inline struct esi_chan *check(struct esi_process *self, const void *endpoint,
                                      const struct es_contract_place *place, const char *got)
 {
@@ -106,8 +122,11 @@ static inline struct esi_chan *check(struct esi_process *self, const void *endpo
     if (__builtin_expect(!esi_endpoint_is_current(in, endpoint), 0))
         breach(place, "stale_state");
     if (__builtin_expect(
-            (uint16_t)esi_endpoint_stage(in) != place->state || in->cargo.contract != place->contract, 0))
+            (uint16_t)esi_endpoint_stage(in) != place->state || in->cargo.contract != place->contract, 0)) {
+        if (talk_is_derived(in, place->contract))
+            return NULL;
         talk_rebind(self, endpoint, place, got);
+    }
     return in;
 }
 
@@ -131,7 +150,7 @@ static struct esi_chan *make_way(const struct es_contract *contract, int side)
     return chan;
 }
 
-void esi_talk_new(const struct es_contract *contract, void **client, void **server)
+void esi_talk_new_in(const struct es_contract *contract, uint16_t state, void **client, void **server)
 {
     struct esi_process *self = enter();
     struct esi_chooser *chooser = esi_chooser_of(self);
@@ -152,10 +171,15 @@ void esi_talk_new(const struct es_contract *contract, void **client, void **serv
     }
     esi_chan_unlock(to[0]);
     esi_chan_unlock(to[1]);
-    *client = esi_endpoint_enter(to[ESI_CLIENT], 0);
-    *server = esi_endpoint_enter(to[ESI_SERVER], 0);
+    *client = esi_endpoint_enter(to[ESI_CLIENT], state);
+    *server = esi_endpoint_enter(to[ESI_SERVER], state);
     esi_charge(self, 1);
     esi_leave_here();
+}
+
+void esi_talk_new(const struct es_contract *contract, void **client, void **server)
+{
+    esi_talk_new_in(contract, 0, client, server);
 }
 
 void *esi_given(void *moved)
@@ -189,6 +213,42 @@ static inline void write_number(void *message, uint32_t size, uint32_t number)
     memcpy(message, &word, sizeof word);
 }
 
+/* A stream has filled the channel. Waits until the other side receives a message, or is gone. */
+static __attribute__((noinline, cold)) es_err post_at_bound(struct esi_process *self, struct esi_chan *in,
+                                                            void *message, uintptr_t caller)
+{
+    /* is_boxed: the channel has the type of its values. */
+    struct esi_transfer t = {.chan = in->back,
+                             .generation = in->back->generation,
+                             .end = ESI_CHAN_OUT,
+                             .place = caller,
+                             .has_cargo = true,
+                             .is_boxed = true};
+    esi_endpoint_enter(in, (uint16_t)esi_endpoint_stage(in)); /* no copy of the handle can take `in` away */
+    es_err error = esi_transfer(self, &t, message, ESI_NO_DEADLINE);
+    if (error == ES_ENOMEM) {
+        esi_cargo_free(in->cargo, message);
+        esi_end_with(self, es_from_atom(es_am_system_limit));
+    }
+    esi_assert(error == ES_OK || error == ES_ECLOSED);
+    return error;
+}
+
+/* Sends by the table of the derived contract, whose channel may have larger values. Leaves the runtime. */
+static __attribute__((noinline, cold)) void *post_as_base(void *endpoint,
+                                                          const struct es_contract_place *base,
+                                                          const struct es_contract_step *taken,
+                                                          const void *message)
+{
+    const struct es_contract_place place = {esi_chan_of(endpoint)->cargo.contract, base->side, base->state};
+    esi_leave();
+    void *larger = es_alloc(place.contract->size[!place.side]);
+    memcpy(larger, message, base->contract->size[!place.side]);
+    void *next = esi_talk_post(endpoint, &place, taken, &place.contract->messages[taken->message], larger);
+    es_free(larger);
+    return next;
+}
+
 void *esi_talk_post(void *endpoint, const struct es_contract_place *place,
                     const struct es_contract_step *taken, const struct es_contract_message *sent,
                     void *message)
@@ -197,7 +257,10 @@ void *esi_talk_post(void *endpoint, const struct es_contract_place *place,
     if (__builtin_expect(sent->has_moved, 0))
         esi_cargo_look_at_message(sent, message);
     struct esi_process *self = enter();
-    struct esi_chan *in = check(self, endpoint, place, sent->name), *out = in->back;
+    struct esi_chan *in = check(self, endpoint, place, sent->name);
+    if (__builtin_expect(!in, 0))
+        return post_as_base(endpoint, place, taken, message);
+    struct esi_chan *out = in->back;
     bool is_known = sent->level < in->level;
     esi_endpoint_use(self, endpoint);
     write_number(message, out->size, taken->message);
@@ -215,7 +278,8 @@ void *esi_talk_post(void *endpoint, const struct es_contract_place *place,
     } else if (!sent->is_optional) {
         breach(place, "not_supported");
     }
-    esi_assert(error != ES_EBUSY); /* the contract has room for all that may wait */
+    if (__builtin_expect(error == ES_EBUSY, 0))
+        error = post_at_bound(self, in, message, (uintptr_t)__builtin_return_address(0));
     if (woken)
         esi_wake_sleeper(woken);
     if (error != ES_OK && sent->has_moved)
@@ -317,12 +381,34 @@ es_term es_peer_reason(void)
     return reason;
 }
 
+/* As post_as_base(). */
+static __attribute__((noinline, cold)) unsigned recv_as_base(void *endpoint,
+                                                             const struct es_contract_place *base,
+                                                             void *message, void **next, int64_t timeout_ms)
+{
+    const struct es_contract_place place = {esi_chan_of(endpoint)->cargo.contract, base->side, base->state};
+    esi_leave();
+    uint32_t *larger = es_alloc(place.contract->size[place.side]);
+    unsigned result = esi_talk_recv(endpoint, &place, larger, next, timeout_ms);
+    if (result < ESI_TALK_GONE) {
+        const struct es_contract_step *step = find_step(state_of(base), *larger);
+        if (!step) /* the endpoint comes from a cast */
+            breach(base, place.contract->messages[*larger].name);
+        result = (unsigned)(step - state_of(base)->steps);
+        memcpy(message, larger, base->contract->size[place.side]);
+    }
+    es_free(larger);
+    return result;
+}
+
 unsigned esi_talk_recv(void *endpoint, const struct es_contract_place *place, void *message, void **next,
                        int64_t timeout_ms)
 {
     esi_chan_look_at(endpoint, message);
     struct esi_process *self = enter();
     struct esi_chan *in = check(self, endpoint, place, "receive");
+    if (__builtin_expect(!in, 0))
+        return recv_as_base(endpoint, place, message, next, timeout_ms);
     const struct es_contract_state *state = state_of(place);
     const struct es_contract_step *step = NULL;
     esi_endpoint_use(self, endpoint);
@@ -349,7 +435,7 @@ unsigned esi_talk_recv(void *endpoint, const struct es_contract_place *place, vo
 }
 
 /* Enters the runtime. */
-static struct esi_chan *enter_to_close(void *endpoint)
+static struct esi_chan *enter_with(const void *endpoint)
 {
     esi_chan_look_at(endpoint, &(const char){0});
     struct esi_process *self = enter();
@@ -364,8 +450,27 @@ void esi_talk_close(void *endpoint)
 {
     if (!endpoint)
         return;
-    esi_endpoint_close(enter_to_close(endpoint), es_from_atom(es_am_normal));
+    esi_endpoint_close(enter_with(endpoint), es_from_atom(es_am_normal));
     esi_leave_here();
+}
+
+void *esi_talk_narrow(void *endpoint, const struct es_contract *contract)
+{
+    const bool is_one = esi_contract_extends(enter_with(endpoint)->cargo.contract, contract);
+    esi_leave_here();
+    return is_one ? endpoint : NULL;
+}
+
+bool esi_talk_is_peer_gone(const void *endpoint)
+{
+    struct esi_chan *in = enter_with(endpoint);
+    esi_spin_lock(&in->lock);
+    const bool is_gone = in->is_closed[ESI_CHAN_OUT];
+    esi_chan_unlock(in);
+    if (is_gone)
+        note_reason(enter(), in);
+    esi_leave_here();
+    return is_gone;
 }
 
 /* ---- for conversations that begin by a call (relay.c) ---- */
@@ -376,11 +481,32 @@ struct es_contract_place esi_talk_place(const void *endpoint, const struct es_co
     return (struct es_contract_place){contract, side, (uint16_t)esi_endpoint_stage(esi_chan_of(endpoint))};
 }
 
-int esi_talk_step(const struct es_contract_place *place, unsigned number)
+const struct es_contract_step *esi_talk_step(const struct es_contract_place *place, unsigned number)
 {
-    const struct es_contract_step *step = find_step(state_of(place), number);
-    bool may_send = step && place->contract->messages[number].sender == place->side;
-    return may_send ? (int)(step - state_of(place)->steps) : -1;
+    return find_step(state_of(place), number);
+}
+
+es_err esi_talk_take(void *endpoint, void *message)
+{
+    struct esi_chan *in = enter_with(endpoint);
+    struct esi_process *self = enter();
+    struct esi_cargo cargo = {0};
+    es_err error = take_message(self, in, message, 0, 0, &cargo);
+    if (error == ES_OK) {
+        esi_cargo_unload(self, cargo, message);
+        esi_value_convert_message(self, &cargo.contract->messages[*(uint32_t *)message], message);
+    } else if (error != ES_ETIMEOUT) {
+        note_reason(self, in);
+    }
+    esi_leave_here();
+    return error;
+}
+
+void *esi_talk_go_on(void *endpoint, uint16_t next)
+{
+    endpoint = go_on(enter_with(endpoint), next);
+    esi_leave_here();
+    return endpoint;
 }
 
 void esi_talk_drop(const struct es_contract *contract, void *message)
@@ -395,7 +521,7 @@ void esi_talk_drop(const struct es_contract *contract, void *message)
 void esi_talk_close_with(void *endpoint, es_term reason)
 {
     es_term kept;
-    struct esi_chan *in = enter_to_close(endpoint);
+    struct esi_chan *in = enter_with(endpoint);
     if (esi_keep_outside(reason, &kept) != ES_OK)
         kept = es_from_atom(es_am_system_limit);
     esi_endpoint_close(in, kept);

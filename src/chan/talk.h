@@ -15,8 +15,18 @@ ES_NORETURN void esi_talk_stale(void);
 struct es_contract_place esi_talk_place(const void *endpoint, const struct es_contract *contract,
                                         uint16_t side);
 
-/* The step by which that side may send the message `number` there; -1: there is none. */
-int esi_talk_step(const struct es_contract_place *place, unsigned number);
+/* The step of the message `number` there; NULL: there is none. */
+const struct es_contract_step *esi_talk_step(const struct es_contract_place *place, unsigned number);
+
+/* Takes the next message, whatever the state allows, and stays in the state. Does not wait. ES_ETIMEOUT: there
+ * is none. Another error: the other side is gone, and es_peer_reason() has its reason. */
+ES_CHECKED es_err esi_talk_take(void *endpoint, void *message);
+
+/* Returns the endpoint in the state `next`; NULL: that is the end, and the endpoint is closed. */
+void *esi_talk_go_on(void *endpoint, uint16_t next);
+
+/* Ends the caller with badarg and a crash report. */
+ES_NORETURN void esi_talk_badarg(void);
 
 /* Ends the caller with {protocol, Contract, State, Expected, Got}. */
 ES_NORETURN void esi_talk_breach(const struct es_contract_place *place, es_term got);

@@ -5,6 +5,7 @@
 #include <engset/build.h>
 #include <engset/memory.h>
 #include <string.h>
+#include "chan/range.h"
 #include "chan/talk.h"
 #include "proc/schedule/enter.h"
 #include "proc/schedule/schedule.h"
@@ -34,6 +35,13 @@ static struct es_struct_field plain(const struct es_contract_field *field)
 static const void *fields_of(const void *message)
 {
     return (const uint8_t *)message + ESI_TALK_FIELDS_AT;
+}
+
+/* An array of such elements is a binary. */
+static bool is_byte_array(const struct es_contract_field *field)
+{
+    return field->kind == ESI_FIELD_BOUNDED &&
+           ((const struct es_contract_type *)field->type)->fields->kind == ESI_FIELD_U8;
 }
 
 /* ---- to a term ---- */
@@ -81,6 +89,43 @@ es_err esi_wire_build_struct(es_builder *b, const struct es_struct_descriptor *t
     return add_structs(b, type, object, type->size);
 }
 
+static es_err add_field(es_builder *b, const struct es_contract_field *field, const void *object);
+
+static es_err add_atom(es_builder *b, const char *text)
+{
+    es_atom atom;
+    es_err error = es_atom_make(text, strlen(text), &atom);
+    if (error == ES_OK)
+        es_build(b, atom);
+    return error;
+}
+
+/* Adds a value of a struct es_contract_type. Its sender has checked the ranges. */
+static es_err add_typed(es_builder *b, const struct es_contract_field *field, const uint8_t *at)
+{
+    const struct es_contract_type *type = field->type;
+    const uint32_t number = esi_range_number(field, at);
+    es_err error = ES_OK;
+    if (field->kind == ESI_FIELD_ENUM)
+        return add_atom(b, type->values[number]);
+    if (is_byte_array(field)) {
+        es_build(b, es_bytes(at + type->fields->offset, number));
+        return ES_OK;
+    }
+    if (field->kind == ESI_FIELD_RECORD) {
+        es_build_tuple(b);
+        error = add_atom(b, type->name);
+    } else {
+        es_build_list(b);
+    }
+    for (uint32_t i = 0; i < number && error == ES_OK; i++) {
+        const struct es_contract_field part = esi_range_part(field, i);
+        error = add_field(b, &part, at);
+    }
+    es_build_end(b);
+    return error;
+}
+
 static es_err add_field(es_builder *b, const struct es_contract_field *field, const void *object)
 {
     const uint8_t *at = (const uint8_t *)object + field->offset;
@@ -102,7 +147,7 @@ static es_err add_field(es_builder *b, const struct es_contract_field *field, co
     case ESI_FIELD_STRUCT:
         return add_structs(b, type, at, field->size);
     default:
-        return add_plain(b, &same, object);
+        return field->kind >= ESI_FIELD_ENUM ? add_typed(b, field, at) : add_plain(b, &same, object);
     }
 }
 
@@ -186,6 +231,61 @@ static es_err read_object(const struct es_struct_descriptor *type, es_term term,
     return ES_OK;
 }
 
+static bool is_atom_of(es_term term, const char *text)
+{
+    es_atom atom;
+    return es_get_atom(term, &atom) && strcmp(es_atom_text(atom), text) == 0;
+}
+
+static es_err read_enum(const struct es_contract_type *type, es_term term, uint8_t *at)
+{
+    for (uint32_t i = 0; i < type->count; i++)
+        if (is_atom_of(term, type->values[i])) {
+            memcpy(at, &i, sizeof i);
+            return ES_OK;
+        }
+    return ES_EINVAL;
+}
+
+static es_err read_record(const struct es_contract_type *type, es_term term, uint8_t *at)
+{
+    if (es_tuple_size(term) != 1 + (size_t)type->count || !is_atom_of(es_tuple_get(term, 0), type->name))
+        return ES_EINVAL;
+    es_err error = ES_OK;
+    for (uint32_t i = 0; i < type->count && error == ES_OK; i++)
+        error = esi_wire_read_field(&type->fields[i], es_tuple_get(term, 1 + i), at, true);
+    return error;
+}
+
+static es_err read_array(const struct es_contract_field *field, es_term term, uint8_t *at)
+{
+    const struct es_contract_type *type = field->type;
+    uint32_t count = 0;
+    es_bin bytes;
+    if (is_byte_array(field)) {
+        if (!es_get_bin(term, &bytes))
+            return ES_EINVAL;
+        if (bytes.size > type->count)
+            return ES_ERANGE;
+        count = (uint32_t)bytes.size;
+        if (count)
+            memcpy(at + type->fields->offset, bytes.data, count);
+    } else {
+        for (es_term head; es_get_cons(term, &head, &term); count++) {
+            const struct es_contract_field part = esi_range_part(field, count);
+            es_err error = count < type->count ? esi_wire_read_field(&part, head, at, true) : ES_ERANGE;
+            if (error != ES_OK)
+                return error;
+        }
+        if (!es_is_nil(term))
+            return ES_EINVAL;
+    }
+    if (field->kind == ESI_FIELD_FIXED)
+        return count == type->count ? ES_OK : ES_ERANGE;
+    memcpy(at, &count, sizeof count);
+    return ES_OK;
+}
+
 es_err esi_wire_read_field(const struct es_contract_field *field, es_term term, void *object, bool is_lent)
 {
     uint8_t *at = (uint8_t *)object + field->offset;
@@ -207,6 +307,13 @@ es_err esi_wire_read_field(const struct es_contract_field *field, es_term term, 
         return ES_EINVAL;
     case ESI_FIELD_STRUCT:
         return read_structs(field->type, term, at, field->size);
+    case ESI_FIELD_ENUM:
+        return read_enum(field->type, term, at);
+    case ESI_FIELD_RECORD:
+        return read_record(field->type, term, at);
+    case ESI_FIELD_FIXED:
+    case ESI_FIELD_BOUNDED:
+        return read_array(field, term, at);
     default:
         return esi_field_from_term(&same, term, object);
     }
