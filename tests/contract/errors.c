@@ -162,8 +162,9 @@ static void test_one_mistake_is_one_error(void **state)
     expect_errors("contract t { in X(); stage A { X? -> end; } state B { X? -> end; } }",
                   "1:22: expected a message ('in', 'out' or 'optional') or 'state', but found 'stage': did "
                   "you mean 'state'?\n");
-    expect_errors("} " ONE,
-                  "1:1: expected 'contract', 'interface', 'struct', 'object' or 'import', but found '}'\n");
+    expect_errors(
+        "} " ONE,
+        "1:1: expected 'contract', 'interface', 'struct', 'enum', 'object' or 'import', but found '}'\n");
     expect_errors("$%&; " ONE, "1:1: this means nothing in a contract\n");
     expect_errors("contract t { in X(); state end { X? -> end; } }",
                   "1:28: 'end' is the end of each conversation, not a state\n");

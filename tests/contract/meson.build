@@ -1,6 +1,6 @@
 # The contract compiler: tools/contract. What C compilers say of its output is in tests/source/test_mistakes.py.
 module_tests = ['syntax', 'names', 'rules', 'races', 'agreement', 'requests']
-module_tests += ['errors', 'limits', 'meaning', 'output']
+module_tests += ['errors', 'limits', 'meaning', 'output', 'protocols']
 foreach name : module_tests
   module_needs += {name: declare_dependency(dependencies: contract_dep,
     compile_args: '-DEXAMPLES="' + meson.project_source_root() / 'examples/contracts' + '"')}
@@ -8,7 +8,8 @@ endforeach
 
 # The C files of these contracts, and the library.
 written = []
-foreach name, place : {'tcp': '../compile/contract', 'desk': '../compile/contract', 'screen': '../compile/contract', 'shop': '../compile/contract', 'post': '../compile/contract', 'tpm': '../../examples/contracts'}
+foreach name, place : {'tcp': '../compile/contract', 'desk': '../compile/contract', 'screen': '../compile/contract', 'shop': '../compile/contract', 'post': '../compile/contract', 'tpm': '../../examples/contracts',
+                       'pop3': '../../examples/contracts', 'typed': '.'}
   written += custom_target('written_' + name, input: place / name + '.contract', output: [name + '.h', name + '.c'],
     command: [engset_command, 'contract', '-o', '@OUTDIR@', '@INPUT@'])
 endforeach
@@ -19,7 +20,7 @@ written_headers = []
 foreach pair : written
   written_headers += pair[0]
 endforeach
-foreach name : ['written', 'interface', 'releases', 'mistakes', 'nodes']
+foreach name : ['written', 'interface', 'releases', 'mistakes', 'nodes', 'everywhere', 'endpoints']
   module_tests += name
   module_needs += {name: declare_dependency(sources: written_headers, link_whole: written_library, include_directories: written_include)}
 endforeach

@@ -103,8 +103,8 @@ static void test_a_struct_has_plain_values(void **state)
     expect_errors(
         "struct p { i32 x; q inner; term t; } struct q { u8 x; }\n"
         "contract t { in X(p one, q two); state A { X? -> end; } }",
-        "1:19: a struct has numbers, bool, atom, pid, and arrays of them: use 'q' in a message\n"
-        "1:28: a struct has numbers, bool, atom, pid, and arrays of them: use 'term' in a message\n");
+        "1:19: a struct has numbers, bool, atom, pid, enums, and arrays of them: use 'q' in a message\n"
+        "1:28: a struct has numbers, bool, atom, pid, enums, and arrays of them: use 'term' in a message\n");
 }
 
 static void test_a_message_has_room_on_a_stack(void **state)

@@ -260,9 +260,10 @@ static void test_a_request_sends_whole_arrays_and_no_string_that_is_too_long(voi
     has("ES_TUPLE(t_a_name_, es_bytes(b, 3), ES_LIST(c[0], c[1]), ES_TUPLE(t_p_name_, es_bytes(d.s, "
         "strnlen(d.s, 4)), ES_LIST(d.w[0], d.w[1])))");
     has("memcpy(f, es_r.f, sizeof es_r.f);");
-    has("es_reply_to(from, ES_TUPLE(es_fits(e, 5), ES_LIST(f[0], f[1])));");
-    has("es_bin es_fits(const char *text, size_t size) { size_t length = strlen(text); if (length >= size) "
-        "es_exit(es_am_badarg);");
+    has("es_reply_to(from, ES_TUPLE(es_fits(e, 5, __func__), ES_LIST(f[0], f[1])));");
+    has("es_bin es_fits(const char *text, size_t size, const char *function) { size_t length = strlen(text); "
+        "if (length >= size) "
+        "esi_contract_too_long(function, length, size);");
     has("int64_t timeout_ms, char e[static 5], uint32_t f[static 2])");
 }
 

@@ -25,19 +25,21 @@ static void test_no_side_sends_without_end_alone(void **state)
     expect_errors(
         "contract t { in X(); in Z(); state A { X? -> A; Z? -> end; } }",
         "1:40: the client can send 'X' again and again while the server sends nothing, so no room is enough "
-        "for the messages that wait: let the server answer on the way back to 'A'\n");
+        "for the messages that wait: let the server answer on the way back to 'A', or give a bound at which "
+        "the client waits: X? -> A stream 64;\n");
     expect_errors(
         "contract t { in X(); out Y(); out Z(); state A { X? -> B; } state B { Y! -> C; Z! -> end; } state C "
         "{ Y! -> B; } }",
         "1:103: the server can send 'Y' again and again while the client sends nothing, so no room is enough "
-        "for the messages that wait: let the client answer on the way back to 'B'\n");
+        "for the messages that wait: let the client answer on the way back to 'B', or give a bound at which "
+        "the server waits: Y! -> B stream 64;\n");
 }
 
 static void test_each_state_is_reached(void **state)
 {
     (void)state;
     expect_errors("contract t { in X(); state A { X? -> end; } state B { X? -> A; } }",
-                  "1:51: no way leads from the first state, 'A', to 'B'\n");
+                  "1:51: no way leads from the first state, 'A', to 'B': add one, or write: start state B\n");
 }
 
 static void test_a_state_ends_or_is_marked(void **state)

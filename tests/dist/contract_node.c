@@ -1,6 +1,7 @@
 /* contract_node.c - a node whose processes talk to Erlang processes by contracts: contract_test.erl is the other side. */
 #include <engset.h>
 #include <stdio.h>
+#include "../contract/pairs.h"
 #include "screen.h"
 #include "shop.h"
 #include "tcp.h"
@@ -108,6 +109,17 @@ static es_term dial(es_term arguments)
     return es_from_atom(refused);
 }
 ES_EXPORT(contract_node, dial, 1, dial);
+
+/* [Server]: takes the client's part in the conversations of pairs.h. [none]: starts their server. */
+static es_term pairs(es_term arguments)
+{
+    es_pid server;
+    if (!es_match(arguments, ES_LIST(&server)))
+        return es_keep(es_spawn(pairs_server));
+    pairs_client(es_lend(ES_T(server)));
+    return es_from_atom(done);
+}
+ES_EXPORT(contract_node, pairs, 1, pairs);
 
 /* ------------------------ an interface */
 

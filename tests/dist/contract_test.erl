@@ -17,6 +17,10 @@ tests() ->
      {two_erlang_processes, "", fun two_erlang_processes/1},
      {closing_leaves_an_erlang_process_alive, "", fun closing_leaves_an_erlang_process_alive/1},
      {two_erlang_processes_agree_on_a_release, "", fun two_erlang_processes_agree_on_a_release/1},
+     {pairs_with_a_c_server, "", fun pairs_with_a_c_server/1},
+     {pairs_with_a_c_client, "", fun pairs_with_a_c_client/1},
+     {pairs_of_erlang_processes, "", fun pairs_of_erlang_processes/1},
+     {polling_does_not_delay_a_timeout, "", fun polling_does_not_delay_a_timeout/1},
      {calls_and_casts, "", fun calls_and_casts/1},
      {calls_from_c, "", fun calls_from_c/1},
      {calls_from_elixir, "", fun calls_from_elixir/1}].
@@ -129,7 +133,7 @@ two_erlang_processes_agree_on_a_release(_) ->
         {ok, S3} = Accept(),
         {complain, over} = large_shop:recv(S3)
     end),
-    {error, no_common_version} = tcp:open(Server),
+    {error, no_common_version} = gen_server:call(Server, {'$converse', self(), make_ref(), <<"shop">>, [{<<"shop">>, 1, 0}]}),
     Watches = fun() -> lists:member({process, Server}, element(2, process_info(self(), monitors))) end,
     {ok, First} = large_shop:open(Server),
     {{sold, 600}, Paid} = large_shop:recv(large_shop:send_order_many(First, <<"bread">>, 2)),
@@ -152,6 +156,73 @@ calls_and_casts(N) ->
     7 = screen:add(To, 0),
     ok = screen:reset(To),
     0 = screen:add(To, 0).
+
+%% ---- the conversations of ../contract/pairs.h ----
+
+pairs_with_a_c_server(N) -> pairs_with(rpc:call(N, contract_node, pairs, [none])).
+
+pairs_of_erlang_processes(_) -> pairs_with(spawn(fun pairs_server/0)).
+
+pairs_with(Server) ->
+    Ref = monitor(process, Server),
+    [begin {ok, S} = Module:open(Server, ?PATIENCE), client(Module, S) end || Module <- [crossing, typed, upload, pop3]],
+    normal = ended(Server, Ref).
+
+pairs_with_a_c_client(N) ->
+    {Server, Ref} = spawn_monitor(fun pairs_server/0),
+    done = rpc:call(N, contract_node, pairs, [Server]),
+    normal = ended(Server, Ref).
+
+pairs_server() ->
+    Modules = [crossing, typed, upload, pop3],
+    [receive
+         {'$gen_call', From, Request} ->
+             [Module] = [M || M <- Modules, M:is_requested(Request)],
+             [{error, no_conversation} = M:accept(From, Request) || M <- Modules -- [Module]],
+             {ok, S} = Module:accept(From, Request),
+             server(Module, S)
+     end || Module <- Modules].
+
+%% Sends each {Function, Arguments}, and expects each [Message].
+follow(Module, First, Steps) ->
+    lists:foldl(fun({Send, Arguments}, S) -> apply(Module, Send, [S | Arguments]);
+                   ([Message], S) -> {Message, Next} = Module:recv(S, ?PATIENCE), Next
+                end, First, Steps).
+
+values() ->
+    [[{entry, <<"a">>, file, []}, {entry, <<"b">>, symbolic_link, [7, 8]}], [symbolic_link, file], <<1, 0, 2>>,
+     [<<"one">>, <<"two">>], [{spot, -1}]].
+
+lines() -> [integer_to_binary(I) || I <- lists:seq(0, 99)].
+
+client(crossing, S) -> over = follow(crossing, S, [{send_cancel, []}, {send_cause, []}, [cancelled], {send_ask, []}, [shut], [bye]]);
+client(typed, S) ->
+    [{'EXIT', {badarg, _}} = (catch apply(typed, send_put, [S, [Entry] | tl(values())]))
+     || Entry <- [{entry, <<>>, pipe, []}, {entry, <<>>, file, [1, 2, 3]}, {entry, <<>>, file, [-1]}]],
+    over = follow(typed, S, [{send_put, values()}, [list_to_tuple([got | values()])]]);
+client(upload, S) -> % only a sender that has waited can know of the end
+    Last = follow(upload, S, [{send_block, [I, {I}]} || I <- lists:seq(0, 99)]),
+    {false, true} = {upload:is_peer_gone(S), upload:is_peer_gone(Last)},
+    {{peer_gone, normal}, over} = upload:recv(Last);
+client(pop3, S) ->
+    over = follow(pop3, S, [[ok], {send_user, [<<"ada">>]}, [ok], {send_pass, [<<"secret">>]}, [ok], {send_retr, [1]}, [ok]]
+                           ++ [[{line, Line}] || Line <- lines()] ++ [[dot], {send_quit, []}, [ok]]).
+
+server(crossing, S) -> over = follow(crossing, S, [{send_done, [1]}, [cancel], [cause], {send_cancelled, []}, {send_shut, []}, {send_bye, []}]);
+server(typed, S) -> over = follow(typed, S, [[list_to_tuple([put | values()])], {send_got, values()}]);
+server(upload, S) -> upload:close(follow(upload, S, [[{block, I, {I}}] || I <- lists:seq(0, 49)]));
+server(pop3, S) ->
+    Ok = {send_ok, []},
+    over = follow(pop3, S, [Ok, [{user, <<"ada">>}], Ok, [{pass, <<"secret">>}], Ok, [{retr, 1}], Ok]
+                           ++ [{send_line, [Line]} || Line <- lines()] ++ [{send_dot, []}, [quit], Ok]).
+
+polling_does_not_delay_a_timeout(_) ->
+    Server = spawn_link(fun() ->
+        receive {'$gen_call', From, Request} -> {ok, S} = hasty:accept(From, Request), {{peer_gone, normal}, over} = hasty:recv(S) end
+    end),
+    {ok, First} = hasty:open(Server, ?PATIENCE),
+    Poll = fun(_, {nothing, S}) -> hasty:recv(S, 5); (_, Other) -> Other end,
+    {timeout, over} = lists:foldl(Poll, {nothing, First}, lists:seq(1, 10)).
 
 %% ---- a gen_server of Erlang, which answers the same requests ----
 

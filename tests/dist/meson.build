@@ -12,10 +12,13 @@ test('dist/static_link', static_link, suite: 'dist', env: ['ERL_EPMD_PORT=24369'
 caller_node = executable('caller_node', 'caller_node.c', dependencies: engset_dep, override_options: unoptimized)
 # The same contracts for C, Erlang and Elixir.
 contract_sources = files('../compile/contract/screen.contract', '../compile/contract/shop.contract', '../compile/contract/tcp.contract')
-contract_c = custom_target('contracts_of_c', input: contract_sources, output: ['screen.h', 'screen.c', 'shop.h', 'shop.c', 'tcp.h', 'tcp.c'],
+contract_sources += files('../contract/typed.contract', '../../examples/contracts/pop3.contract')
+contract_c = custom_target('contracts_of_c', input: contract_sources,
+  output: ['screen.h', 'screen.c', 'shop.h', 'shop.c', 'tcp.h', 'tcp.c', 'typed.h', 'typed.c', 'pop3.h', 'pop3.c'],
   command: [engset_command, 'contract', '-o', '@OUTDIR@', '@INPUT@'])
 contract_modules = custom_target('contracts_of_erlang', input: contract_sources,
-  output: ['screen.erl', 'large_screen.erl', 'shop.erl', 'large_shop.erl', 'tcp.erl', 'screen.ex', 'large_screen.ex'],
+  output: ['screen.erl', 'large_screen.erl', 'shop.erl', 'large_shop.erl', 'tcp.erl', 'screen.ex', 'large_screen.ex',
+    'typed.erl', 'crossing.erl', 'upload.erl', 'service.erl', 'files.erl', 'binder.erl', 'hasty.erl', 'pop3.erl'],
   command: [engset_command, 'contract', '--erlang', '--elixir', '-o', '@OUTDIR@', '@INPUT@'])
 contract_node = executable('contract_node', 'contract_node.c', contract_c, dependencies: engset_dep, include_directories: include_directories('../compile/contract'),
   override_options: unoptimized)

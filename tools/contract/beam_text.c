@@ -39,8 +39,11 @@ static void put_plain_type(FILE *to, const struct esi_plain *plain)
             fputs(types[i][1], to);
 }
 
-static bool is_binary(const struct esi_type *type)
+bool esi_beam_is_binary(const struct esi_type *type)
 {
+    if (type->element)
+        return !type->element->count &&
+               (type->element->kind == ESI_TYPE_BYTES || strcmp(type->name.text, "u8") == 0);
     return type->kind == ESI_TYPE_STRING || type->kind == ESI_TYPE_BYTES ||
            type->kind == ESI_TYPE_MOVED_BYTES ||
            (type->count && type->plain && strcmp(type->plain->name, "u8") == 0);
@@ -48,13 +51,17 @@ static bool is_binary(const struct esi_type *type)
 
 void esi_beam_put_type(FILE *to, const struct esi_type *type, bool is_elixir)
 {
-    if (is_binary(type)) {
+    if (esi_beam_is_binary(type)) {
         fputs("binary()", to);
         return;
     }
-    fputs(type->count ? "[" : "", to);
+    fputs(type->count || type->element ? "[" : "", to);
     if (type->kind == ESI_TYPE_PLAIN)
         put_plain_type(to, type->plain);
+    else if (type->kind == ESI_TYPE_BOUNDED)
+        esi_beam_put_type(to, type->element, is_elixir);
+    else if (type->kind == ESI_TYPE_ENUM)
+        fputs("atom()", to);
     else if (type->kind == ESI_TYPE_TERM)
         fputs("term()", to);
     else if (type->kind == ESI_TYPE_RECORD) {
@@ -71,7 +78,7 @@ void esi_beam_put_type(FILE *to, const struct esi_type *type, bool is_elixir)
         fputc('}', to);
     } else
         fputs("tuple()", to);
-    fputs(type->count ? "]" : "", to);
+    fputs(type->count || type->element ? "]" : "", to);
 }
 
 void esi_beam_put_atom(FILE *to, const char *name)

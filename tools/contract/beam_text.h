@@ -19,4 +19,7 @@ void esi_beam_put_function(FILE *to, const char *name);
 struct esi_c_name esi_beam_variable(const struct esi_field *fields, unsigned count, unsigned i,
                                     bool is_elixir);
 
+/* Is a value of this type a binary? */
+bool esi_beam_is_binary(const struct esi_type *type);
+
 #endif

@@ -41,6 +41,15 @@ static void names_of_state(struct c_names *all, const struct esi_contract *contr
     const struct esi_word *name = &contract->states[number]->name;
     for (unsigned i = 0; i < sizeof parts / sizeof parts[0]; i++)
         names_add(all, name, "%s_%s_%s%s", contract->name.text, sides[side], name->text, parts[i]);
+    if (seen->fits_base) {
+        names_add(all, name, "%s_as_%s", esi_c_state(contract, side, number).text, contract->base->name.text);
+        names_add(all, name, "%s_from_%s", esi_c_state(contract, side, number).text,
+                  contract->base->name.text);
+    }
+    if (esi_may_wait_to_send(contract, side, number))
+        names_add(all, name, "%s_is_peer_gone", esi_c_state(contract, side, number).text);
+    if (contract->states[number]->is_start)
+        names_add(all, name, "%s_new_%s", contract->name.text, name->text);
     for (unsigned i = 0; i < seen->step_count; i++)
         names_add(all, name, "%s_%s_%s_%s_%s", contract->name.text, sides[side], name->text,
                   seen->steps[i].is_sent ? "send" : "on",
@@ -71,7 +80,7 @@ static void names_of_interface(struct c_names *all, const struct esi_contract *i
 
 static void names_of_contract(struct c_names *all, const struct esi_contract *contract)
 {
-    static const char *const parts[] = {"new", "connect", "accept", "to_client", "to_server"};
+    static const char *const parts[] = {"new", "connect", "accept", "is_requested", "to_client", "to_server"};
     for (unsigned i = 0; i < sizeof parts / sizeof parts[0]; i++)
         names_add(all, &contract->name, "%s_%s", contract->name.text, parts[i]);
     for (unsigned i = 0; i < contract->message_count; i++) {
@@ -87,6 +96,17 @@ static void names_of_contract(struct c_names *all, const struct esi_contract *co
 
 static void names_of_file(struct c_names *all, const struct esi_file *file)
 {
+    for (unsigned i = 0; i < file->enum_count; i++) {
+        const struct esi_enum *e = file->enums[i];
+        names_add(all, &e->name, "%s_%s", e->prefix, e->name.text);
+        for (unsigned j = 0; j < e->value_count; j++) {
+            names_add(all, &e->values[j], "%s_%s_%s", e->prefix, e->name.text, e->values[j].text);
+            names_add(all, &e->values[j], "%s_%s:%s", e->prefix, e->name.text,
+                      esi_term_name(e->values[j].text).text);
+        }
+    }
+    for (unsigned i = 0; i < file->bounded_count; i++)
+        names_add(all, &file->bounded[i]->name, "%s", file->bounded[i]->c_name);
     for (unsigned i = 0; i < file->record_count; i++)
         names_add(all, &file->records[i]->name, "%s_%s", file->records[i]->prefix,
                   file->records[i]->name.text);

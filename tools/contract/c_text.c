@@ -27,8 +27,10 @@ struct esi_c_name esi_c_type(const struct esi_type *type)
         return esi_c_state(type->contract, type->side, type->state_number);
     if (type->kind == ESI_TYPE_RECORD)
         snprintf(c.text, sizeof c.text, "%s_%s", type->record->prefix, type->record->name.text);
+    else if (type->kind == ESI_TYPE_ENUM)
+        snprintf(c.text, sizeof c.text, "%s_%s", type->enumeration->prefix, type->name.text);
     else
-        snprintf(c.text, sizeof c.text, "%s", plain);
+        snprintf(c.text, sizeof c.text, "%s", type->kind == ESI_TYPE_BOUNDED ? type->c_name : plain);
     return c;
 }
 
@@ -76,6 +78,11 @@ bool esi_moves_pointer(const struct esi_message *message)
         if (esi_is_moved_pointer(&message->fields[i].type))
             return true;
     return false;
+}
+
+bool esi_may_wait_to_send(const struct esi_contract *contract, int side, unsigned state)
+{
+    return contract->bound[!side] && contract->sides[side][state].may_send;
 }
 
 bool esi_is_handled(const struct esi_side_step *step)

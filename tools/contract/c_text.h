@@ -32,6 +32,9 @@ void esi_c_put_kind(FILE *to, const struct esi_type *type);
 /* Does a message have such a value? */
 bool esi_moves_pointer(const struct esi_message *message);
 
+/* Does the side send in this state, and have a stream? */
+bool esi_may_wait_to_send(const struct esi_contract *contract, int side, unsigned state);
+
 /* Can a program get the message of this step? */
 bool esi_is_handled(const struct esi_side_step *step);
 

@@ -4,11 +4,12 @@
  * (deterministic, one direction a state). */
 #include <string.h>
 #include "contract/check.h"
+#include "contract/sides.h"
 
 static const char *const sides[] = {"client", "server"};
 
 struct checker {
-    const struct esi_contract *contract;
+    struct esi_contract *contract;
     struct esi_memory *memory;
     struct esi_report *report;
 };
@@ -62,8 +63,64 @@ static bool has_race(const struct esi_state *state, uint16_t a, uint16_t b)
     return false;
 }
 
+enum { SUGGESTED_MAX = 16 }; /* race rules in one error */
+
+/* Adds a rule in which `winner` wins for each pair that has none. False: the pairs are too many. */
+static bool add_races(struct checker *c, struct esi_state *state, int winner)
+{
+    const unsigned before = state->race_count;
+    for (unsigned i = 0; i < state->step_count; i++)
+        for (unsigned j = 0; j < state->step_count; j++) {
+            const struct esi_step *by[2] = {&state->steps[i], &state->steps[j]};
+            if (by[0]->sender != ESI_SIDE_CLIENT || by[1]->sender != ESI_SIDE_SERVER ||
+                has_race(state, by[0]->message, by[1]->message))
+                continue;
+            if (state->race_count - before == SUGGESTED_MAX)
+                return false;
+            *ESI_ADD(c->memory, state->races, state->race_count) =
+                (struct esi_race){.both = {by[0]->name, by[1]->name},
+                                  .senders = {ESI_SIDE_CLIENT, ESI_SIDE_SERVER},
+                                  .winner_name = by[winner]->name,
+                                  .loser_name = by[!winner]->name,
+                                  .winner = by[winner]->message,
+                                  .loser = by[!winner]->message};
+        }
+    return true;
+}
+
+/* Suggests only rules that it has tried. They stay in the state, so that those for later states fit them. */
+static void report_crossing(struct checker *c, struct esi_state *state, const struct esi_step *in,
+                            const struct esi_step *out)
+{
+    const unsigned before = state->race_count;
+    const struct esi_word *where = in > out ? &in->name : &out->name;
+    char rules[SUGGESTED_MAX * 5 * ESI_NAME_ROOM];
+    size_t length = 0;
+    for (int winner = 0; winner < 2 && state->race_count == before; winner++)
+        if (!add_races(c, state, winner) || !esi_races_are_possible(c->contract))
+            state->race_count = before;
+    for (unsigned i = before; i < state->race_count; i++) {
+        const struct esi_race *race = &state->races[i];
+        length += (size_t)snprintf(rules + length, sizeof rules - length,
+                                   " race %s? | %s! : %s wins -> drain %s;", race->both[0].text,
+                                   race->both[1].text, race->winner_name.text, race->loser_name.text);
+    }
+    if (length)
+        esi_report(c->report, where,
+                   "both sides may send in state '%s', so %s? and %s! can cross: let one side send, or add "
+                   "the rule%s:%s",
+                   state->name.text, in->name.text, out->name.text, state->race_count - before > 1 ? "s" : "",
+                   rules);
+    else
+        esi_report(c->report, where,
+                   "both sides may send in state '%s', so %s? and %s! can cross, and no simple race rule "
+                   "settles that. Let the client ask: declare a new 'in' message, and put it before each '!' "
+                   "step here, as in: Poll? -> %s! -> %s;",
+                   state->name.text, in->name.text, out->name.text, out->name.text, out->next_name.text);
+}
+
 /* Each pair of messages that can cross needs a rule. */
-static void check_direction(struct checker *c, const struct esi_state *state)
+static void check_direction(struct checker *c, struct esi_state *state)
 {
     for (unsigned i = 0; i < state->step_count; i++)
         for (unsigned j = 0; j < state->step_count; j++) {
@@ -71,12 +128,7 @@ static void check_direction(struct checker *c, const struct esi_state *state)
             if (in->sender != ESI_SIDE_CLIENT || out->sender != ESI_SIDE_SERVER ||
                 has_race(state, in->message, out->message))
                 continue;
-            esi_report(
-                c->report, i > j ? &in->name : &out->name,
-                "both sides may send in state '%s', so %s? and %s! can cross: let one side send, or add "
-                "the rule: race %s? | %s! : %s wins -> drain %s;",
-                state->name.text, in->name.text, out->name.text, in->name.text, out->name.text, in->name.text,
-                out->name.text);
+            report_crossing(c, state, in, out);
             return;
         }
 }
@@ -152,8 +204,12 @@ static void check_optional(struct checker *c, const struct esi_state *state)
 static void follow(const struct esi_contract *contract, bool *is_reached, struct esi_memory *memory)
 {
     uint16_t *waiting = esi_memory_get(memory, contract->state_count * sizeof *waiting);
-    unsigned count = 1;
-    is_reached[0] = true;
+    unsigned count = 0;
+    for (unsigned i = 0; i < contract->state_count; i++)
+        if (i == 0 || contract->states[i]->is_start) {
+            is_reached[i] = true;
+            waiting[count++] = (uint16_t)i;
+        }
     while (count) {
         const struct esi_state *state = contract->states[waiting[--count]];
         for (unsigned i = 0; i < state->step_count; i++) {
@@ -170,11 +226,17 @@ static void check_is_reached(struct checker *c)
 {
     const struct esi_contract *contract = c->contract;
     bool *is_reached = esi_memory_get(c->memory, contract->state_count);
+    for (unsigned i = 0; contract->base && i < contract->base->state_count; i++)
+        contract->states[i]->is_start |= contract->base->states[i]->is_start;
+    follow(contract, is_reached, c->memory);
+    for (unsigned i = 0; i < contract->state_count; i++)
+        contract->states[i]->is_start |= contract->states[i]->is_moved && !is_reached[i];
     follow(contract, is_reached, c->memory);
     for (unsigned i = 0; i < contract->state_count; i++)
         if (!is_reached[i] && contract->states[i]->step_count)
             esi_report(c->report, &contract->states[i]->name,
-                       "no way leads from the first state, '%s', to '%s'", contract->states[0]->name.text,
+                       "no way leads from the first state, '%s', to '%s': add one, or write: start state %s",
+                       contract->states[0]->name.text, contract->states[i]->name.text,
                        contract->states[i]->name.text);
 }
 
@@ -213,21 +275,64 @@ static void check_can_end(struct checker *c)
 
 enum { NEW, ON_THE_WAY, DONE };
 
-/* Looks for a cycle in which `side` alone sends. As deep as there are states. */
+/* A peer that has only the base sends so many messages to `side` in a row, and does not expect to wait. */
+static uint32_t base_capacity(const struct checker *c, int side)
+{
+    return c->contract->base ? c->contract->base->room[side] : 0;
+}
+
+/* All messages to one side wait in one queue, which has one bound. */
+static void check_bounds(struct checker *c, const struct esi_state *state)
+{
+    for (unsigned i = 0; i < state->step_count; i++) {
+        const struct esi_step *step = &state->steps[i];
+        const int to = !step->sender;
+        uint32_t *bound = &c->contract->bound[to];
+        if (!step->bound)
+            continue;
+        if (*bound && *bound != step->bound)
+            esi_report(c->report, &step->name,
+                       "all streams to the %s share one queue, and so one bound: write stream %u", sides[to],
+                       (unsigned)*bound);
+        else if (step->bound < base_capacity(c, to))
+            esi_report(c->report, &step->name,
+                       "more messages to the %s can wait in '%s' already: write at least stream %u",
+                       sides[to], c->contract->base_name.text, (unsigned)base_capacity(c, to));
+        else
+            *bound = step->bound;
+    }
+}
+
+/* `step` closes a cycle of states that are ON_THE_WAY. No race is possible in a stream. */
+static void report_cycle(struct checker *c, const struct esi_step *step, const unsigned char *mark)
+{
+    const int side = step->sender;
+    char stream[4 * ESI_NAME_ROOM];
+    uint32_t bound = c->contract->bound[!side];
+    if (!bound)
+        bound = base_capacity(c, !side) > 64 ? base_capacity(c, !side) : 64;
+    snprintf(stream, sizeof stream, ", or give a bound at which the %s waits: %s%c -> %s stream %u;",
+             sides[side], step->name.text, "?!"[side], step -> next_name.text, (unsigned)bound);
+    for (unsigned i = 0; i < c->contract->state_count; i++)
+        if (mark[i] == ON_THE_WAY && c->contract->states[i]->race_count)
+            stream[0] = '\0';
+    esi_report(c->report, &step->name,
+               "the %s can send '%s' again and again while the %s sends nothing, so no room is enough for "
+               "the messages that wait: let the %s answer on the way back to '%s'%s",
+               sides[side], step->name.text, sides[!side], sides[!side], step->next_name.text, stream);
+}
+
+/* Looks for a cycle in which `side` alone sends, and that has no stream. As deep as there are states. */
 static bool find_cycle(struct checker *c, unsigned number, int side, unsigned char *mark)
 {
     const struct esi_state *state = c->contract->states[number];
     mark[number] = ON_THE_WAY;
     for (unsigned i = 0; i < state->step_count; i++) {
         const struct esi_step *step = &state->steps[i];
-        if (step->sender != side || step->next == ESI_END || mark[step->next] == DONE)
+        if (step->sender != side || step->bound || step->next == ESI_END || mark[step->next] == DONE)
             continue;
         if (mark[step->next] == ON_THE_WAY) {
-            esi_report(
-                c->report, &step->name,
-                "the %s can send '%s' again and again while the %s sends nothing, so no room is enough for "
-                "the messages that wait: let the %s answer on the way back to '%s'",
-                sides[side], step->name.text, sides[!side], sides[!side], step->next_name.text);
+            report_cycle(c, step, mark);
             return true;
         }
         if (find_cycle(c, step->next, side, mark))
@@ -247,13 +352,14 @@ static void check_cycles(struct checker *c)
     }
 }
 
-void esi_check_contract(const struct esi_contract *contract, struct esi_memory *memory,
-                        struct esi_report *report)
+void esi_check_contract(struct esi_contract *contract, struct esi_memory *memory, struct esi_report *report)
 {
     struct checker c = {.contract = contract, .memory = memory, .report = report};
     unsigned errors = report->errors;
+    if (contract->base)
+        memcpy(contract->bound, contract->base->bound, sizeof contract->bound);
     for (unsigned i = 0; i < contract->state_count && report->errors <= ESI_ERRORS_MOST; i++) {
-        const struct esi_state *state = contract->states[i];
+        struct esi_state *state = contract->states[i];
         check_is_deterministic(&c, state);
         if (first_sent(state, ESI_SIDE_CLIENT) && first_sent(state, ESI_SIDE_SERVER))
             check_direction(&c, state);
@@ -262,6 +368,7 @@ void esi_check_contract(const struct esi_contract *contract, struct esi_memory *
                        state->name.text);
         check_races(&c, state);
         check_timeout(&c, state, i);
+        check_bounds(&c, state);
     }
     check_is_reached(&c);
     if (report->errors == errors) {

@@ -5,6 +5,7 @@
 #include "contract/c_names.h"
 #include "contract/check.h"
 #include "contract/compile.h"
+#include "contract/derived.h"
 #include "contract/hash.h"
 #include "contract/names.h"
 #include "contract/parser.h"
@@ -106,6 +107,8 @@ static void check(struct esi_compiler *compiler, struct esi_file *file)
     }
     if (report->errors == errors)
         esi_check_travel(file, &compiler->memory, report);
+    if (report->errors == errors)
+        esi_find_derived(file, &compiler->memory);
     if (report->errors == errors)
         esi_check_c_names(file, &compiler->memory, report);
 }

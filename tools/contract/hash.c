@@ -14,14 +14,30 @@ static void __attribute__((format(printf, 2, 3))) hash_add(uint64_t *hash, const
         *hash = (*hash ^ (unsigned char)*c) * UINT64_C(0x100000001b3);
 }
 
+uint64_t esi_hash_enum(const struct esi_enum *enumeration)
+{
+    uint64_t hash = UINT64_C(0xcbf29ce484222325);
+    for (unsigned i = 0; i < enumeration->value_count; i++)
+        hash_add(&hash, "%s,", enumeration->values[i].text);
+    return hash;
+}
+
 static void hash_type(uint64_t *hash, const struct esi_type *type)
 {
     hash_add(hash, "%d %s %u,", (int)type->kind, type->name.text, (unsigned)type->count);
+    if (type->kind == ESI_TYPE_ENUM)
+        hash_add(hash, "%" PRIx64 ",", type->enumeration->hash);
+    if (type->kind == ESI_TYPE_BOUNDED) {
+        hash_add(hash, "..%u,", (unsigned)type->bound);
+        hash_type(hash, type->element);
+    }
     if (type->kind == ESI_TYPE_ENDPOINT)
         hash_add(hash, "%d %s,", type->side, type->state.text);
     for (unsigned i = 0; type->kind == ESI_TYPE_RECORD && i < type->record->field_count; i++) {
         const struct esi_type *inner = &type->record->fields[i].type;
         hash_add(hash, "%s %u,", inner->name.text, (unsigned)inner->count);
+        if (esi_has_range(inner))
+            hash_type(hash, inner);
     }
 }
 
@@ -45,5 +61,7 @@ uint64_t esi_hash_contract(const struct esi_contract *contract)
         for (unsigned j = 0; j < state->race_count; j++)
             hash_add(&hash, "%u|%u,", state->races[j].winner, state->races[j].loser);
     }
+    if (contract->bound[0] || contract->bound[1])
+        hash_add(&hash, "stream %u %u;", (unsigned)contract->bound[0], (unsigned)contract->bound[1]);
     return hash;
 }

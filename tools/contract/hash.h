@@ -8,4 +8,6 @@
  * order. Names of arguments, time-outs and comments can change. */
 uint64_t esi_hash_contract(const struct esi_contract *contract);
 
+uint64_t esi_hash_enum(const struct esi_enum *enumeration);
+
 #endif

@@ -35,6 +35,10 @@ static void check_value(const struct esi_message *request, const struct esi_fiel
 {
     const struct esi_type *type = &field->type;
     check_array(type, report);
+    if (esi_has_range(type))
+        esi_report(report, &type->name,
+                   "only contracts have enums and bounded arrays: in an interface use 'atom', and 'term' for "
+                   "a list");
     if (type->kind == ESI_TYPE_RECORD) {
         if (type->record->field_count > ARGUMENTS_MOST)
             esi_report(report, &type->name, "a struct of an interface has at most %d fields", ARGUMENTS_MOST);

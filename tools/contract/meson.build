@@ -5,6 +5,7 @@ contract_files = files(
   'c_text.c',
   'check.c',
   'compile.c',
+  'derived.c',
   'distance.c',
   'hash.c',
   'interface.c',
@@ -25,6 +26,7 @@ contract_files = files(
   'write_interface_header.c',
   'write_interface_source.c',
   'write_source.c',
+  'write_types.c',
 )
 contract_include = include_directories('..')
 contract_dep = declare_dependency(include_directories: contract_include,

@@ -14,6 +14,7 @@ enum { ESI_SIDE_CLIENT, ESI_SIDE_SERVER };
 enum { ESI_END = 0xffff };                                 /* the number of `end` */
 enum { ESI_STATES_MOST = 1000, ESI_MESSAGES_MOST = 1000 }; /* of a contract */
 
+/* The hashes of contracts have these numbers. */
 enum esi_type_kind {
     ESI_TYPE_PLAIN,  /* a number, bool, atom or pid: see `plain` */
     ESI_TYPE_STRING, /* char[count] */
@@ -22,7 +23,9 @@ enum esi_type_kind {
     ESI_TYPE_MOVED_BYTES,
     ESI_TYPE_RECORD, /* a struct of the file */
     ESI_TYPE_OBJECT, /* a struct of es_new() */
-    ESI_TYPE_ENDPOINT
+    ESI_TYPE_ENDPOINT,
+    ESI_TYPE_ENUM,
+    ESI_TYPE_BOUNDED /* up to `bound` values of the type `element` */
 };
 
 struct esi_plain {
@@ -41,6 +44,21 @@ struct esi_type {
     struct esi_object *object;
     struct esi_contract *contract;
     uint16_t state_number;
+    struct esi_enum *enumeration;
+    struct esi_type *element;
+    uint32_t bound;
+    const char *c_name;                  /* of a bounded array */
+    const struct esi_contract **derived; /* contracts whose endpoints a send takes in place of this one */
+    unsigned derived_count;
+};
+
+/* Its name in C begins as that of a struct. */
+struct esi_enum {
+    struct esi_word name, *values;
+    const char *prefix;
+    unsigned value_count;
+    uint64_t hash; /* of the values */
+    bool is_used;
 };
 
 struct esi_field {
@@ -55,6 +73,8 @@ struct esi_record {
     struct esi_field *fields;
     unsigned field_count;
     bool is_used;
+    bool has_range;  /* a field is an enumeration or a bounded array */
+    bool is_element; /* of a bounded array */
 };
 
 struct esi_object {
@@ -77,6 +97,8 @@ struct esi_step {
     struct esi_word name, next_name;
     int sender;
     uint16_t message, next;
+    uint32_t bound;  /* of a stream; 0: it is none */
+    bool is_chained; /* the parser has named its next state */
 };
 
 /* `winner` goes on, and `loser`, which crossed it, is dropped. */
@@ -92,6 +114,8 @@ struct esi_state {
     struct esi_race *races;
     unsigned step_count, race_count, level;
     bool is_forever;
+    bool is_start;                         /* a conversation can begin here, as in the first state */
+    bool is_moved;                         /* a message of the file moves an endpoint in this state */
     struct esi_word timeout, timeout_name; /* timeout.text is NULL if there is none */
     int64_t timeout_ms;
     uint16_t timeout_next;
@@ -107,6 +131,7 @@ struct esi_side_state {
     struct esi_side_step *steps;
     unsigned step_count;
     bool has_timeout, may_send, may_receive;
+    bool fits_base; /* code that knows only the base of the contract can go on from here */
 };
 
 /* An interface is one, too: it has messages, but no states. */
@@ -122,6 +147,7 @@ struct esi_contract {
     uint64_t hash;
     struct esi_side_state *sides[2]; /* one for each state */
     uint32_t room[2];                /* for messages to the client, and to the server */
+    uint32_t bound[2];               /* of the streams to the client, and to the server; 0: there is none */
 };
 
 struct esi_import {
@@ -135,10 +161,19 @@ struct esi_file {
     struct esi_record **records;
     struct esi_record **base_records; /* of other files, in messages that contracts here have from a base */
     struct esi_object **objects;
+    struct esi_enum **enums;
+    const struct esi_type **bounded; /* one for each name in C */
+    unsigned enum_count, bounded_count;
     struct esi_contract **contracts;
     unsigned import_count, record_count, base_record_count, object_count, contract_count;
     bool is_reading, is_broken;
 };
+
+/* Is it an enumeration or a bounded array, or has it one? Then not all its values in C are valid. */
+static inline bool esi_has_range(const struct esi_type *type)
+{
+    return type->enumeration || type->element || (type->record && type->record->has_range);
+}
 
 /* Returns the step that `message` makes in a state as `side` sees it, or NULL. */
 struct esi_side_step *esi_side_step_of(const struct esi_side_state *state, unsigned message);

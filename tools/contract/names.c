@@ -1,6 +1,7 @@
 /* contract/names.c - finds what the words of a file of contracts name. */
 #include <string.h>
 #include "contract/distance.h"
+#include "contract/hash.h"
 #include "contract/interface.h"
 #include "contract/names.h"
 
@@ -99,6 +100,14 @@ static struct esi_record *find_record(const struct esi_file *file, const struct 
     return NULL;
 }
 
+static struct esi_enum *find_enum(const struct esi_file *file, const struct esi_word *name)
+{
+    for (unsigned i = 0; i < file->enum_count; i++)
+        if (is_same(&file->enums[i]->name, name))
+            return file->enums[i];
+    return NULL;
+}
+
 /* The contracts of the file itself, then those of the files that it imports. */
 static struct esi_contract *find_contract(const struct esi_file *file, const struct esi_word *name)
 {
@@ -138,6 +147,14 @@ static void find_record_type(struct finder *f, struct esi_type *type)
         type->record->is_used = true;
         return;
     }
+    type->enumeration = find_enum(f->file, &type->name);
+    if (type->enumeration) {
+        type->kind = ESI_TYPE_ENUM;
+        type->enumeration->is_used = true;
+        return;
+    }
+    for (unsigned i = 0; i < f->file->enum_count; i++)
+        see_if_near(&near, &type->name, &f->file->enums[i]->name);
     for (unsigned i = 0; i < sizeof others / sizeof others[0]; i++)
         if (strcmp(others[i][0], type->name.text) == 0)
             near = others[i][1];
@@ -176,6 +193,7 @@ static void find_endpoint(struct finder *f, struct esi_type *type)
         see_if_near(&near, &type->state, &type->contract->states[i]->name);
         if (is_same(&type->contract->states[i]->name, &type->state)) {
             type->state_number = (uint16_t)i;
+            type->contract->states[i]->is_moved = true;
             return;
         }
     }
@@ -189,7 +207,7 @@ static void check_fields(struct finder *f, const struct esi_field *fields, unsig
         return;
     }
     for (unsigned i = 0; i < count; i++) {
-        const struct esi_type *type = &fields[i].type;
+        const struct esi_type *type = fields[i].type.element ? fields[i].type.element : &fields[i].type;
         check_c_name(f, &fields[i].name);
         for (unsigned j = 0; j < i && type->kind == ESI_TYPE_OBJECT; j++)
             if (is_same(&fields[j].name, &type->name))
@@ -202,16 +220,49 @@ static void check_fields(struct finder *f, const struct esi_field *fields, unsig
                 break;
             }
         if (is_record && type->kind != ESI_TYPE_PLAIN && type->kind != ESI_TYPE_STRING &&
-            type->kind != ESI_TYPE_BYTES)
-            esi_report(f->report, &type->name,
-                       "a struct has numbers, bool, atom, pid, and arrays of them: use '%s' in a message",
-                       type->name.text);
+            type->kind != ESI_TYPE_BYTES &&
+            !(type->kind == ESI_TYPE_RECORD && find_enum(f->file, &type->name)))
+            esi_report(
+                f->report, &type->name,
+                "a struct has numbers, bool, atom, pid, enums, and arrays of them: use '%s' in a message",
+                type->name.text);
     }
+}
+
+static const char *prefix_of(const struct esi_file *file)
+{
+    return file->contract_count ? file->contracts[0]->name.text : "";
+}
+
+/* In C entry[..16] is PREFIX_entry_max16, and string[64][..8] is PREFIX_string_64_max8. */
+static void find_bounded(struct finder *f, struct esi_type *type)
+{
+    char name[3 * ESI_NAME_ROOM], count[16] = "";
+    struct esi_type *element = type->element;
+    if (element->kind == ESI_TYPE_RECORD)
+        find_record_type(f, element);
+    if (element->record)
+        element->record->is_element = true;
+    if (element->count)
+        snprintf(count, sizeof count, "_%u", (unsigned)element->count);
+    int length = snprintf(name, sizeof name, "%s_%s%s_max%u", prefix_of(f->file), element->name.text, count,
+                          (unsigned)type->bound);
+    type->c_name = esi_memory_text(f->memory, name, (size_t)length);
+    for (unsigned i = 0; i < f->file->bounded_count; i++)
+        if (strcmp(f->file->bounded[i]->c_name, name) == 0 &&
+            is_same(&f->file->bounded[i]->name, &type->name))
+            return;
+    if (f->file->bounded_count == DECLARED_MOST)
+        esi_report(f->report, &type->name, "a file has at most %d types of bounded arrays", DECLARED_MOST);
+    else
+        *ESI_ADD(f->memory, f->file->bounded, f->file->bounded_count) = type;
 }
 
 static void find_type(struct finder *f, struct esi_type *type)
 {
-    if (type->kind == ESI_TYPE_RECORD)
+    if (type->kind == ESI_TYPE_BOUNDED)
+        find_bounded(f, type);
+    else if (type->kind == ESI_TYPE_RECORD)
         find_record_type(f, type);
     else if (type->kind == ESI_TYPE_OBJECT)
         find_object(f, type);
@@ -299,11 +350,22 @@ static void join_messages(struct finder *f, struct esi_contract *contract)
     }
 }
 
+/* Does the base have a chain that begins as this one? */
+static bool has_chain(const struct esi_state *state, const struct esi_step *step)
+{
+    for (unsigned i = 0; step->is_chained && i < state->step_count; i++)
+        if (state->steps[i].is_chained && state->steps[i].sender == step->sender &&
+            is_same(&state->steps[i].name, &step->name))
+            return true;
+    return false;
+}
+
 /* Adds what a contract says about a state of its base. */
 static void extend_state(struct finder *f, struct esi_state *state, const struct esi_state *more)
 {
     for (unsigned i = 0; i < more->step_count; i++)
-        *ESI_ADD(f->memory, state->steps, state->step_count) = more->steps[i];
+        if (!has_chain(state, &more->steps[i]))
+            *ESI_ADD(f->memory, state->steps, state->step_count) = more->steps[i];
     for (unsigned i = 0; i < more->race_count; i++)
         *ESI_ADD(f->memory, state->races, state->race_count) = more->races[i];
     if (more->timeout.text && state->timeout.text)
@@ -315,6 +377,7 @@ static void extend_state(struct finder *f, struct esi_state *state, const struct
         state->timeout_ms = more->timeout_ms;
     }
     state->is_forever |= more->is_forever;
+    state->is_start |= more->is_start;
 }
 
 /* Copies a state of the base: the steps of a contract that extends another one are its own. */
@@ -471,14 +534,35 @@ static void find_in_contract(struct finder *f, struct esi_contract *contract)
 
 /* ------------------------ the file */
 
+static void check_enums(struct finder *f)
+{
+    for (unsigned i = 0; i < f->file->enum_count; i++) {
+        struct esi_enum *e = f->file->enums[i];
+        const struct esi_enum *first = find_enum(f->file, &e->name);
+        const struct esi_record *record = find_record(f->file, &e->name);
+        e->prefix = prefix_of(f->file);
+        e->hash = esi_hash_enum(e);
+        check_part(f, &e->name);
+        if (record || first != e)
+            report_double(f, &e->name, record ? &record->name : &first->name);
+        for (unsigned j = 0; j < e->value_count; j++)
+            check_part(f, &e->values[j]);
+    }
+}
+
 static void check_records(struct finder *f)
 {
     for (unsigned i = 0; i < f->file->record_count; i++) {
         struct esi_record *record = f->file->records[i];
         const struct esi_record *first = find_record(f->file, &record->name);
-        record->prefix = f->file->contract_count ? f->file->contracts[0]->name.text : "";
+        const unsigned errors = f->report->errors;
+        record->prefix = prefix_of(f->file);
         check_part(f, &record->name);
         check_fields(f, record->fields, record->field_count, true);
+        for (unsigned j = 0; j < record->field_count && f->report->errors == errors; j++) {
+            find_type(f, &record->fields[j].type);
+            record->has_range |= esi_has_range(&record->fields[j].type);
+        }
         if (first != record)
             report_double(f, &record->name, &first->name);
         if (record->field_count == 0)
@@ -507,14 +591,18 @@ static size_t size_of(const struct esi_type *type)
     size_t size = type->kind == ESI_TYPE_PLAIN                                    ? type->plain->size
                   : type->kind == ESI_TYPE_STRING || type->kind == ESI_TYPE_BYTES ? 1
                                                                                   : 8;
+    if (type->kind == ESI_TYPE_ENUM)
+        size = 4;
+    if (type->kind == ESI_TYPE_BOUNDED)
+        size = 4 + type->bound * size_of(type->element);
     if (type->kind == ESI_TYPE_RECORD) {
         size = 0;
-        for (unsigned i = 0; i < type->record->field_count; i++) {
-            const struct esi_type *inner = &type->record->fields[i].type;
-            size += (inner->plain ? inner->plain->size : 1) * (inner->count ? inner->count : 1);
-        }
+        for (unsigned i = 0; i < type->record->field_count; i++)
+            size += size_of(&type->record->fields[i].type);
     }
-    return size * (type->count ? type->count : 1);
+    const size_t max = (size_t)1 << 40; /* so that nested arrays do not overflow */
+    size *= type->count ? type->count : 1;
+    return size < max ? size : max;
 }
 
 /* A message is on the stack of its sender, and of its receiver. */
@@ -543,6 +631,10 @@ static void check_unused(struct finder *f)
         if (!file->records[i]->is_used)
             esi_report(f->report, &file->records[i]->name, "no message has the struct '%s'",
                        file->records[i]->name.text);
+    for (unsigned i = 0; i < file->enum_count; i++)
+        if (!file->enums[i]->is_used)
+            esi_report(f->report, &file->enums[i]->name, "no message has the enum '%s'",
+                       file->enums[i]->name.text);
     for (unsigned i = 0; i < file->object_count; i++)
         if (!file->objects[i]->is_used)
             esi_report(f->report, &file->objects[i]->name, "no message moves the object '%s'",
@@ -564,12 +656,13 @@ void esi_find_names(struct esi_file *file, struct esi_memory *memory, struct esi
     struct finder f = {.file = file, .memory = memory, .report = report};
     unsigned errors = report->errors;
     unsigned most = file->record_count > file->object_count ? file->record_count : file->object_count;
-    if (most > DECLARED_MOST || file->contract_count > DECLARED_MOST) {
+    if (most > DECLARED_MOST || file->enum_count > DECLARED_MOST || file->contract_count > DECLARED_MOST) {
         struct esi_word start = {.text = "", .source = &file->source};
         esi_report(report, &start, "the file has too many declarations: %d of a kind are allowed",
                    DECLARED_MOST);
         return;
     }
+    check_enums(&f);
     check_records(&f);
     for (unsigned i = 0; i < file->contract_count && !is_enough(&f); i++)
         find_in_contract(&f, file->contracts[i]);

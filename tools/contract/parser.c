@@ -1,20 +1,22 @@
 /* contract/parser.c - reads the text of a file of contracts.
  *
- *   file     = { import | object | struct | contract | interface }
+ *   file     = { import | object | struct | enum | contract | interface }
  *   import   = "import" STRING ";"
  *   object   = "object" NAME "from" STRING ["tag" NAME] ";"
  *   struct   = "struct" NAME "{" { type NAME ";" } "}" [";"]
+ *   enum     = "enum" NAME "{" NAME { "," NAME } [","] "}" [";"]
  *   contract = ["forever"] "contract" NAME ["extends" NAME] ["version" NUMBER] "{" { message | state } "}"
  *   message  = ["optional"] ("in" | "out") NAME "(" [ type NAME { "," type NAME } ] ")" ";"
- *   state    = ["forever"] "state" NAME "{" { step | timeout | race } "}"
- *   step     = signed "->" NAME ";"
+ *   state    = ["forever"] ["start"] "state" NAME "{" { step | timeout | race } "}"
+ *   step     = signed "->" { signed "->" } NAME ["stream" NUMBER] ";"
  *   timeout  = "timeout" TIME "->" NAME ";"
  *   race     = "race" signed "|" signed ":" NAME "wins" "->" "drain" NAME ";"
  *   signed   = NAME ("?" | "!")
  *   interface = "interface" NAME ["extends" NAME] "{" { call | cast } "}"
  *   call     = "call" NAME "(" [ type NAME { "," type NAME } ] ")" [ "->" "(" type NAME { "," type NAME } ")" ] ";"
  *   cast     = "cast" NAME "(" [ type NAME { "," type NAME } ] ")" ";"
- *   type     = NAME ["[" NUMBER "]"] | "move" ("bytes" | "object" NAME | NAME "." NAME "@" NAME)
+ *   type     = NAME ["[" NUMBER "]"] ["[.." NUMBER "]"]
+ *            | "move" ("bytes" | "object" NAME | NAME "." NAME "@" NAME)
  *
  * No function calls itself. After an error the parser goes on behind the next ";". */
 #include <stdlib.h>
@@ -167,7 +169,7 @@ static const struct esi_plain plains[] = {
     {"pid", "es_pid", "PID", 8},
 };
 
-enum { ARRAY_MOST = 65536 };
+enum { ARRAY_MOST = 65536, STREAM_BOUND_MAX = 65536, ENUM_VALUES_MAX = 1000 };
 
 static bool parse_moved_type(struct parser *p, struct esi_type *type)
 {
@@ -194,6 +196,24 @@ static bool parse_moved_type(struct parser *p, struct esi_type *type)
     parser_next(p);
     return take_sign(p, '@', "'@' and the state of the endpoint") &&
            take_name(p, &type->state, "the state of the endpoint");
+}
+
+/* Takes "..N]". `type` becomes the element of an array. */
+static bool parse_bound(struct parser *p, struct esi_type *type)
+{
+    struct esi_type *element = esi_memory_get(p->memory, sizeof *element);
+    if (type->kind == ESI_TYPE_STRING && !type->count) {
+        esi_report(
+            p->report, &type->name,
+            "write string[64] for one string of any length below 64, or string[64][..8] for up to 8 of them");
+        return false;
+    }
+    *element = *type;
+    *type = (struct esi_type){.kind = ESI_TYPE_BOUNDED, .name = element->name, .element = element};
+    return take_sign(p, '.', "'..' and the bound of the array") &&
+           take_sign(p, '.', "a second '.' and the bound of the array") &&
+           take_number(p, &type->bound, ARRAY_MOST, "the bound of the array") &&
+           take_sign(p, ']', "']' behind the bound");
 }
 
 static bool parse_type(struct parser *p, struct esi_type *type)
@@ -229,8 +249,15 @@ static bool parse_type(struct parser *p, struct esi_type *type)
         esi_report(p->report, &type->name, "there is no array of terms: a term can be a list");
         return false;
     }
-    return take_number(p, &type->count, ARRAY_MOST, "the length of the array") &&
-           take_sign(p, ']', "']' behind the length");
+    if (p->token == '.')
+        return parse_bound(p, type);
+    if (!take_number(p, &type->count, ARRAY_MOST, "the length of the array") ||
+        !take_sign(p, ']', "']' behind the length"))
+        return false;
+    if (p->token != '[')
+        return true;
+    parser_next(p);
+    return parse_bound(p, type);
 }
 
 static bool parse_field(struct parser *p, struct esi_field *field)
@@ -335,14 +362,64 @@ static bool parse_race(struct parser *p, struct esi_state *state)
     return true;
 }
 
-static bool parse_step(struct parser *p, struct esi_state *state)
+/* Returns the state between `step` and the next message of a chain: STATE_MESSAGE. Chains that begin alike share
+ * it. NULL after an error. */
+static struct esi_state *chain_state(struct parser *p, struct esi_contract *contract, struct esi_state *from,
+                                     struct esi_step step)
+{
+    char name[2 * ESI_NAME_ROOM];
+    const int length = snprintf(name, sizeof name, "%s_%s", from->name.text, step.name.text);
+    if (length > ESI_NAME_MOST) {
+        esi_report(p->report, &step.name,
+                   "the state behind this message would be '%s', but a name has at most %d letters: declare "
+                   "a state here",
+                   name, ESI_NAME_MOST);
+        return NULL;
+    }
+    for (unsigned i = 0; i < from->step_count && i < ESI_MESSAGES_MOST; i++) {
+        const struct esi_step *same = &from->steps[i];
+        if (same->is_chained && same->sender == step.sender && strcmp(same->name.text, step.name.text) == 0)
+            return contract->states[same->next];
+    }
+    struct esi_state *state = esi_memory_get(p->memory, sizeof *state);
+    state->name = step.name;
+    state->name.text = esi_memory_text(p->memory, name, (size_t)length);
+    step.next_name = state->name;
+    step.next = (uint16_t)contract->state_count; /* names.c gives it its final number */
+    step.is_chained = true;
+    *ESI_ADD(p->memory, from->steps, from->step_count) = step;
+    *ESI_ADD(p->memory, contract->states, contract->state_count) = state;
+    return state;
+}
+
+static bool parse_step(struct parser *p, struct esi_contract *contract, struct esi_state *state)
 {
     struct esi_step step = {0};
     if (is_word(p, "timeout"))
         return parse_timeout(p, state);
     if (is_word(p, "race"))
         return parse_race(p, state);
-    if (!parse_signed(p, &step.name, &step.sender) || !parse_next(p, &step.next_name))
+    if (!parse_signed(p, &step.name, &step.sender))
+        return false;
+    for (;;) {
+        if (!take_sign(p, ESI_TOKEN_ARROW, "'->' and the next state") ||
+            !take_name(p, &step.next_name, "the next state, or 'end'"))
+            return false;
+        if (p->token != '?' && p->token != '!')
+            break;
+        state = chain_state(p, contract, state, step);
+        if (!state)
+            return false;
+        step = (struct esi_step){.name = step.next_name,
+                                 .sender = p->token == '?' ? ESI_SIDE_CLIENT : ESI_SIDE_SERVER};
+        parser_next(p);
+    }
+    if (is_word(p, "stream")) {
+        parser_next(p);
+        if (!take_number(p, &step.bound, STREAM_BOUND_MAX, "the bound of the stream"))
+            return false;
+    }
+    if (!take_end(p, "';' behind the next state"))
         return false;
     *ESI_ADD(p->memory, state->steps, state->step_count) = step;
     return true;
@@ -352,13 +429,15 @@ static bool parse_state(struct parser *p, struct esi_contract *contract, bool is
 {
     struct esi_state *state = esi_memory_get(p->memory, sizeof *state);
     state->is_forever = is_forever;
+    state->is_start = is_word(p, "start");
     parser_next(p);
-    if (!take_name(p, &state->name, "the name of the state") ||
+    if ((state->is_start && !take_word(p, "state", "'state' behind 'start'")) ||
+        !take_name(p, &state->name, "the name of the state") ||
         !take_sign(p, '{', "'{' behind the name of the state"))
         return false;
     *ESI_ADD(p->memory, contract->states, contract->state_count) = state;
     while (p->token != '}' && p->token != ESI_TOKEN_END)
-        if (!parse_step(p, state))
+        if (!parse_step(p, contract, state))
             skip_item(p);
     return take_sign(p, '}', "'}' at the end of the state");
 }
@@ -368,7 +447,7 @@ static bool parse_contract_item(struct parser *p, struct esi_contract *contract)
     bool is_forever = is_word(p, "forever");
     if (is_forever)
         parser_next(p);
-    if (is_word(p, "state"))
+    if (is_word(p, "state") || is_word(p, "start"))
         return parse_state(p, contract, is_forever);
     if (is_forever)
         return not_expected(p, "'state' behind 'forever'", "state\0");
@@ -482,6 +561,34 @@ static bool parse_record(struct parser *p)
     return true;
 }
 
+static bool parse_enum_values(struct parser *p, struct esi_enum *e)
+{
+    do {
+        if (e->value_count == ENUM_VALUES_MAX) {
+            esi_report(p->report, &p->word, "an enum has at most %d values", ENUM_VALUES_MAX);
+            return false;
+        }
+        if (!take_name(p, ESI_ADD(p->memory, e->values, e->value_count), "the name of a value") ||
+            (p->token != '}' && !take_sign(p, ',', "',' or '}' behind a value")))
+            return false;
+    } while (p->token != '}');
+    return true;
+}
+
+static bool parse_enum(struct parser *p)
+{
+    struct esi_enum *e = esi_memory_get(p->memory, sizeof *e);
+    parser_next(p);
+    if (!take_name(p, &e->name, "the name of the enum") ||
+        !take_sign(p, '{', "'{' behind the name of the enum") || !parse_enum_values(p, e))
+        return false;
+    *ESI_ADD(p->memory, p->file->enums, p->file->enum_count) = e;
+    parser_next(p);
+    if (p->token == ';')
+        parser_next(p);
+    return true;
+}
+
 static bool parse_object(struct parser *p)
 {
     struct esi_object *object = esi_memory_get(p->memory, sizeof *object);
@@ -522,12 +629,14 @@ static bool parse_file_item(struct parser *p)
         return parse_interface(p);
     if (is_word(p, "struct"))
         return parse_record(p);
+    if (is_word(p, "enum"))
+        return parse_enum(p);
     if (is_word(p, "object"))
         return parse_object(p);
     if (is_word(p, "import"))
         return parse_import(p);
-    return not_expected(p, "'contract', 'interface', 'struct', 'object' or 'import'",
-                        "contract\0interface\0struct\0object\0import\0forever\0");
+    return not_expected(p, "'contract', 'interface', 'struct', 'enum', 'object' or 'import'",
+                        "contract\0interface\0struct\0enum\0object\0import\0forever\0");
 }
 
 void esi_parse_contracts(struct esi_file *file, struct esi_memory *memory, struct esi_report *report)

@@ -2,11 +2,13 @@
  *
  * A world is the state of each side, and the messages on the way to it. From the first world on, each step
  * that a side can make leads to a world that is looked at later, unless it was there before. A contract
- * without races has as many worlds as states, times the length of its runs; each race adds a few. */
+ * without races has as many worlds as states, times the length of its runs; each race adds a few.
+ *
+ * A stream is played with a short queue. Its sender waits sooner then, so no deadlock is missed. */
 #include <string.h>
 #include "contract/play.h"
 
-enum { WAITING_MOST = 30, WORLDS_MOST = 1 << 15, SLOTS = 1 << 16 };
+enum { WAITING_MOST = 30, STREAM_PLAYED_MAX = 3, WORLDS_MOST = 1 << 15, SLOTS = 1 << 16 };
 
 struct world {
     uint16_t state[2], count[2];
@@ -97,6 +99,12 @@ static void play_receive(struct player *p, struct world world, int side)
     add_world(p, &world);
 }
 
+static bool is_at_bound(const struct player *p, const struct world *world, int receiver)
+{
+    const uint32_t bound = p->contract->bound[receiver];
+    return bound && (world->count[receiver] == bound || world->count[receiver] == STREAM_PLAYED_MAX);
+}
+
 /* Plays all that can happen next. */
 static void play_world(struct player *p, struct world world)
 {
@@ -108,13 +116,13 @@ static void play_world(struct player *p, struct world world)
         const struct esi_side_state *seen = &p->contract->sides[side][world.state[side]];
         waits = side;
         for (unsigned i = 0; i < seen->step_count && !p->result.fault; i++)
-            if (seen->steps[i].is_sent) {
+            if (seen->steps[i].is_sent && !is_at_bound(p, &world, !side)) {
                 play_send(p, world, side, &seen->steps[i]);
                 has_next = true;
             }
         if (seen->may_receive && world.count[side] && !p->result.fault) {
             play_receive(p, world, side);
-            has_next = true;
+            has_next |= !seen->may_send; /* else it may have chosen to send, and wait at the bound */
         }
     }
     bool is_over = world.state[0] == ESI_END && world.state[1] == ESI_END;
@@ -126,7 +134,10 @@ struct esi_play esi_play_contract(const struct esi_contract *contract, struct es
 {
     struct player p = {
         .contract = contract, .memory = memory, .slots = esi_memory_get(memory, SLOTS * sizeof *p.slots)};
-    add_world(&p, &(struct world){0});
+    memcpy(p.result.room, contract->bound, sizeof p.result.room);
+    for (unsigned i = 0; i < contract->state_count; i++)
+        if (i == 0 || contract->states[i]->is_start)
+            add_world(&p, &(struct world){.state = {(uint16_t)i, (uint16_t)i}});
     for (unsigned i = 0; i < p.count && !p.result.fault; i++)
         play_world(&p, p.worlds[i]);
     return p.result;

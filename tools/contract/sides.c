@@ -156,10 +156,30 @@ static void make_race(struct maker *m, const struct esi_state *state, const stru
         (void)ignore_loser(m, race, won, is_done);
 }
 
+bool esi_races_are_possible(const struct esi_contract *contract)
+{
+    enum { SILENT = ESI_ERRORS_MOST + 1 }; /* a report only counts from here on */
+    struct esi_contract copy = *contract;
+    struct esi_memory memory = {0};
+    struct esi_report report = {.errors = SILENT};
+    struct maker m = {.contract = &copy, .memory = &memory, .report = &report};
+    make_steps(&m, ESI_SIDE_CLIENT);
+    make_steps(&m, ESI_SIDE_SERVER);
+    for (unsigned i = 0; i < copy.state_count; i++)
+        for (unsigned j = 0; j < copy.states[i]->race_count && report.errors == SILENT; j++) {
+            const struct esi_race *race = &copy.states[i]->races[j];
+            if (race->senders[0] != race->senders[1]) /* else check.c reports it */
+                make_race(&m, copy.states[i], race);
+        }
+    esi_memory_free(&memory);
+    return report.errors == SILENT;
+}
+
 /* ------------------------ room */
 
-/* How many messages `side` can send from here before it receives an answer. No cycle has only messages of one
- * side (check.c), so this ends, and is as deep as there are states. `known` is the result plus 1. */
+/* How many messages `side` can send from here before it receives an answer. It has no stream, and so no
+ * cycle of its own (check.c). So this ends, and is as deep as there are states.
+ * `known` is the result plus 1. */
 static uint32_t longest_run(const struct esi_contract *contract, int side, uint16_t state, uint32_t *known)
 {
     uint32_t longest = 0;
@@ -179,6 +199,8 @@ static uint32_t longest_run(const struct esi_contract *contract, int side, uint1
 /* Without a race, all messages that a side sends in a row can wait at once. */
 static uint32_t room_without_race(struct maker *m, int sender)
 {
+    if (m->contract->bound[!sender])
+        return m->contract->bound[!sender];
     uint32_t *known = esi_memory_get(m->memory, m->contract->state_count * sizeof *known), most = 0;
     for (uint16_t i = 0; i < m->contract->state_count; i++) {
         uint32_t run = longest_run(m->contract, sender, i, known);

@@ -8,4 +8,7 @@
  * contract keeps the rules of check.h. */
 void esi_make_sides(struct esi_contract *contract, struct esi_memory *memory, struct esi_report *report);
 
+/* Can the two sides agree after each race? Reports nothing. The names of the contract are known. */
+bool esi_races_are_possible(const struct esi_contract *contract);
+
 #endif

@@ -39,8 +39,13 @@ static bool is_type_safe(const struct places *places, const struct esi_type *typ
            places->is_safe[type->side][places_find(places, type->contract)][type->state_number];
 }
 
-static bool is_place_safe(const struct places *places, unsigned number, int side, unsigned state)
+/* `is_seen`: the states that the search has come to; NULL: no stream leads back to one. As deep as there are
+ * states. */
+static bool is_place_safe(const struct places *places, unsigned number, int side, unsigned state,
+                          bool *is_seen)
 {
+    if (is_seen)
+        is_seen[state] = true;
     const struct esi_contract *contract = places->contracts[number];
     const struct esi_side_state *seen = &contract->sides[side][state];
     for (unsigned i = 0; i < seen->step_count; i++) {
@@ -48,7 +53,8 @@ static bool is_place_safe(const struct places *places, unsigned number, int side
         const struct esi_message *message = contract->messages[step->message];
         if (step->is_sent || step->is_ignored)
             continue;
-        if (step->next != ESI_END && !places->is_safe[side][number][step->next])
+        if (step->next != ESI_END && !places->is_safe[side][number][step->next] &&
+            !(is_seen && (is_seen[step->next] || is_place_safe(places, number, side, step->next, is_seen))))
             return false;
         for (unsigned j = 0; j < message->field_count; j++)
             if (!is_type_safe(places, &message->fields[j].type))
@@ -80,7 +86,9 @@ void esi_check_travel(const struct esi_file *file, struct esi_memory *memory, st
         for (unsigned i = 0; i < places.count; i++)
             for (int side = 0; side < 2; side++)
                 for (unsigned j = places.contracts[i]->state_count; j-- > 0;)
-                    if (!places.is_safe[side][i][j] && is_place_safe(&places, i, side, j))
+                    if (!places.is_safe[side][i][j] &&
+                        is_place_safe(&places, i, side, j,
+                                      places.contracts[i]->bound[side] ? (bool[ESI_STATES_MOST]){0} : NULL))
                         is_new = places.is_safe[side][i][j] = true;
     }
     for (unsigned i = 0; i < file->contract_count; i++)

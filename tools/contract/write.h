@@ -18,4 +18,10 @@ void esi_write_dot(FILE *to, const struct esi_file *file);
 void esi_write_erlang(FILE *to, const struct esi_contract *contract, const char *stem);
 void esi_write_elixir(FILE *to, const struct esi_contract *interface, const char *stem);
 
+/* The part of the header with the enums, structs and bounded arrays. */
+void esi_write_types(FILE *to, const struct esi_file *file);
+
+/* The kind and the type of a struct es_contract_field, for a value that has a range or is a part of one. */
+void esi_write_field_type(FILE *to, const char *name, const struct esi_type *type);
+
 #endif

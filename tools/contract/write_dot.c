@@ -8,7 +8,7 @@ static void put_contract(FILE *to, const struct esi_contract *contract, unsigned
     fprintf(to, "    \"%s end\" [label=\"end\" shape=doublecircle];\n", contract->name.text);
     for (unsigned i = 0; i < contract->state_count; i++)
         fprintf(to, "    \"%s %s\" [label=\"%s\"%s];\n", contract->name.text, contract->states[i]->name.text,
-                contract->states[i]->name.text, i == 0 ? " style=bold" : "");
+                contract->states[i]->name.text, i == 0 || contract->states[i]->is_start ? " style=bold" : "");
     for (unsigned i = 0; i < contract->state_count; i++) {
         const struct esi_state *state = contract->states[i];
         for (unsigned j = 0; j < state->step_count; j++)

@@ -191,7 +191,7 @@ static void put_guard(FILE *to, const struct esi_type *type, const char *value)
                   {"i32", "-16#80000000", "16#7fffffff"},
                   {"i64", "-16#8000000000000000", "16#7fffffffffffffff"}};
     bool is_u8 = type->plain && strcmp(type->plain->name, "u8") == 0;
-    if (type->kind == ESI_TYPE_TERM)
+    if (type->kind == ESI_TYPE_TERM || esi_has_range(type))
         fputs("true", to);
     else if (type->kind == ESI_TYPE_MOVED_BYTES)
         fprintf(to, "is_binary(%s)", value);
@@ -219,6 +219,42 @@ static void put_guard(FILE *to, const struct esi_type *type, const char *value)
             if (strcmp(ranges[i].name, type->plain->name) == 0)
                 fprintf(to, "is_integer(%s), %s >= %s, %s =< %s", value, value, ranges[i].low, value,
                         ranges[i].high);
+}
+
+/* A fun that tells whether a term has the type, and `value` behind it. It checks each part, which a guard
+ * cannot do. As deep as types are nested. */
+static void put_range_check(FILE *to, const struct esi_type *type, const char *value, int depth)
+{
+    char own[16], part[48];
+    snprintf(own, sizeof own, "V%d", depth);
+    fprintf(to, "(fun(%s) when ", own);
+    if (type->element && esi_beam_is_binary(type)) {
+        fprintf(to, "is_binary(%s) -> byte_size(%s) =< %u", own, own, (unsigned)type->bound);
+    } else if (type->element || (type->count && !esi_beam_is_binary(type))) {
+        struct esi_type one = *type;
+        one.count = 0;
+        fprintf(to, "length(%s) %s %u -> lists:all(", own,
+                type->element ? "=<" : "=:=", (unsigned)(type->element ? type->bound : type->count));
+        put_range_check(to, type->element ? type->element : &one, "", depth + 1);
+        fprintf(to, ", %s)", own);
+    } else if (type->enumeration) {
+        fprintf(to, "is_atom(%s) -> lists:member(%s, [", own, own);
+        for (unsigned i = 0; i < type->enumeration->value_count; i++)
+            fprintf(to, "%s'%s'", i ? ", " : "", esi_term_name(type->enumeration->values[i].text).text);
+        fputs("])", to);
+    } else if (type->record) {
+        fprintf(to, "tuple_size(%s) =:= %u -> element(1, %s) =:= '%s'", own, type->record->field_count + 1,
+                own, type->name.text);
+        for (unsigned i = 0; i < type->record->field_count; i++) {
+            snprintf(part, sizeof part, "(element(%u, %s))", i + 2, own);
+            fputs("\n        andalso ", to);
+            put_range_check(to, &type->record->fields[i].type, part, depth + 1);
+        }
+    } else {
+        put_guard(to, type, own);
+        fputs(" -> true", to);
+    }
+    fprintf(to, "; (_) -> false end)%s", value);
 }
 
 /* Such a message stays in its node. */
@@ -251,7 +287,15 @@ static void put_checks(FILE *to, const struct esi_contract *contract)
             if (message->fields[j].type.kind == ESI_TYPE_TERM)
                 fprintf(to, ", %s =:= %s", value, value); /* so that it is used */
         }
-        fputs(" -> true;\n", to);
+        fputs(" -> true", to);
+        for (unsigned j = 0; j < message->field_count; j++)
+            if (esi_has_range(&message->fields[j].type)) {
+                char value[16];
+                snprintf(value, sizeof value, "(A%u)", j);
+                fputs("\n    andalso ", to);
+                put_range_check(to, &message->fields[j].type, value, 0);
+            }
+        fputs(";\n", to);
     }
     fputs("is_right(_, _) -> false.\n\n", to);
 }
@@ -286,10 +330,14 @@ static void put_ages(FILE *to, const struct esi_contract *contract)
 /* What all contracts have in common; NAME is the contract. */
 static const char talk_text[] =
     "-export([open/1, open/2, accept/2, recv/1, recv/2, close/1]).\n"
+    "-export([is_requested/1, is_peer_gone/1]).\n"
     "-export_type([talk/0]).\n\n"
     "%% A conversation in one state, of the process that has begun it. Each function returns the next one.\n"
-    "-opaque talk() :: {talk, Side :: client | server, State :: atom(), reference(), pid(), reference(), "
-    "pos_integer()}.\n\n"
+    "%% run: how many messages this side has sent since it has heard from the other one.\n"
+    "-opaque talk() :: {talk, Side :: client | server, State :: atom(), reference(), pid(), reference(),\n"
+    "                   #{count := pos_integer(), run := non_neg_integer() | gone, entered_ms := "
+    "integer()}}.\n"
+    "\n"
     "%% Begins a conversation with a server, which accepts it.\n"
     "-spec open(gen_server:server_ref()) -> {ok, talk()} | {error, term()}.\n"
     "open(To) -> open(To, 5000).\n\n"
@@ -302,11 +350,13 @@ static const char talk_text[] =
     "    end.\n\n"
     "%% Accepts the call of a client, and answers it: for handle_call/3. The caller of accept/2 is the "
     "server then.\n"
-    "%% no_conversation: it is another call, and is not answered.\n"
+    "%% no_conversation: it is another call or for another contract, and is not answered.\n"
     "-spec accept(gen_server:from(), term()) -> {ok, talk()} | {error, no_conversation | "
     "no_common_version}.\n"
     "accept(From, {'$converse', Client, Ref, _Name, Levels}) ->\n"
+    "    IsRelated = lists:any(fun({Name, _, _}) -> lists:keymember(Name, 1, Levels) end, levels()),\n"
     "    case common(levels(), Levels) of\n"
+    "        0 when not IsRelated -> {error, no_conversation};\n"
     "        0 ->\n"
     "            gen_server:reply(From, {error, no_common_version}),\n"
     "            {error, no_common_version};\n"
@@ -317,10 +367,22 @@ static const char talk_text[] =
     "            {ok, S}\n"
     "    end;\n"
     "accept(_, _) -> {error, no_conversation}.\n\n"
+    "%% Is it the call of a client of this contract, or of one that extends it?\n"
+    "-spec is_requested(term()) -> boolean().\n"
+    "is_requested({'$converse', _, _, _, Levels}) -> lists:keymember(<<\"NAME\">>, 1, Levels);\n"
+    "is_requested(_) -> false.\n"
+    "\n"
+    "%% Has a send at the bound of a stream found that the other side has closed its end, or ended?\n"
+    "-spec is_peer_gone(talk()) -> boolean().\n"
+    "is_peer_gone(S) -> map_get(run, element(7, S)) =:= gone.\n"
+    "\n"
+    "set(Key, S, Value) -> setelement(7, S, (element(7, S))#{Key := Value}).\n\n"
+    "now_ms() -> erlang:monotonic_time(millisecond).\n"
+    "\n"
     "common([Level | Mine], [Level | Theirs]) -> 1 + common(Mine, Theirs);\n"
     "common(_, _) -> 0.\n\n"
-    "begin_with(Side, Ref, Peer, Count) -> {talk, Side, 'FIRST', Ref, Peer, monitor(process, Peer), "
-    "Count}.\n\n"
+    "begin_with(Side, Ref, Peer, Count) -> {talk, Side, 'FIRST', Ref, Peer, monitor(process, Peer),\n"
+    "    #{count => Count, run => 0, entered_ms => now_ms()}}.\n\n"
     "%% Waits for the next message: an atom, or {Message, Argument, ...}. With it comes the conversation in "
     "its next state,\n"
     "%% or the atom over. {peer_gone, Reason}: the other side has closed its end, or has ended. timeout: the "
@@ -330,28 +392,33 @@ static const char talk_text[] =
     "-spec recv(talk()) -> {Message :: atom() | tuple(), talk() | over}.\n"
     "recv(S) -> recv(S, infinity).\n\n"
     "-spec recv(talk(), timeout()) -> {Message :: atom() | tuple(), talk() | over}.\n"
-    "recv({talk, Side, State, _, _, _, _} = S, Timeout_ms) ->\n"
+    "recv({talk, Side, State, _, _, _, #{entered_ms := Entered_ms}} = S, Timeout_ms) ->\n"
+    "    Until_ms = if Timeout_ms =:= infinity -> infinity; true -> now_ms() + Timeout_ms end,\n"
     "    case limit(Side, State) of\n"
-    "        {Limit_ms, Next} when Limit_ms =< Timeout_ms -> recv(S, Limit_ms, timeout, Next);\n"
-    "        _ -> recv(S, Timeout_ms, nothing, State)\n"
-    "    end.\n\n"
-    "recv({talk, Side, State, Ref, Peer, Monitor, _} = S, Timeout_ms, Why, AfterThat) ->\n"
+    "        {Ms, Next} when Entered_ms + Ms =< Until_ms -> recv(S, Entered_ms + Ms, timeout, Next);\n"
+    "        _ -> recv(S, Until_ms, nothing, State)\n"
+    "    end.\n"
+    "\n"
+    "recv({talk, Side, State, Ref, Peer, Monitor, _} = S, Until_ms, Why, AfterThat) ->\n"
+    "    Timeout_ms = if Until_ms =:= infinity -> infinity; true -> max(0, Until_ms - now_ms()) end,\n"
+    "    Heard = set(run, S, 0),\n"
     "    receive\n"
     "        {_, Ref, '$closed'} -> {{peer_gone, normal}, go_on(S, over)};\n"
     "        {_, Ref, '$closed', Reason} -> {{peer_gone, Reason}, go_on(S, over)};\n"
+    "        {_, Ref, '$sync'} -> Peer ! {'NAME', Ref, '$synced'}, recv(S, Until_ms, Why, AfterThat);\n"
     "        Term when tuple_size(Term) > 2, element(2, Term) =:= Ref -> %% an older release has another "
     "name\n"
     "            [Name | Arguments] = tl(tl(tuple_to_list(Term))),\n"
     "            case {lists:keyfind(Name, 1, steps(Side, State)), is_right(Name, Arguments)} of\n"
-    "                {{_, _, gets, Next}, true} when Arguments =:= [] -> {Name, go_on(S, Next)};\n"
-    "                {{_, _, gets, Next}, true} -> {list_to_tuple([Name | Arguments]), go_on(S, Next)};\n"
-    "                {{_, _, ignores, _}, _} -> recv(S, Timeout_ms, Why, AfterThat);\n"
+    "                {{_, _, gets, Next}, true} when Arguments =:= [] -> {Name, go_on(Heard, Next)};\n"
+    "                {{_, _, gets, Next}, true} -> {list_to_tuple([Name | Arguments]), go_on(Heard, Next)};\n"
+    "                {{_, _, ignores, _}, _} -> recv(S, Until_ms, Why, AfterThat);\n"
     "                _ -> breach(S, Name)\n"
     "            end;\n"
     "        {'DOWN', Monitor, process, Peer, Reason} -> {{peer_gone, Reason}, over}\n"
     "    after Timeout_ms ->\n"
     "        AfterThat =:= over andalso close(S), %% this side alone sees the time-out\n"
-    "        {Why, go_on(S, AfterThat)}\n"
+    "        {Why, if Why =:= nothing -> S; true -> go_on(S, AfterThat) end}\n"
     "    end.\n\n"
     "%% Ends the conversation in any state.\n"
     "-spec close(talk()) -> ok.\n"
@@ -360,17 +427,39 @@ static const char talk_text[] =
     "    Peer ! {'NAME', Ref, '$closed'},\n"
     "    ok.\n\n"
     "go_on({talk, _, _, _, _, Monitor, _}, over) -> demonitor(Monitor, [flush]), over;\n"
-    "go_on(S, State) -> setelement(3, S, State).\n\n"
-    "send({talk, Side, State, Ref, Peer, _, Count} = S, Name, Arguments) ->\n"
+    "go_on(S, State) -> set(entered_ms, setelement(3, S, State), now_ms()).\n\n"
+    "send({talk, Side, State, Ref, Peer, _, #{count := Count}} = S, Name, Arguments) ->\n"
     "    case {lists:keyfind(Name, 1, steps(Side, State)), is_right(Name, Arguments), age(Name)} of\n"
     "        {{_, _, sends, Next}, true, {Level, _}} when Level =< Count ->\n"
-    "            Peer ! list_to_tuple(['NAME', Ref, Name | Arguments]),\n"
-    "            go_on(S, Next);\n"
+    "            Run = wait_at_bound(S),\n"
+    "            Run =:= gone orelse (Peer ! list_to_tuple(['NAME', Ref, Name | Arguments])),\n"
+    "            go_on(set(run, S, Run), Next);\n"
     "        {{_, _, sends, Next}, true, {_, dropped}} -> go_on(S, Next);\n"
     "        {{_, _, sends, _}, true, _} -> {not_supported, S};\n"
     "        {{_, _, sends, _}, false, _} -> error(badarg, [S, Name, Arguments]);\n"
     "        _ -> breach(S, Name)\n"
     "    end.\n\n"
+    "%% At the bound of a stream, waits until the other side has received all. Returns the next Run.\n"
+    "%% The message that tells of its end stays for recv/2.\n"
+    "wait_at_bound({talk, _, _, _, _, _, #{run := gone}}) -> gone;\n"
+    "wait_at_bound({talk, Side, State, Ref, Peer, Monitor, #{run := Run}}) ->\n"
+    "    case Run < bound(Side) orelse lists:keymember(gets, 3, steps(Side, State)) of\n"
+    "        true -> Run + 1;\n"
+    "        false ->\n"
+    "            Peer ! {'NAME', Ref, '$sync'},\n"
+    "            receive\n"
+    "                {_, Ref, '$synced'} -> 1;\n"
+    "                {_, Ref, '$closed'} -> gone(Monitor, Peer, normal);\n"
+    "                {_, Ref, '$closed', Reason} -> gone(Monitor, Peer, Reason);\n"
+    "                {'DOWN', Monitor, process, Peer, Reason} -> gone(Monitor, Peer, Reason)\n"
+    "            end\n"
+    "    end.\n"
+    "\n"
+    "gone(Monitor, Peer, Reason) ->\n"
+    "    demonitor(Monitor, [flush]),\n"
+    "    self() ! {'DOWN', Monitor, process, Peer, Reason},\n"
+    "    gone.\n"
+    "\n"
     "-spec breach(talk(), term()) -> no_return().\n"
     "breach({talk, Side, State, _, _, _, _}, Got) ->\n"
     "    exit({protocol, 'NAME', State, [Own || {_, Own, _, _} <- steps(Side, State)], Got}).\n\n";
@@ -403,6 +492,9 @@ static void write_contract(FILE *to, const struct esi_contract *contract, const 
     fputs("levels() -> [", to);
     put_levels(to, contract);
     fputs("].\n\n", to);
+    fprintf(to,
+            "%%%% How many messages of this side can wait.\nbound(client) -> %u;\nbound(server) -> %u.\n\n",
+            (unsigned)contract->room[ESI_SIDE_SERVER], (unsigned)contract->room[ESI_SIDE_CLIENT]);
     put_steps(to, contract);
     put_timeouts(to, contract);
     put_ages(to, contract);

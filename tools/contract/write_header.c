@@ -19,14 +19,6 @@ static bool stays_after_timeout(const struct esi_contract *contract, int side, u
 
 /* ------------------------ types */
 
-static void put_record(FILE *to, const struct esi_record *record)
-{
-    fputs("typedef struct {\n", to);
-    for (unsigned i = 0; i < record->field_count; i++)
-        esi_c_put_field(to, "    ", &record->fields[i]);
-    fprintf(to, "} %s_%s;\n\n", record->prefix, record->name.text);
-}
-
 static void put_message(FILE *to, const struct esi_contract *contract, const struct esi_message *message)
 {
     fputs("typedef struct {\n", to);
@@ -162,6 +154,16 @@ static void put_refused_comment(FILE *to, const struct esi_contract *contract, i
     fputs(" *     ES_ON_END */\n", to);
 }
 
+static void put_conversions(FILE *to, const struct esi_contract *contract, int side, unsigned state)
+{
+    const struct esi_c_name here = esi_c_state(contract, side, state),
+                            base = esi_c_state(contract->base, side, state);
+    const char *name = contract->base->name.text;
+    fprintf(to, "%s *%s_as_%s(%s *s) ESI_STEP;\n", base.text, here.text, name, here.text);
+    fprintf(to, "%s *%s_from_%s(%s *s); /* NULL: it is of another contract, and stays valid */\n", here.text,
+            here.text, name, base.text);
+}
+
 static void put_state(FILE *to, const struct esi_contract *contract, int side, unsigned state)
 {
     struct esi_c_name here = esi_c_state(contract, side, state);
@@ -177,6 +179,10 @@ static void put_state(FILE *to, const struct esi_contract *contract, int side, u
             fprintf(to, "bool %s_knows_%s(const %s *s); /* does the other side? */\n", here.text,
                     message_name(contract, &seen->steps[i]), here.text);
     fprintf(to, "void %s_close(%s *s) ESI_TAKES(1);\n", here.text, here.text);
+    if (esi_may_wait_to_send(contract, side, state))
+        fprintf(to, "bool %s_is_peer_gone(const %s *s);\n", here.text, here.text);
+    if (seen->fits_base)
+        put_conversions(to, contract, side, state);
     if (seen->may_receive) {
         put_handler_types(to, contract, side, state);
         esi_c_dispatch_head(to, contract, side, state);
@@ -265,6 +271,22 @@ static void put_gift(struct esi_macro *macro, const char *type, const char *argu
                   argument);
 }
 
+/* The same for an argument of a message, which may be an endpoint of a derived contract. */
+static void put_moved(struct esi_macro *macro, const struct esi_type *type, const char *argument)
+{
+    if (!type->derived_count) {
+        put_gift(macro, esi_c_type(type).text, argument);
+        return;
+    }
+    esi_macro_end_line(macro);
+    ESI_MACRO_LINE(macro, "        ESI_WATCHED(esi_given)(((void)sizeof((%s *){_Generic((%s),",
+                   esi_c_type(type).text, argument);
+    for (unsigned i = 0; i < type->derived_count; i++)
+        ESI_MACRO_LINE(macro, "            %s *: NULL,",
+                       esi_c_state(type->derived[i], type->side, type->state_number).text);
+    esi_macro_put(macro, "            default: (%s))}), %s))", argument, argument);
+}
+
 enum arguments { AS_PARAMETERS, AS_VALUES, AS_GIFTS };
 
 /* The arguments of a message in a macro, each behind a comma. As few as possible have a name, since a compound
@@ -279,7 +301,7 @@ static void put_arguments(struct esi_macro *macro, const struct esi_message *mes
         snprintf(name, sizeof name, "es_%u", i);
         esi_macro_put(macro, ", ");
         if (how == AS_GIFTS && is_given_by_macro(message, i))
-            put_gift(macro, esi_c_type(&message->fields[i].type).text, name);
+            put_moved(macro, &message->fields[i].type, name);
         else
             esi_macro_put(macro, "%s", name);
     }
@@ -493,6 +515,27 @@ static void put_next_function(FILE *to, const struct esi_contract *contract, int
     fprintf(to, "%s *%s_next_(void *next) ESI_FRESH;\n", here.text, here.text);
 }
 
+/* Then each compiler needs the macros of put_givers(). */
+static bool takes_derived(const struct esi_contract *contract)
+{
+    for (unsigned i = 0; i < contract->message_count; i++)
+        for (unsigned j = 0; j < contract->messages[i]->field_count; j++)
+            if (contract->messages[i]->fields[j].type.derived_count)
+                return true;
+    return false;
+}
+
+static void put_start(FILE *to, const struct esi_contract *contract, unsigned state)
+{
+    const char *name = contract->name.text, *own = contract->states[state]->name.text;
+    const struct esi_c_name client = esi_c_state(contract, ESI_SIDE_CLIENT, state),
+                            server = esi_c_state(contract, ESI_SIDE_SERVER, state);
+    fprintf(to, "/* The same, with both ends in %s. */\nvoid %s_new_%s(%s **client, %s **server);\n", own,
+            name, own, client.text, server.text);
+    fprintf(to, "#define %s_new_%s(client, server) ESI_TALK_NEW(%s_new_%s, %s, %s, client, server)\n\n", name,
+            own, name, own, client.text, server.text);
+}
+
 /* The ways to begin a conversation. */
 static void put_beginnings(FILE *to, const struct esi_contract *contract)
 {
@@ -505,6 +548,13 @@ static void put_beginnings(FILE *to, const struct esi_contract *contract)
         "void %s_new(%s **client, %s **server);\n"
         "#define %s_new(client, server) ESI_TALK_NEW(%s_new, %s, %s, client, server)\n\n",
         name, client.text, server.text, name, name, client.text, server.text);
+    for (unsigned i = 0; i < contract->state_count; i++)
+        if (contract->states[i]->is_start)
+            put_start(to, contract, i);
+    fprintf(to,
+            "/* Is `request` the call of a client of this contract, or of one that extends it? */\n"
+            "bool %s_is_requested(es_term request);\n\n",
+            name);
     fprintf(to,
             "/* Calls a server, which accepts the call: see esi_talk_connect(). NULL: es_last_error() has "
             "the cause. */\n"
@@ -542,8 +592,10 @@ static void put_contract(FILE *to, const struct esi_contract *contract)
     for_each_state(to, contract, put_makers);
     put_maker(to, name, "_connect", esi_c_state(contract, ESI_SIDE_CLIENT, 0).text);
     put_maker(to, name, "_accept", esi_c_state(contract, ESI_SIDE_SERVER, 0).text);
+    fputs(takes_derived(contract) ? "#endif\n" : "", to);
     for_each_state(to, contract, put_givers);
-    fputs("#endif\n\n#ifdef ESI_STRICT_PER_CALL /* a state that is ignored: see engset/strict.h */\n", to);
+    fputs(takes_derived(contract) ? "" : "#endif\n", to);
+    fputs("\n#ifdef ESI_STRICT_PER_CALL /* a state that is ignored: see engset/strict.h */\n", to);
     put_checked_call(to, name, "_connect");
     put_checked_call(to, name, "_accept");
     for_each_state(to, contract, put_checked_sends);
@@ -604,8 +656,7 @@ void esi_write_header(FILE *to, const struct esi_file *file, const char *stem)
     for (unsigned i = 0; i < file->contract_count; i++)
         put_state_types(to, file->contracts[i]);
     fputc('\n', to);
-    for (unsigned i = 0; i < file->record_count; i++)
-        put_record(to, file->records[i]);
+    esi_write_types(to, file);
     for (unsigned i = 0; i < file->contract_count; i++)
         if (file->contracts[i]->is_interface)
             esi_write_interface_header(to, file->contracts[i]);

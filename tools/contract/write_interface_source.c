@@ -16,7 +16,7 @@ static void put_plain(FILE *to, const struct esi_type *type, const char *value, 
         if (is_field)
             fprintf(to, "es_bytes(%s, strnlen(%s, %u))", value, value, (unsigned)type->count);
         else
-            fprintf(to, "es_fits(%s, %u)", value, (unsigned)type->count);
+            fprintf(to, "es_fits(%s, %u, __func__)", value, (unsigned)type->count);
     else if (is_bytes)
         fprintf(to, "es_bytes(%s, %u)", value, (unsigned)type->count);
     else if (type->count) {
@@ -276,12 +276,12 @@ void esi_write_interfaces_source(FILE *to, const struct esi_file *file)
     if (!has_interface)
         return;
     if (needs_fits(file))
-        fputs(
-            "/* A string as a term. One that does not fit ends the process with badarg. */\n"
-            "static es_bin es_fits(const char *text, size_t size)\n"
-            "{\n    size_t length = strlen(text);\n    if (length >= size)\n        es_exit(es_am_badarg);\n"
-            "    return es_bytes(text, length);\n}\n\n",
-            to);
+        fputs("/* A string as a term. One that does not fit ends the process with badarg. */\n"
+              "static es_bin es_fits(const char *text, size_t size, const char *function)\n"
+              "{\n    size_t length = strlen(text);\n    if (length >= size)\n        "
+              "esi_contract_too_long(function, length, size);\n"
+              "    return es_bytes(text, length);\n}\n\n",
+              to);
     for (unsigned i = 0; i < file->record_count; i++)
         fprintf(to, "ES_ATOM(%s_%s_name_, \"%s\");\n", file->records[i]->prefix, file->records[i]->name.text,
                 file->records[i]->name.text);

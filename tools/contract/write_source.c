@@ -9,6 +9,8 @@
 static void put_record_table(FILE *to, const struct esi_record *record)
 {
     const char *prefix = record->prefix, *name = record->name.text;
+    if (record->has_range) /* its table is in the header */
+        return;
     fprintf(to, "static const struct es_struct_field %s_%s_fields_[] = {\n", prefix, name);
     for (unsigned i = 0; i < record->field_count; i++) {
         fprintf(to, "    {ESI_PLACE(%s_%s, %s), ", prefix, name, record->fields[i].name.text);
@@ -18,9 +20,10 @@ static void put_record_table(FILE *to, const struct esi_record *record)
     fprintf(to,
             "};\n"
             "static es_atom %s_%s_atom_;\n"
-            "static const struct es_struct_descriptor %s_%s_struct_ = {\n"
+            "static const struct es_struct_descriptor %s_%s_struct_%s = {\n"
             "    \"%s\", sizeof(%s_%s), %u, %s_%s_fields_, &%s_%s_atom_};\n\n",
-            prefix, name, prefix, name, name, prefix, name, record->field_count, prefix, name, prefix, name);
+            prefix, name, prefix, name, record->is_element ? " __attribute__((unused))" : "", name, prefix,
+            name, record->field_count, prefix, name, prefix, name);
 }
 
 /* The place of an endpoint that is an argument. */
@@ -61,9 +64,13 @@ static void put_fields(FILE *to, const struct esi_contract *contract, const stru
     for (unsigned i = 0; i < message->field_count; i++) {
         fprintf(to, "    {ESI_PLACE(%s_%s, %s), ", contract->name.text, message->name.text,
                 message->fields[i].name.text);
-        esi_c_put_kind(to, &message->fields[i].type);
-        fputs(", ", to);
-        put_field_type(to, contract, message, &message->fields[i]);
+        if (esi_has_range(&message->fields[i].type)) {
+            esi_write_field_type(to, message->fields[i].name.text, &message->fields[i].type);
+        } else {
+            esi_c_put_kind(to, &message->fields[i].type);
+            fputs(", ", to);
+            put_field_type(to, contract, message, &message->fields[i]);
+        }
         fputs("},\n", to);
     }
     fputs("};\n", to);
@@ -223,14 +230,19 @@ static void put_send_function(FILE *to, const struct esi_contract *contract, int
                 "    *es_next = es_taken;\n    if (!esi_talk_knows(es_taken, &%s_place_, %u))\n        "
                 "return 0;\n",
                 esi_c_state(contract, side, state).text, number);
+    bool has_range = false;
     for (unsigned i = 0; i < message->field_count; i++) {
         const char *field = message->fields[i].name.text;
+        has_range |= esi_has_range(&message->fields[i].type);
         if (message->fields[i].type.kind == ESI_TYPE_STRING)
-            fprintf(to, "    es_put_string(es_m.%s.%s, sizeof es_m.%s.%s, %s);\n", name, field, name, field,
-                    field);
+            fprintf(to, "    es_put_string(es_m.%s.%s, sizeof es_m.%s.%s, %s, \"%s: '%s' of %s\");\n", name,
+                    field, name, field, field, contract->name.text, field, name);
         else if (message->fields[i].type.count)
             fprintf(to, "    memcpy(es_m.%s.%s, %s, sizeof es_m.%s.%s);\n", name, field, field, name, field);
     }
+    if (has_range)
+        fprintf(to, "    esi_contract_check_ranges(&%s_contract_, %u, &es_m);\n", contract->name.text,
+                step->message);
     fprintf(to, "    %sesi_talk_send(%s, &%s_place_, %u, &es_m);\n%s}\n\n",
             may_be_refused          ? "*es_next = "
             : step->next == ESI_END ? "(void)"
@@ -266,6 +278,28 @@ static void put_receive_functions(FILE *to, const struct esi_contract *contract,
     fputs("    default:\n        on_PEER_GONE(self);\n        break;\n    }\n}\n\n", to);
 }
 
+static void put_conversions(FILE *to, const struct esi_contract *contract, int side, unsigned state)
+{
+    const struct esi_c_name here = esi_c_state(contract, side, state),
+                            base = esi_c_state(contract->base, side, state);
+    const char *name = contract->base->name.text;
+    fprintf(to, "%s *%s_as_%s(%s *s)\n{\n    return esi_given(s);\n}\n\n", base.text, here.text, name,
+            here.text);
+    fprintf(to, "%s *%s_from_%s(%s *s)\n{\n    return esi_talk_narrow(s, &%s_contract_);\n}\n\n", here.text,
+            here.text, name, base.text, contract->name.text);
+}
+
+static void put_start(FILE *to, const struct esi_contract *contract, unsigned state)
+{
+    fprintf(to,
+            "void (%s_new_%s)(%s **client, %s **server)\n{\n    void *ends[2];\n"
+            "    esi_talk_new_in(&%s_contract_, %u, &ends[ESI_CLIENT], &ends[ESI_SERVER]);\n"
+            "    *client = ends[ESI_CLIENT];\n    *server = ends[ESI_SERVER];\n}\n\n",
+            contract->name.text, contract->states[state]->name.text,
+            esi_c_state(contract, ESI_SIDE_CLIENT, state).text,
+            esi_c_state(contract, ESI_SIDE_SERVER, state).text, contract->name.text, state);
+}
+
 static void put_state_functions(FILE *to, const struct esi_contract *contract, int side, unsigned state)
 {
     struct esi_c_name here = esi_c_state(contract, side, state);
@@ -285,6 +319,11 @@ static void put_state_functions(FILE *to, const struct esi_contract *contract, i
                     "bool %s_knows_%s(const %s *s)\n{\n    return esi_talk_knows(s, &%s_place_, %u);\n}\n\n",
                     here.text, message->name.text, here.text, here.text, i);
     }
+    if (esi_may_wait_to_send(contract, side, state))
+        fprintf(to, "bool %s_is_peer_gone(const %s *s)\n{\n    return esi_talk_is_peer_gone(s);\n}\n\n",
+                here.text, here.text);
+    if (seen->fits_base)
+        put_conversions(to, contract, side, state);
     if (has_take)
         fprintf(to, "void *%s_take_(%s *s)\n{\n    return s;\n}\n\n", here.text, here.text);
     if (seen->may_receive)
@@ -306,6 +345,13 @@ static void put_contract(FILE *to, const struct esi_contract *contract)
             "    *client = ends[ESI_CLIENT];\n    *server = ends[ESI_SERVER];\n}\n\n",
             name, esi_c_state(contract, ESI_SIDE_CLIENT, 0).text,
             esi_c_state(contract, ESI_SIDE_SERVER, 0).text, name);
+    for (unsigned i = 0; i < contract->state_count; i++)
+        if (contract->states[i]->is_start)
+            put_start(to, contract, i);
+    fprintf(to,
+            "bool %s_is_requested(es_term request)\n{\n    return esi_talk_is_requested(&%s_contract_, "
+            "request);\n}\n\n",
+            name, name);
     fprintf(to, "#undef %s_connect\n#undef %s_accept\n", name, name);
     fprintf(to,
             "%s *%s_connect(es_term to, int64_t timeout_ms)\n"
@@ -346,12 +392,12 @@ void esi_write_source(FILE *to, const struct esi_file *file, const char *stem)
             "#include \"%s.h\"\n\n",
             stem, stem, stem, stem);
     if (has_kind(file, ESI_TYPE_STRING))
-        fputs(
-            "/* Copies an argument. One that does not fit ends the process with badarg. */\n"
-            "static void es_put_string(char *to, size_t size, const char *from)\n"
-            "{\n    size_t length = strlen(from);\n    if (length >= size)\n        es_exit(es_am_badarg);\n"
-            "    memcpy(to, from, length + 1);\n}\n\n",
-            to);
+        fputs("/* Copies an argument. One that does not fit ends the process with badarg. */\n"
+              "static void es_put_string(char *to, size_t size, const char *from, const char *argument)\n"
+              "{\n    size_t length = strlen(from);\n    if (length >= size)\n        "
+              "esi_contract_too_long(argument, length, size);\n"
+              "    memcpy(to, from, length + 1);\n}\n\n",
+              to);
     for (unsigned i = 0; i < file->record_count; i++)
         put_record_table(to, file->records[i]);
     for (unsigned i = 0; i < file->base_record_count; i++)

@@ -3,7 +3,7 @@ example_contracts = []
 example_headers = []
 example_sources = []
 foreach name : ['block_device', 'bulk_copy', 'commit', 'file_service', 'journal', 'key_exchange', 'lease', 'name_service',
-                'sip_dialogue', 'smtp', 'tcp', 'teller', 'tpm', 'visitors']
+                'pop3', 'sip_dialogue', 'smtp', 'tcp', 'teller', 'tpm', 'visitors']
   example_contracts += files('../../../examples/contracts' / name + '.contract')
   example_headers += name + '.h'
   example_sources += name + '.c'

@@ -24,7 +24,12 @@ class Contract:
         self.steps: list[tuple[str, str, str, str]] = list(base.steps) if base else []  # state, message, ? or !, next state
         self.messages.update({message: fields_of(fields) for message, fields in re.findall(r'\b(?:in|out) +(\w+)\((.*?)\)', body)})
         for state, steps in re.findall(r'state (\w+) *{(.*?)}', body, re.S):
-            self.steps += [(state, message, way, after) for message, way, after in re.findall(r'(\w+)([?!]) -> (\w+)', steps)]
+            for chain, last in re.findall(r'((?:\w+[?!] -> )+)(\w+)', steps):
+                here, links = state, re.findall(r'(\w+)([?!])', chain)
+                for number, (message, way) in enumerate(links, 1):
+                    step = (here, message, way, last if number == len(links) else f'{here}_{message}')
+                    self.steps += [] if step in self.steps else [step]
+                    here = step[3]
         if {step[1] for step in self.steps} != set(self.messages):
             sys.exit(f'{name}: its messages are not those of its steps')
 

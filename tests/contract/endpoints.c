@@ -1,0 +1,133 @@
+/* endpoints.c - proves derived endpoints, further start states, and what becomes of arguments out of range. */
+#include <sys/mman.h>
+#include "chan/wire.h"
+#include "pairs.h"
+#include "quiet.h"
+#include "story.h"
+
+static service_server_Start *bound_by_a_message(files_server_Start *who)
+{
+    binder_client_Start *c;
+    binder_server_Start *s;
+    binder_to_server m;
+    binder_new(&c, &s);
+    binder_client_Start_send_Bind(c, who);
+    NEXT(binder, ESI_SERVER, Start, s, m, Bind);
+    return m.Bind.who;
+}
+
+STORY(code_for_the_base_uses_a_derived_endpoint_with_its_smaller_messages, "")
+{
+    files_client_Start *c;
+    files_server_Start *s;
+    files_to_client hello;
+    struct {
+        service_to_server m;
+        uint64_t behind;
+    } bye = {.behind = 42};
+    files_new(&c, &s);
+    void *base = service_server_Start_send_Hello(bound_by_a_message(s), 5);
+    files_client_Start_Hello_send_Bye(NEXT(files, ESI_CLIENT, Start, c, hello, Hello), 6);
+    NEXT(service, ESI_SERVER, Start_Hello, base, bye.m, Bye);
+    EXPECT(hello.Hello.number == 5 && bye.m.Bye.number == 6 && bye.behind == 42);
+}
+
+STORY(only_a_derived_endpoint_becomes_one_again, "")
+{
+    files_client_Start *c;
+    files_server_Start *s;
+    service_client_Start *base_client;
+    service_server_Start *base;
+    files_new(&c, &s);
+    service_new(&base_client, &base);
+    EXPECT(files_server_Start_from_service(files_server_Start_as_service(s)) != NULL);
+    EXPECT(files_server_Start_from_service(base) == NULL);
+    files_client_Start_close(c);
+    service_client_Start_close(base_client);
+    service_server_Start_close(base);
+}
+
+STORY(a_conversation_begins_in_the_state_in_which_its_endpoint_is_handed_over, "")
+{
+    binder_client_Handed *c;
+    binder_server_Handed *s;
+    binder_to_client m;
+    binder_new_Handed(&c, &s);
+    binder_server_Handed_send_Ready(s);
+    EXPECT(NEXT(binder, ESI_CLIENT, Handed, c, m, Ready) == NULL);
+}
+
+static void sends_out_of_range(es_term which)
+{
+    void *c, *s;
+    typed_entry_max3 entries = {.count = es_match(which, 0) ? 4 : 1};
+    const typed_kind kinds[2] = {0};
+    if (es_match(which, 2)) {
+        pop3_to_client m;
+        esi_talk_new(&pop3_contract_, &c, &s);
+        pop3_server_Authorization_close(pop3_server_Greeting_send_Ok(s));
+        c = NEXT(pop3, ESI_CLIENT, Greeting, c, m, Ok);
+        pop3_client_Authorization_User_close(
+            pop3_client_Authorization_send_User(c, "12345678901234567890123456789012345678901"));
+        return;
+    }
+    entries.items[0].kind = (typed_kind)2;
+    esi_talk_new(&typed_contract_, &c, &s);
+    typed_client_Start_Put_close(typed_client_Start_send_Put(c, entries, kinds, (typed_bytes_max4){0},
+                                                             (typed_string_4_max2){0}, (typed_spot_max1){0}));
+}
+
+REAL_STORY(an_argument_out_of_range_ends_its_sender_and_is_named, 1, "")
+{
+    static const char *const texts[] = {"typed: 'entries' of Put has the count 4",
+                                        "typed: 'kind' of Put has the value 2",
+                                        "pop3: 'name' of User: the string has 41 bytes"};
+    static char logged[1 << 16];
+    const int file = memfd_create("log", 0);
+    const es_log_level before = es_log_set_level(ES_LOG_ERROR);
+    EXPECT(es_log_add_descriptor("test", ES_LOG_ERROR, ES_LOG_TEXT, file) == ES_OK);
+    for (int i = 0; i < 3; i++) {
+        es_ref ref;
+        es_spawn_monitor(&ref, sends_out_of_range, i);
+        EXPECT(got_down(ref, ES_ANY, es_am_badarg) && es_log_flush(ES_INFINITY) == ES_OK);
+        EXPECT(pread(file, logged, sizeof logged - 1, 0) > 0 && strstr(logged, texts[i]));
+    }
+    EXPECT(es_log_remove_handler("test") == ES_OK);
+    es_log_set_level(before);
+    close(file);
+}
+
+STORY(a_term_out_of_range_is_refused, "")
+{
+    static const struct {
+        const char *text;
+        es_err error;
+    } rows[] = {{"{t,r,put,[],[file,file],<<1,2,3,4>>,[],[]}", ES_OK},
+                {"{t,r,put,[],[file,file],<<1,2,3,4,5>>,[],[]}", ES_ERANGE},
+                {"{t,r,put,[],[file,file],[],[],[]}", ES_EINVAL},
+                {"{t,r,put,[],[file,pipe],<<>>,[],[]}", ES_EINVAL},
+                {"{t,r,put,[],[file],<<>>,[],[]}", ES_ERANGE},
+                {"{t,r,put,[],[file,file],<<>>,[],[{spot,1},{spot,2}]}", ES_ERANGE},
+                {"{t,r,put,[],[file,file],<<>>,[],[{dot,1}]}", ES_EINVAL},
+                {"{t,r,put,none,[file,file],<<>>,[],[]}", ES_EINVAL},
+                {"{t,r,put,[{entry,<<>>,file,[1,2,3]}],[file,file],<<>>,[],[]}", ES_ERANGE}};
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        es_term term = es_none();
+        EXPECT(es_parse_term(rows[i].text, &term) == ES_OK);
+        EXPECT(esi_wire_read(&typed_contract_, 0, term, &(typed_to_server){0}) == rows[i].error);
+    }
+}
+
+int main(void)
+{
+    esi_report_configure();
+    esi_report_set_sink(quiet_report);
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(an_argument_out_of_range_ends_its_sender_and_is_named),
+        cmocka_unit_test(code_for_the_base_uses_a_derived_endpoint_with_its_smaller_messages),
+        cmocka_unit_test(only_a_derived_endpoint_becomes_one_again),
+        cmocka_unit_test(a_conversation_begins_in_the_state_in_which_its_endpoint_is_handed_over),
+        cmocka_unit_test(a_term_out_of_range_is_refused),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
