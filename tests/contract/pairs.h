@@ -151,13 +151,36 @@ static inline void pop3_server(void *s)
     pop3_server_Update_send_Ok(NEXT(pop3, ESI_SERVER, Transaction, pop3_server_Lines_send_Dot(s), m, Quit));
 }
 
-/* ---- one process offers all four contracts ---- */
+/* ---- a timeout, which only the side that waits sees, and no relay ---- */
+
+static inline void hasty_client(es_term to)
+{
+    hasty_client_Start *s = hasty_connect(to, PAIR_PATIENCE_MS);
+    es_sleep(pair_delay_ms[ESI_CLIENT]);
+    hasty_client_Start_RECV(s, m)
+        ES_ON(Late)
+            WANT(false);
+        ES_ON(PEER_GONE)
+            WANT(false);
+        ES_ON(TIMEOUT)
+            return;
+    ES_ON_END
+}
+
+static inline void hasty_server(void *s)
+{
+    const struct es_contract_place place = {&hasty_contract_, ESI_SERVER, 0};
+    WANT(esi_talk_recv(s, &place, &(hasty_to_server){0}, &s, ES_INFINITY) == ESI_TALK_GONE);
+}
+
+/* ---- one process offers all five contracts ---- */
 
 static inline void pairs_client(es_term to)
 {
     crossing_client(to);
     typed_client(to);
     upload_client(to);
+    hasty_client(to);
     pop3_client(to);
 }
 
@@ -165,16 +188,18 @@ static inline void pairs_server(void)
 {
     es_term from, request;
     void *s;
-    for (int i = 0; i < 4; i++)
+    for (int i = 0; i < 5; i++)
         es_receive
             es_case_call(from, &request) {
-                WANT(pop3_is_requested(request) == (i == 3));
+                WANT(pop3_is_requested(request) == (i == 4));
                 if ((s = crossing_accept(from, request)))
                     crossing_server(s);
                 else if ((s = typed_accept(from, request)))
                     typed_server(s);
                 else if ((s = upload_accept(from, request)))
                     upload_server(s);
+                else if ((s = hasty_accept(from, request)))
+                    hasty_server(s);
                 else
                     pop3_server(pop3_accept(from, request));
             }

@@ -20,7 +20,6 @@ tests() ->
      {pairs_with_a_c_server, "", fun pairs_with_a_c_server/1},
      {pairs_with_a_c_client, "", fun pairs_with_a_c_client/1},
      {pairs_of_erlang_processes, "", fun pairs_of_erlang_processes/1},
-     {polling_does_not_delay_a_timeout, "", fun polling_does_not_delay_a_timeout/1},
      {calls_and_casts, "", fun calls_and_casts/1},
      {calls_from_c, "", fun calls_from_c/1},
      {calls_from_elixir, "", fun calls_from_elixir/1}].
@@ -165,7 +164,7 @@ pairs_of_erlang_processes(_) -> pairs_with(spawn(fun pairs_server/0)).
 
 pairs_with(Server) ->
     Ref = monitor(process, Server),
-    [begin {ok, S} = Module:open(Server, ?PATIENCE), client(Module, S) end || Module <- [crossing, typed, upload, pop3]],
+    [begin {ok, S} = Module:open(Server, ?PATIENCE), client(Module, S) end || Module <- [crossing, typed, upload, hasty, pop3]],
     normal = ended(Server, Ref).
 
 pairs_with_a_c_client(N) ->
@@ -174,7 +173,7 @@ pairs_with_a_c_client(N) ->
     normal = ended(Server, Ref).
 
 pairs_server() ->
-    Modules = [crossing, typed, upload, pop3],
+    Modules = [crossing, typed, upload, hasty, pop3],
     [receive
          {'$gen_call', From, Request} ->
              [Module] = [M || M <- Modules, M:is_requested(Request)],
@@ -204,6 +203,9 @@ client(upload, S) -> % only a sender that has waited can know of the end
     Last = follow(upload, S, [{send_block, [I, {I}]} || I <- lists:seq(0, 99)]),
     {false, true} = {upload:is_peer_gone(S), upload:is_peer_gone(Last)},
     {{peer_gone, normal}, over} = upload:recv(Last);
+client(hasty, First) -> % polling does not delay the timeout
+    Poll = fun(_, {nothing, S}) -> hasty:recv(S, 5); (_, Other) -> Other end,
+    {timeout, over} = lists:foldl(Poll, {nothing, First}, lists:seq(1, 10));
 client(pop3, S) ->
     over = follow(pop3, S, [[ok], {send_user, [<<"ada">>]}, [ok], {send_pass, [<<"secret">>]}, [ok], {send_retr, [1]}, [ok]]
                            ++ [[{line, Line}] || Line <- lines()] ++ [[dot], {send_quit, []}, [ok]]).
@@ -211,18 +213,11 @@ client(pop3, S) ->
 server(crossing, S) -> over = follow(crossing, S, [{send_done, [1]}, [cancel], [cause], {send_cancelled, []}, {send_shut, []}, {send_bye, []}]);
 server(typed, S) -> over = follow(typed, S, [[list_to_tuple([put | values()])], {send_got, values()}]);
 server(upload, S) -> upload:close(follow(upload, S, [[{block, I, {I}}] || I <- lists:seq(0, 49)]));
+server(hasty, S) -> {{peer_gone, _}, over} = hasty:recv(S, ?PATIENCE);
 server(pop3, S) ->
     Ok = {send_ok, []},
     over = follow(pop3, S, [Ok, [{user, <<"ada">>}], Ok, [{pass, <<"secret">>}], Ok, [{retr, 1}], Ok]
                            ++ [{send_line, [Line]} || Line <- lines()] ++ [{send_dot, []}, [quit], Ok]).
-
-polling_does_not_delay_a_timeout(_) ->
-    Server = spawn_link(fun() ->
-        receive {'$gen_call', From, Request} -> {ok, S} = hasty:accept(From, Request), {{peer_gone, normal}, over} = hasty:recv(S) end
-    end),
-    {ok, First} = hasty:open(Server, ?PATIENCE),
-    Poll = fun(_, {nothing, S}) -> hasty:recv(S, 5); (_, Other) -> Other end,
-    {timeout, over} = lists:foldl(Poll, {nothing, First}, lists:seq(1, 10)).
 
 %% ---- a gen_server of Erlang, which answers the same requests ----
 
