@@ -238,7 +238,8 @@ ES_API void *esi_talk_connect(const struct es_contract *contract, es_term to, in
  * told. */
 ES_API void *esi_talk_accept(const struct es_contract *contract, es_term from, es_term request);
 
-/* Is `request` the call of a client whose contract has the name of `contract`, or extends one of that name? */
+/* Is `request` the call of a client whose contract has the name of `contract`, or extends one of that
+ * name? */
 ES_API bool esi_talk_is_requested(const struct es_contract *contract, es_term request);
 
 /* Has the other side closed its end, or ended? A sender in a stream has no receive that would tell it. */

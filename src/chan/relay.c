@@ -15,12 +15,13 @@
  * its relay monitors the client. The client's monitor follows that answer, so the server's relay also sends
  * its reason in a message: {Name, Ref, '$closed', Reason}.
  *
- * Two messages of a race can cross on either side of a relay. The relay passes messages one after the other, and
- * takes each step as the receiver of the message does. It drops a loser that comes after the winner.
+ * Two messages of a race can cross on either side of a relay. The relay passes messages one after the other,
+ * and takes each step as the receiver of the message does. It drops a loser that comes after the winner.
  *
- * Only a stream sends more messages in a row than the contract has capacity for. Before the next one the sender
- * sends {Name, Ref, '$sync'}, and waits until the receiver has come to it and answers {Name, Ref, '$synced'}. It
- * does not do so in a state in which the receiver may send, too: no cycle of a stream has such a state. */
+ * Only a stream sends more messages in a row than the contract has capacity for. Before the next one the
+ * sender sends {Name, Ref, '$sync'}, and waits until the receiver has come to it and answers {Name, Ref,
+ * '$synced'}. It does not do so in a state in which the receiver may send, too: no cycle of a stream has such
+ * a state. */
 #include <engset/build.h>
 #include <engset/call.h>
 #include <engset/contract.h>

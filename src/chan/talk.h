@@ -18,8 +18,8 @@ struct es_contract_place esi_talk_place(const void *endpoint, const struct es_co
 /* The step of the message `number` there; NULL: there is none. */
 const struct es_contract_step *esi_talk_step(const struct es_contract_place *place, unsigned number);
 
-/* Takes the next message, whatever the state allows, and stays in the state. Does not wait. ES_ETIMEOUT: there
- * is none. Another error: the other side is gone, and es_peer_reason() has its reason. */
+/* Takes the next message, whatever the state allows, and stays in the state. Does not wait. ES_ETIMEOUT:
+ * there is none. Another error: the other side is gone, and es_peer_reason() has its reason. */
 ES_CHECKED es_err esi_talk_take(void *endpoint, void *message);
 
 /* Returns the endpoint in the state `next`; NULL: that is the end, and the endpoint is closed. */

@@ -1,4 +1,5 @@
-/* endpoints.c - proves derived endpoints, further start states, and what becomes of arguments out of range. */
+/* endpoints.c - proves derived endpoints, further start states, and what becomes of arguments out of
+ * range. */
 #include <sys/mman.h>
 #include "chan/wire.h"
 #include "pairs.h"

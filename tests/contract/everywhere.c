@@ -37,7 +37,8 @@ static void runs_a_machine(void *shared)
     WANT(w->has_served);
 }
 
-/* The delays decide where two messages cross: before a relay, between the nodes, or behind the other relay. */
+/* The delays decide where two messages cross: before a relay, between the nodes, or behind the other
+ * relay. */
 static void assert_all_end_well(int count)
 {
     static const int64_t delays_ms[] = {0, 100, 150};

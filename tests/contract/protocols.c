@@ -1,5 +1,5 @@
-/* protocols.c - proves the rules for streams, chains, enums, bounded arrays and derived endpoints, and that the cure
- * which an error suggests works. */
+/* protocols.c - proves the rules for streams, chains, enums, bounded arrays and derived endpoints, and that
+ * the cure which an error suggests works. */
 #include "compiled.h"
 
 static uint64_t hash_of(const char *text)

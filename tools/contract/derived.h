@@ -4,7 +4,8 @@
 
 #include "contract/model.h"
 
-/* Sets `fits_base` of the states of the file, and `derived` of its types. The sides of its contracts are made. */
+/* Sets `fits_base` of the states of the file, and `derived` of its types. The sides of its contracts are
+ * made. */
 void esi_find_derived(struct esi_file *file, struct esi_memory *memory);
 
 #endif

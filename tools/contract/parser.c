@@ -362,8 +362,8 @@ static bool parse_race(struct parser *p, struct esi_state *state)
     return true;
 }
 
-/* Returns the state between `step` and the next message of a chain: STATE_MESSAGE. Chains that begin alike share
- * it. NULL after an error. */
+/* Returns the state between `step` and the next message of a chain: STATE_MESSAGE. Chains that begin alike
+ * share it. NULL after an error. */
 static struct esi_state *chain_state(struct parser *p, struct esi_contract *contract, struct esi_state *from,
                                      struct esi_step step)
 {

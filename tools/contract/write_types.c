@@ -1,6 +1,7 @@
 /* contract/write_types.c - writes the enums, structs and bounded arrays of a file into its header.
  *
- * Their tables stand in the header, too: a contract of another file needs them if it extends one of this file. */
+ * Their tables stand in the header, too: a contract of another file needs them if it extends one of this
+ * file. */
 #include "contract/c_text.h"
 #include "contract/write.h"
 
