@@ -328,6 +328,45 @@ SWEEP(esi_talk_knows, TAKES_NOTHING)
     esi_talk_close(server);
 }
 
+SWEEP(esi_talk_new_in, MAY_END)
+{
+    void *client, *server;
+    TRY_VOID(esi_talk_new_in(&telling_contract, 0, &client, &server));
+    esi_talk_close(client);
+    esi_talk_close(server);
+}
+
+SWEEP(esi_talk_narrow, TAKES_NOTHING)
+{
+    void *server, *client = new_talk(&server);
+    EXPECT(TRY(esi_talk_narrow(client, &telling_contract)) == client);
+    esi_talk_close(client);
+    esi_talk_close(server);
+}
+
+SWEEP(esi_talk_is_peer_gone, 0)
+{
+    void *server, *client = new_talk(&server);
+    wait_for_end(es_spawn(ends_the_talk, server));
+    EXPECT(TRY(esi_talk_is_peer_gone(client)));
+    esi_talk_close(client);
+}
+
+SWEEP(esi_talk_is_requested, TAKES_NOTHING)
+{
+    EXPECT(!TRY(esi_talk_is_requested(&telling_contract, es_nil())));
+}
+
+SWEEP(esi_contract_check_ranges, TAKES_NOTHING)
+{
+    TRY_VOID(esi_contract_check_ranges(&telling_contract, 0, &(telling){0}));
+}
+
+SWEEP(esi_contract_too_long, ENDS_ITSELF | AT_TIMES)
+{
+    TRY_VOID(esi_contract_too_long("text", 9, 8));
+}
+
 static void accepts_one(es_term unused)
 {
     es_term from, request;
