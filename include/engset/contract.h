@@ -22,6 +22,11 @@
  * do not compile. What the compiler cannot see is checked when the program runs: the process then ends with
  * {protocol, Contract, State, Expected, Got}. See docs/reference/compilers.md.
  *
+ * A file that is compiled with -DES_STRICT_CONTRACTS gets more errors: for the field of another message than the
+ * handler's, for a pointer in place of a number and the reverse, and for NULL as a callback. For that, the name
+ * of a message that begins with a capital and has fields is a macro from its header on. The file can use it only
+ * as `m.Name`, within ES_ON(Name).
+ *
  * Programs use ES_ON() and ES_ON_END; the rest is for the files that `engset contract` writes. C only. */
 #ifndef ENGSET_CONTRACT_H
 #define ENGSET_CONTRACT_H
@@ -55,13 +60,23 @@
     ESI_ON_LAST(name##_and_next) \
     __typeof__(es_next_##name) next = es_next_##name;
 
-/* Begins the block that ES_ON_END ends; the arguments are its labels. */
-#define ESI_RECV(...)                                                                   \
-    {                                                                                   \
-        _Pragma("GCC diagnostic push") _Pragma("GCC diagnostic ignored \"-Wpedantic\"") \
-        {                                                                               \
-            __label__ __VA_ARGS__, es_on_end;                                           \
-            _Pragma("GCC diagnostic pop")
+/* `m.Name` becomes `m.es_fields_of_Name[es_only_in_ES_ON_Name]`. The pasting keeps the name from expanding. */
+#ifdef ES_STRICT_CONTRACTS
+#pragma GCC diagnostic error "-Wint-conversion"
+#pragma GCC diagnostic error "-Wnonnull"
+#undef ES_ON
+#define ES_ON(...) ESI_ON_PICK(__VA_ARGS__, ESI_ON_STRICT_NEXT, ESI_ON_STRICT_LAST, ~)(_##__VA_ARGS__)
+#define ESI_ON_STRICT(label, constant) \
+    goto es_on_end;                    \
+    }                                  \
+    label:;                            \
+    {                                  \
+        enum { constant };
+#define ESI_ON_STRICT_LAST(name) ESI_ON_STRICT(es_on##name, es_only_in_ES_ON##name)
+#define ESI_ON_STRICT_NEXT(name, next)                            \
+    ESI_ON_STRICT(es_on##name##_and_next, es_only_in_ES_ON##name) \
+    __typeof__(es_next##name) next = es_next##name;
+#endif
 
 /* ESI_FRESH: the function returns a state that must be used. ESI_STEP: it also takes its first argument. A
  * state is never NULL, but with returns_nonnull gcc 12's analyser reports `while (s)` as a leak. */
@@ -269,6 +284,25 @@ static inline void esi_not_sent(int nothing, ...)
 ESI_TAKES_OBJECT(esi_given, 1)
 #else
 #define ESI_TAKES_OBJECT(function, n)
+#endif
+
+/* Begins the block that ES_ON_END ends; the arguments are its labels. -Wpedantic must not warn about __label__.
+ * After a _Pragma, gcc would report a missing label there, and not at the program's line. */
+#if defined(__clang__)
+#define ESI_RECV(...)                                                                   \
+    {                                                                                   \
+        _Pragma("GCC diagnostic push") _Pragma("GCC diagnostic ignored \"-Wpedantic\"") \
+        {                                                                               \
+            __label__ __VA_ARGS__, es_on_end;                                           \
+            _Pragma("GCC diagnostic pop")
+#else
+#if __INCLUDE_LEVEL__ > 0
+#pragma GCC system_header
+#endif
+#define ESI_RECV(...) \
+    {                 \
+        {             \
+            __label__ __VA_ARGS__, es_on_end;
 #endif
 
 #endif

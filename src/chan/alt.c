@@ -59,17 +59,20 @@ void esi_alt_add(struct esi_alt *alt, int kind, void *chan, void *value, int64_t
 {
     if (alt->count == alt->room)
         more_room(alt);
+    uint64_t deadline_ns = ESI_NO_DEADLINE;
     if (kind == ESI_GUARD_TALK && chan) {
-        chan = esi_endpoint_receives(chan);
-        if (!chan)
+        if (timeout_ms != ESI_TALK_ANY_MESSAGE)
+            deadline_ns = esi_talk_deadline(chan);
+        if (!(chan = esi_endpoint_receives(chan)))
             esi_talk_stale();
+    } else if (kind == ESI_GUARD_AFTER || kind == ESI_GUARD_TIME) {
+        if (timeout_ms < 0 && timeout_ms != ES_INFINITY)
+            esi_badarg(enter(), "alt");
+        deadline_ns = timeout_ms == 0 ? 0 : esi_deadline_in_ms(timeout_ms);
     }
     alt->guards[alt->count++] = (struct esi_guard){chan, {value}, kind, 0, {(int)timeout_ms}};
-    if (kind != ESI_GUARD_AFTER && kind != ESI_GUARD_TIME)
+    if (kind <= ESI_GUARD_SEND)
         return;
-    if (timeout_ms < 0 && timeout_ms != ES_INFINITY)
-        esi_badarg(enter(), "alt");
-    uint64_t deadline_ns = timeout_ms == 0 ? 0 : esi_deadline_in_ms(timeout_ms);
     alt->guards[alt->count - 1].ready_ns = deadline_ns;
     if (deadline_ns < alt->deadline_ns) {
         alt->deadline_ns = deadline_ns;
@@ -94,6 +97,11 @@ static int end_of_guard(const struct esi_guard *guard)
     return guard->kind == ESI_GUARD_SEND ? ESI_CHAN_OUT : ESI_CHAN_IN;
 }
 
+static es_err try_time(const struct esi_guard *guard)
+{
+    return guard->ready_ns != ESI_NO_DEADLINE && esi_clock_now_ns() >= guard->ready_ns ? ES_OK : ES_EBUSY;
+}
+
 /* Under the lock of its channel. `*cargo`: what the received value has. */
 ESI_USUAL es_err try_exchange(struct esi_chan *chan, const struct esi_guard *guard,
                               struct esi_process **woken, struct esi_cargo *cargo)
@@ -102,8 +110,9 @@ ESI_USUAL es_err try_exchange(struct esi_chan *chan, const struct esi_guard *gua
     if (guard->kind == ESI_GUARD_RECV)
         return esi_usual_exchange(chan, ESI_CHAN_IN, guard->value, woken);
     if (guard->kind == ESI_GUARD_TALK)
-        return chan->count > 0 || chan->is_closed[ESI_CHAN_OUT] || chan->is_closed[ESI_CHAN_IN] ? ES_OK
-                                                                                                : ES_EBUSY;
+        return chan->count > 0 || chan->is_closed[ESI_CHAN_OUT] || chan->is_closed[ESI_CHAN_IN]
+                   ? ES_OK
+                   : try_time(guard);
     return cargo->kind && !cargo->type ? ES_EINVAL : esi_exchange_send(chan, guard->value, woken);
 }
 
@@ -215,7 +224,7 @@ static bool try_all(struct round *r)
         else if (is_descriptor(guard))
             error = try_descriptor(r->self, guard);
         else if (guard->kind == ESI_GUARD_TIME)
-            error = esi_clock_now_ns() >= guard->ready_ns ? ES_OK : ES_EBUSY;
+            error = try_time(guard);
         if (error != ES_EBUSY) {
             choose(r, number, error);
             return true;
@@ -408,6 +417,19 @@ static __attribute__((noinline)) bool alt_unbox(struct esi_process *self, const 
     return chosen.type != NULL;
 }
 
+/* True: the chosen conversation had only messages that have lost a race, and the choice begins again. */
+static __attribute__((noinline)) bool alt_undo_choice(struct esi_process *self, struct esi_alt *alt)
+{
+    const struct esi_guard *guard = &alt->guards[alt->chosen];
+    if (alt->error != ES_OK || guard->size == ESI_TALK_ANY_MESSAGE ||
+        esi_talk_drop_ignored(self, esi_chan_of(guard->chan)))
+        return false;
+    for (int i = alt->count; i-- > 0;)
+        if (alt->guards[i].kind > ESI_GUARD_SEND && alt->guards[i].ready_ns == alt->deadline_ns)
+            alt->chosen = i;
+    return true;
+}
+
 static void alt_choose(struct esi_alt *alt, uintptr_t place)
 {
     struct esi_process *self = enter();
@@ -430,11 +452,15 @@ static void alt_choose(struct esi_alt *alt, uintptr_t place)
     if (r.channels == 0 && !r.has_descriptor && !r.sees_messages && alt->deadline_ns == ESI_NO_DEADLINE)
         esi_badarg(self, "alt");
     struct esi_scheduler *scheduler = esi_worker_here()->scheduler;
+    const struct esi_guard *chosen;
     if (!alt->is_ordered && alt->count > 1 && scheduler)
         r.random = esi_random_next(&scheduler->random) | 1;
-    if (!try_all(&r) && (alt->deadline_ns != 0 ? !let_others_run(&r) : r.channels > 1))
-        wait_for_one(&r);
-    const struct esi_guard *chosen = &alt->guards[alt->chosen];
+    do {
+        r.bytes = 0;
+        if (!try_all(&r) && (alt->deadline_ns != 0 ? !let_others_run(&r) : r.channels > 1))
+            wait_for_one(&r);
+        chosen = &alt->guards[alt->chosen];
+    } while (chosen->kind == ESI_GUARD_TALK && alt_undo_choice(self, alt));
     if (alt->error == ES_EINVAL)
         esi_badarg(self, "alt");
     if (alt->error == ES_ECLOSED && chosen->kind == ESI_GUARD_SEND)

@@ -45,6 +45,7 @@ struct esi_chan {
         struct {
             uint16_t level; /* how many levels of the contract both sides know */
             bool is_far;    /* the other side is on another node */
+            uint8_t side;   /* ESI_CLIENT or ESI_SERVER */
         };
         uint32_t senders; /* of a plain channel: the processes that use its shared sending end */
     };

@@ -230,7 +230,7 @@ static void relay_until_end(struct relay *r)
     while (goes_on) {
         enum { OWN_SIDE = 1, OTHER_NODE } ready = OWN_SIDE;
         es_alt {
-            es_alt_talk(r->end) ready = OWN_SIDE;
+            ESI_ALT_GUARD(ESI_GUARD_TALK, r->end, NULL, ESI_TALK_ANY_MESSAGE) ready = OWN_SIDE;
             es_alt_message ready = OTHER_NODE;
         }
         goes_on = ready == OWN_SIDE ? send_on(r) : receive_one(r);

@@ -121,6 +121,8 @@ static inline struct esi_chan *check(struct esi_process *self, const void *endpo
     struct esi_chan *in = esi_chan_of(endpoint);
     if (__builtin_expect(!esi_endpoint_is_current(in, endpoint), 0))
         breach(place, "stale_state");
+    if (__builtin_expect(in->side != place->side, 0))
+        breach(place, "wrong_side");
     if (__builtin_expect(
             (uint16_t)esi_endpoint_stage(in) != place->state || in->cargo.contract != place->contract, 0)) {
         if (talk_is_derived(in, place->contract))
@@ -130,13 +132,42 @@ static inline struct esi_chan *check(struct esi_process *self, const void *endpo
     return in;
 }
 
+/* ---- the time of a state ---- */
+
+static inline const struct es_contract_state *talk_state(const struct esi_chan *in)
+{
+    return &in->cargo.contract->states[in->side][(uint16_t)esi_endpoint_stage(in)];
+}
+
+/* struct esi_chan has no space for the deadline, so it stands behind the values. Only the owner of the endpoint
+ * uses it. */
+static inline uint64_t *talk_deadline_slot(const struct esi_chan *in)
+{
+    return (uint64_t *)(void *)(in->values + (size_t)in->capacity * in->plain_size);
+}
+
+static inline void talk_start_timer(struct esi_chan *in)
+{
+    const int64_t timeout_ms = talk_state(in)->timeout_ms;
+    if (__builtin_expect(timeout_ms != 0, 0))
+        *talk_deadline_slot(in) = esi_deadline_in_ms(timeout_ms);
+}
+
+static inline uint64_t talk_deadline(const struct esi_chan *in, const struct es_contract_state *state)
+{
+    return __builtin_expect(state->timeout_ms != 0, 0) ? *talk_deadline_slot(in) : ESI_NO_DEADLINE;
+}
+
 /* ---- the functions of the written code ---- */
 
 /* The next endpoint; NULL: the conversation is over, and the side closed. */
 static inline void *go_on(struct esi_chan *in, uint16_t next)
 {
-    if (__builtin_expect(next != ESI_CONTRACT_END, 1))
-        return esi_endpoint_enter(in, next);
+    if (__builtin_expect(next != ESI_CONTRACT_END, 1)) {
+        void *endpoint = esi_endpoint_enter(in, next);
+        talk_start_timer(in);
+        return endpoint;
+    }
     esi_endpoint_close(in, es_from_atom(es_am_normal));
     return NULL;
 }
@@ -144,9 +175,14 @@ static inline void *go_on(struct esi_chan *in, uint16_t next)
 /* The channel to `side`. */
 static struct esi_chan *make_way(const struct es_contract *contract, int side)
 {
-    struct esi_chan *chan = esi_chan_make(contract->size[side], contract->room[side]);
-    if (chan)
-        chan->cargo = (struct esi_cargo){&esi_cargo_message, {contract}};
+    struct esi_chan *chan = esi_chan_make(contract->size[side], contract->room[side] + 1);
+    if (!chan)
+        return NULL;
+    esi_spin_lock(&chan->lock);
+    chan->capacity--; /* talk_deadline_slot() */
+    chan->side = (uint8_t)side;
+    chan->cargo = (struct esi_cargo){&esi_cargo_message, {contract}};
+    esi_chan_unlock(chan);
     return chan;
 }
 
@@ -171,8 +207,8 @@ void esi_talk_new_in(const struct es_contract *contract, uint16_t state, void **
     }
     esi_chan_unlock(to[0]);
     esi_chan_unlock(to[1]);
-    *client = esi_endpoint_enter(to[ESI_CLIENT], state);
-    *server = esi_endpoint_enter(to[ESI_SERVER], state);
+    *client = go_on(to[ESI_CLIENT], state);
+    *server = go_on(to[ESI_SERVER], state);
     esi_charge(self, 1);
     esi_leave_here();
 }
@@ -299,18 +335,13 @@ static const struct es_contract_step *find_step(const struct es_contract_state *
     return NULL;
 }
 
-static uint64_t deadline_of(struct esi_process *self, const struct es_contract_state *state,
-                            int64_t timeout_ms)
+static uint64_t deadline_of(struct esi_process *self, int64_t timeout_ms)
 {
-    if (__builtin_expect(timeout_ms == ES_INFINITY && !state->timeout_ms, 1))
+    if (__builtin_expect(timeout_ms == ES_INFINITY, 1))
         return ESI_NO_DEADLINE;
-    if (timeout_ms < 0 && timeout_ms != ES_INFINITY)
+    if (timeout_ms < 0)
         esi_badarg(self, "contract");
-    if (timeout_ms == 0)
-        return 0;
-    uint64_t own = esi_deadline_in_ms(timeout_ms);
-    uint64_t contract = state->timeout_ms ? esi_deadline_in_ms(state->timeout_ms) : ESI_NO_DEADLINE;
-    return own < contract ? own : contract;
+    return timeout_ms == 0 ? 0 : esi_deadline_in_ms(timeout_ms);
 }
 
 /* Waits for the next message. */
@@ -412,7 +443,8 @@ unsigned esi_talk_recv(void *endpoint, const struct es_contract_place *place, vo
     const struct es_contract_state *state = state_of(place);
     const struct es_contract_step *step = NULL;
     esi_endpoint_use(self, endpoint);
-    es_err error = receive(self, in, place, message, deadline_of(self, state, timeout_ms), &step,
+    const uint64_t own_ns = deadline_of(self, timeout_ms), state_ns = talk_deadline(in, state);
+    es_err error = receive(self, in, place, message, own_ns < state_ns ? own_ns : state_ns, &step,
                            (uintptr_t)__builtin_return_address(0));
     unsigned result;
     if (error == ES_OK) {
@@ -422,12 +454,12 @@ unsigned esi_talk_recv(void *endpoint, const struct es_contract_place *place, vo
         result = ESI_TALK_GONE;
         note_reason(self, in);
         *next = go_on(in, ESI_CONTRACT_END);
-    } else if (state->timeout_ms && (timeout_ms == ES_INFINITY || timeout_ms >= state->timeout_ms)) {
+    } else if (state->timeout_ms && esi_clock_now_ns() >= state_ns) {
         result = ESI_TALK_TIMEOUT;
         *next = go_on(in, state->timeout_next);
     } else {
         result = ESI_TALK_NOTHING;
-        *next = go_on(in, place->state);
+        *next = esi_endpoint_enter(in, place->state); /* its time runs on */
     }
     esi_charge(self, 1);
     esi_leave_here();
@@ -471,6 +503,40 @@ bool esi_talk_is_peer_gone(const void *endpoint)
         note_reason(enter(), in);
     esi_leave_here();
     return is_gone;
+}
+
+/* ---- for es_alt ---- */
+
+uint64_t esi_talk_deadline(const void *endpoint)
+{
+    const struct esi_chan *in = enter_with(endpoint);
+    const uint64_t deadline_ns = talk_deadline(in, talk_state(in));
+    esi_leave_here();
+    return deadline_ns;
+}
+
+bool esi_talk_drop_ignored(struct esi_process *self, struct esi_chan *in)
+{
+    struct esi_chooser *chooser = self->extra->chooser;
+    const struct es_contract_state *state = talk_state(in);
+    if (esi_chooser_reserve(chooser, 1, in->plain_size) != ES_OK)
+        esi_end_with(self, es_from_atom(es_am_system_limit));
+    for (;;) {
+        struct esi_process *woken = NULL;
+        esi_spin_lock(&in->lock);
+        const void *first = in->values + (size_t)in->first * in->size;
+        const struct es_contract_step *step =
+            in->count > 0 ? find_step(state, *(const uint32_t *)first) : NULL;
+        const bool is_ready = in->count > 0 || in->is_closed[ESI_CHAN_OUT];
+        const bool is_dropped =
+            step && step->is_ignored && esi_exchange_recv(in, chooser->values, &woken) == ES_OK;
+        esi_chan_unlock(in);
+        if (!is_dropped)
+            return is_ready || esi_clock_now_ns() >= talk_deadline(in, state);
+        if (woken)
+            esi_wake_sleeper(woken);
+        esi_cargo_free(in->cargo, chooser->values);
+    }
 }
 
 /* ---- for conversations that begin by a call (relay.c) ---- */
@@ -533,6 +599,7 @@ void esi_talk_agree(void *endpoint, uint16_t level, bool is_far)
     struct esi_chan *in = esi_chan_of(endpoint);
     in->level = level;
     in->is_far = is_far;
+    talk_start_timer(in);
 }
 
 /* With the lock: the client's table may be for larger messages, or for smaller ones. */
@@ -563,6 +630,7 @@ void *esi_talk_adopt(void *endpoint, const struct es_contract *contract, uint16_
         esi_spin_lock(&in->back->lock);
         shrink(in->back, contract, ESI_CLIENT);
         esi_chan_unlock(in->back);
+        talk_start_timer(in);
         adopted = endpoint;
     }
     esi_leave_here();

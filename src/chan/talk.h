@@ -9,6 +9,19 @@
 /* Ends the caller, which has used an old state, with {protocol, stale_state}. In the runtime, or outside. */
 ES_NORETURN void esi_talk_stale(void);
 
+/* ---- for es_alt ---- */
+
+/* As the `size` of a guard: it is ready for each message, whatever the state, and has no timeout. */
+enum { ESI_TALK_ANY_MESSAGE = 1 };
+
+/* Returns when the time of the endpoint's state is over, or ESI_NO_DEADLINE. The caller has the endpoint from
+ * now on. Outside the runtime. */
+uint64_t esi_talk_deadline(const void *endpoint);
+
+/* Drops the messages at the front of `in` that have lost a race. False: a receive would wait now. The process
+ * that has the endpoint, in the runtime. */
+bool esi_talk_drop_ignored(struct esi_process *self, struct esi_chan *in);
+
 /* ---- for relay.c: outside the runtime ---- */
 
 /* The state in which the endpoint is. */

@@ -5,6 +5,7 @@
 #include <engset/build.h>
 #include <engset/memory.h>
 #include <string.h>
+#include "base/uninterrupted.h"
 #include "chan/range.h"
 #include "chan/talk.h"
 #include "proc/schedule/enter.h"
@@ -53,7 +54,9 @@ static es_err add_plain(es_builder *b, const struct es_struct_field *field, cons
     if (words == SIZE_MAX)
         return ES_ENOMEM;
     uint64_t *scratch = es_alloc((words ? words : 1) * sizeof *scratch), *to = scratch;
+    const uint32_t before = esi_uninterrupted_begin(); /* it counts references to binaries */
     es_term term = esi_field_to_term(field, object, &to, &chain);
+    esi_uninterrupted_end(before);
     if (!es_is_none(term))
         es_build(b, term);
     esi_offheap_release(chain);

@@ -8,6 +8,14 @@ ES_ATOMS(get, put);
 ES_ATOMS(ok); ES_ATOMS(later); /* two in one line */
 ES_CONVERT_FIELDS(framer, "2");
 
+typedef struct { es_chan_in(int) in; es_chan_out(int) outs[2]; } stage;
+void runs_stage(stage *self);
+
+void starts_stage(stage *s)
+{
+    es_spawn(runs_stage, ES_WITH_ENDS(s, in, outs));
+}
+
 frame *persists(void)
 {
     return es_persistent_typed(last, frame);
@@ -133,6 +141,7 @@ void channels(es_barrier barrier, es_term *reason)
     es_chan(int) numbers = es_chan_new(int, 0);
     es_chan_out(int) out = es_out(numbers);
     es_chan_share(out);
+    es_chan_close_after_senders(out);
     es_par es_branch(reads, es_in(numbers));
     es_try_par(reason) es_branch(idles);
     es_par_barrier(barrier) es_branch(counts, 1);
@@ -158,6 +167,7 @@ int alternatives(es_chan(int) numbers, int fd, void *endpoint)
         es_alt_talk(endpoint) return 6;
         es_alt_message return 7;
         es_alt_at(10) return 8;
+        es_alt_from(10) return 8;
         es_alt_skip return 9;
     }
     return n;

@@ -9,7 +9,7 @@ endforeach
 # The C files of these contracts, and the library.
 written = []
 foreach name, place : {'tcp': '../compile/contract', 'desk': '../compile/contract', 'screen': '../compile/contract', 'shop': '../compile/contract', 'post': '../compile/contract', 'tpm': '../../examples/contracts',
-                       'pop3': '../../examples/contracts', 'typed': '.'}
+                       'pop3': '../../examples/contracts', 'typed': '.', 'booking': '.'}
   written += custom_target('written_' + name, input: place / name + '.contract', output: [name + '.h', name + '.c'],
     command: [engset_command, 'contract', '-o', '@OUTDIR@', '@INPUT@'])
 endforeach
@@ -20,9 +20,15 @@ written_headers = []
 foreach pair : written
   written_headers += pair[0]
 endforeach
-foreach name : ['written', 'interface', 'releases', 'mistakes', 'nodes', 'everywhere', 'endpoints']
+foreach name : ['written', 'interface', 'releases', 'mistakes', 'nodes', 'everywhere', 'endpoints', 'waiting']
   module_tests += name
   module_needs += {name: declare_dependency(sources: written_headers, link_whole: written_library, include_directories: written_include)}
 endforeach
+
+if get_option('b_sanitize') == 'none'
+  test('contract/strict', find_program('test_strict.py'), depends: written, suite: ['contract', 'compiler'], env: test_env, timeout: test_timeout,
+    args: [cc.cmd_array(), '-I', meson.project_source_root() / 'include', '-I', meson.current_build_dir()])
+  compiler_test_programs += written
+endif
 
 subdir('examples')

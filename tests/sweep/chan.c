@@ -90,6 +90,34 @@ SWEEP(esi_chan_share, TAKES_NOTHING)
     EXPECT(TRY(es_chan_share(c)) == ES_OK && es_chan_close(c) == ES_OK);
 }
 
+SWEEP(esi_chan_close_after_senders, TAKES_NOTHING)
+{
+    es_chan(int) c = new_channel(0);
+    EXPECT(es_chan_share(c) == ES_OK && TRY(es_chan_close_after_senders(c)) == ES_OK &&
+           es_chan_close(c) == ES_OK);
+}
+
+typedef struct {
+    es_chan_out(int) out;
+} stage;
+
+static void sends_one(stage *self)
+{
+    es_chan_send(self->out, 1);
+}
+
+SWEEP(esi_ends_argument, 0)
+{
+    es_chan(int) c = new_channel(0);
+    stage s = {es_out(c)};
+    int value;
+    if (es_pid_is_none(TRY(es_spawn(sends_one, ES_WITH_ENDS(&s, out)))))
+        went_well(es_last_error());
+    else
+        EXPECT(es_chan_recv(c, &value) == ES_OK && es_chan_recv(c, &value) == ES_ECLOSED);
+    EXPECT(es_chan_close(c) == ES_OK);
+}
+
 /* Waits for two channels and a time-out. */
 static int chooses(es_chan(int) a, es_chan(int) b, int *value)
 {

@@ -166,3 +166,16 @@ void esi_c_dispatch_head(FILE *to, const struct esi_contract *contract, int side
         fprintf(to, ",\n        %s_on_TIMEOUT *on_TIMEOUT", here.text);
     fputc(')', to);
 }
+
+bool esi_c_has_strict_name(const struct esi_message *message)
+{
+    return message->field_count > 0 && *message->name.text >= 'A' && *message->name.text <= 'Z';
+}
+
+void esi_c_put_member(FILE *to, const struct esi_message *message)
+{
+    fputs(message->name.text, to);
+    if (esi_c_has_strict_name(message))
+        fprintf(to, ", es_fields_of_%s[1]", message->name.text);
+    fputs(";\n", to);
+}

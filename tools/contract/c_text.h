@@ -55,4 +55,10 @@ const char *esi_c_state_parameter(const struct esi_message *message);
 /* Prints the head of the function that receives a message and calls a handler. */
 void esi_c_dispatch_head(FILE *to, const struct esi_contract *contract, int side, unsigned state);
 
+/* Is the name of the message a macro with ES_STRICT_CONTRACTS? A program uses names such as `add` otherwise. */
+bool esi_c_has_strict_name(const struct esi_message *message);
+
+/* Ends the declaration of a message in the union of all: its name, and what that macro stands for. */
+void esi_c_put_member(FILE *to, const struct esi_message *message);
+
 #endif

@@ -36,9 +36,10 @@ static void put_union(FILE *to, const struct esi_contract *contract, int receive
           "es_nothing;\n",
           to);
     for (unsigned i = 0; i < contract->message_count; i++)
-        if (contract->messages[i]->sender != receiver)
-            fprintf(to, "        %s_%s %s;\n", contract->name.text, contract->messages[i]->name.text,
-                    contract->messages[i]->name.text);
+        if (contract->messages[i]->sender != receiver) {
+            fprintf(to, "        %s_%s ", contract->name.text, contract->messages[i]->name.text);
+            esi_c_put_member(to, contract->messages[i]);
+        }
     fprintf(to, "    };\n} %s_to_%s;\n\n", contract->name.text, esi_side_names[receiver]);
 }
 
@@ -635,6 +636,28 @@ static void put_includes(FILE *to, const struct esi_file *file)
     fputc('\n', to);
 }
 
+/* An earlier header may have a message of the same name. */
+static void put_strict_names(FILE *to, const struct esi_file *file, bool defines)
+{
+    fputs("#ifdef ES_STRICT_CONTRACTS\n", to);
+    for (unsigned i = 0; i < file->contract_count; i++)
+        for (unsigned k = 0; k < file->contracts[i]->message_count; k++) {
+            const struct esi_message *message = file->contracts[i]->messages[k];
+            const char *name = message->name.text;
+            if (!defines && isupper((unsigned char)*name))
+                fprintf(to, "#pragma push_macro(\"%s\")\n#undef %s\n", name, name);
+            if (defines && isupper((unsigned char)*name))
+                fprintf(to, "#pragma pop_macro(\"%s\")\n", name);
+        }
+    for (unsigned i = 0; defines && i < file->contract_count; i++)
+        for (unsigned k = 0; k < file->contracts[i]->message_count; k++) {
+            const char *name = file->contracts[i]->messages[k]->name.text;
+            if (esi_c_has_strict_name(file->contracts[i]->messages[k]))
+                fprintf(to, "#define %s es_fields_of_%s[es_only_in_ES_ON_%s]\n", name, name, name);
+        }
+    fputs("#endif\n\n", to);
+}
+
 void esi_write_header(FILE *to, const struct esi_file *file, const char *stem)
 {
     fprintf(to,
@@ -653,6 +676,7 @@ void esi_write_header(FILE *to, const struct esi_file *file, const char *stem)
     put_guard(to, file->contracts[0]->name.text);
     fputc('\n', to);
     put_includes(to, file);
+    put_strict_names(to, file, false);
     for (unsigned i = 0; i < file->contract_count; i++)
         put_state_types(to, file->contracts[i]);
     fputc('\n', to);
@@ -662,5 +686,6 @@ void esi_write_header(FILE *to, const struct esi_file *file, const char *stem)
             esi_write_interface_header(to, file->contracts[i]);
         else
             put_contract(to, file->contracts[i]);
+    put_strict_names(to, file, true);
     fputs("#endif\n", to);
 }

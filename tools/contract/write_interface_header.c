@@ -20,7 +20,8 @@ static void put_arguments(FILE *to, const struct esi_contract *interface)
         fputs("    struct {\n", to);
         for (unsigned j = 0; j < request->field_count; j++)
             esi_c_put_field(to, "        ", &request->fields[j]);
-        fprintf(to, "    } %s;\n", request->name.text);
+        fputs("    } ", to);
+        esi_c_put_member(to, request);
     }
     fprintf(to, "} %s_request;\n\n", interface->name.text);
 }

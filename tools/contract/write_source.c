@@ -386,6 +386,7 @@ void esi_write_source(FILE *to, const struct esi_file *file, const char *stem)
             " *\n"
             " * Written by: engset contract %s.contract\n"
             " * Change that file, not this one. */\n"
+            "#undef ES_STRICT_CONTRACTS\n"
             "#include <string.h>\n"
             "#include <engset/atoms.h>\n"
             "#include <engset/process.h>\n"
