@@ -36,6 +36,7 @@ test-all|cmake|cmd cmake|required|a consumer of the installed library is built w
 test-all|clang-format|cmd clang-format|optional|checks the form of the code
 test-all|git|cmd git|optional|tells which lines are new, for the checks of new code
 test-all|clang-tidy|cmd clang-tidy|optional|finds mistakes in new code
+test-all|pyflakes3|cmd pyflakes3|optional|finds mistakes in new scripts
 test-all|mypy|cmd mypy|optional|checks the types in new scripts
 test-all|patch|cmd patch|required|puts in the bugs that the tests must find
 test-all|gcc-aarch64-linux-gnu|cmd aarch64-linux-gnu-gcc|optional|compiles the library for aarch64

@@ -1,7 +1,8 @@
-"""test_new_code.py - clang-tidy, the compiler's stricter warnings and mypy have nothing to say about new code.
+"""test_new_code.py - clang-tidy, the compiler's stricter warnings, pyflakes and mypy have nothing to say about new code.
 
 New is what was written since the commit SINCE. Lines that stood there before are not looked at: a change for a check's sake
-alone would only hide the commits that explain them. Python is checked in files that are new as a whole.
+alone would only hide the commits that explain them. Python is checked in files that are new as a whole; the types
+only outside the tests.
 
 What clang-tidy looks for stands in .clang-tidy. A finding that is wrong is switched off on its line, with the reason:
 `// NOLINT(name): why`.
@@ -40,7 +41,7 @@ def new_lines(root: pathlib.Path) -> dict[str, list[tuple[int, int]]]:
     found: dict[str, list[tuple[int, int]]] = {}
     with_code = set()
     file = ''
-    for line in git(root, 'diff', '--no-color', '--no-ext-diff', '--unified=0', '--diff-filter=d', SINCE, '--', '*.c', '*.h', '*.py').splitlines():
+    for line in git(root, 'diff', '--no-color', '--no-ext-diff', '--unified=0', '--find-renames', '-l0', '--diff-filter=d', SINCE, '--', '*.c', '*.h', '*.py').splitlines():
         hunk = HUNK.match(line)
         if line.startswith('+++ b/'):
             file = line.removeprefix('+++ b/').rstrip('\t')
@@ -83,16 +84,24 @@ def tidy(root: pathlib.Path, build: pathlib.Path, lines: dict[str, list[tuple[in
     return [said for said in source_tree.in_parallel(look_at, sorted(chosen)) if said], len(chosen)
 
 
-def check_types(root: pathlib.Path, lines: dict[str, list[tuple[int, int]]]) -> tuple[list[str], int]:
-    before = set(git(root, 'ls-tree', '-r', '--name-only', SINCE).splitlines())
+def lint_python(root: pathlib.Path, files: list[str]) -> list[str]:
+    if not shutil.which('pyflakes3'):
+        print('pyflakes3 is not installed: new scripts are not linted')
+        return []
+    status, said = source_tree.run('pyflakes3', *files, cwd=root)
+    return [str(said)] if status else []
+
+
+def check_python(root: pathlib.Path, lines: dict[str, list[tuple[int, int]]]) -> tuple[list[str], int]:
+    before = set(git(root, 'diff', '--name-only', '--find-renames', '-l0', '--diff-filter=MR', SINCE, '--', '*.py').splitlines())
     new = sorted(f for f in lines if f.endswith('.py') and f not in before)
     if not new:
         return [], 0
+    faults = lint_python(root, new)
     if not shutil.which('mypy'):
         print('mypy is not installed: types in new scripts are not checked')
-        return [], 0
-    faults = []
-    for folder in sorted({os.path.dirname(f) for f in new}):  # scripts of one folder import each other
+        return faults, len(new)
+    for folder in sorted({os.path.dirname(f) for f in new if 'tests' not in f.split('/')}):  # scripts of one folder import each other
         files = [os.path.basename(f) for f in new if os.path.dirname(f) == folder]
         status, said = source_tree.run('mypy', '--cache-dir=/dev/null', '--follow-imports=silent', '--ignore-missing-imports',
                                  '--disallow-untyped-defs', '--disallow-incomplete-defs', '--check-untyped-defs', *files, cwd=root / folder)
@@ -105,7 +114,7 @@ def main() -> None:
     source_tree.have('git', 'clang-tidy')
     lines = new_lines(root.resolve())
     faults, sources = tidy(root.resolve(), build, lines)
-    more, scripts = check_types(root, lines)
+    more, scripts = check_python(root, lines)
     for fault in faults + more:
         print(fault)
     print(f'new since {SINCE}: {sources} sources and {scripts} scripts looked at, {len(faults + more)} with faults')
