@@ -40,7 +40,6 @@ public_include = include_directories('include')
 source_include = include_directories('src')
 
 subdir('include')
-subdir('tools/contract')
 subdir('src')
 subdir('cmake')
 # A subproject builds the library only.

@@ -96,14 +96,14 @@ if openssl.found() and find_program('openssl', required: false).found()
     timeout: 300)
 endif
 
-# Tested with Erlang nodes, in tests/dist.
+# Tested with Erlang nodes, in tests/cluster.
 executable('erlang_node', 'erlang_node.c', dependencies: engset_dep)
 executable('cluster_chat', 'cluster_chat.c', dependencies: engset_dep)
 
 subdir('exchange')
 subdir('deploy')
 
-# Three versions of a module: docs/tutorial/13-upgrade.md. tests/code/test_command.py runs them.
+# Three versions of a module: docs/tutorial/13-upgrade.md. tests/upgrade/test_command.py runs them.
 counter_versions = []
 foreach version : ['1', '2', '3']
   counter_versions += shared_module('counter_' + version, 'upgrade/counter_' + version + '.c', name_prefix: '',

@@ -1,4 +1,4 @@
-/* far_link.pml - a link between processes of two nodes, whose connection is lost at any moment (dist/tie.c, link/far.c).
+/* far_link.pml - a link between processes of two nodes, whose connection is lost at any moment (cluster/signal/link_table.c, link/far.c).
  *
  * Each process has its half of the link: none, LINKED, or UNLINKING until the answer with that id comes. A connection carries signals in order,
  * and when it is lost, all that are under way are. Each node notices the loss by itself, at another time. Then a linked process gets an EXIT

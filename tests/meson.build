@@ -34,6 +34,7 @@ test('smoke', smoke, suite: ['smoke', 'compiler'], env: test_env)
 #   module_compiler_tests = ['name', ...]    those that depend on the compiler (torture, fuzz and TLS tests always do)
 #   module_timeouts      = {'name': 600}     seconds, where the usual 120 are too few
 #   module_needs         = {'name': library} what else it links
+#   module_top_layer     = 'name'            the highest layer that they link, if that is not the module itself
 #   module_alone         = ['name', ...]     those that need the whole machine: no other test runs meanwhile
 #
 # They are compiled with a consumer's flags: the mark in each object (engset/mark.h) says so.
@@ -74,17 +75,18 @@ if cmocka.found()
     dependencies_beside += {'tls': [declare_dependency(link_with: libengset_tls.get_static_lib()), openssl]}
     folders_beside += 'tls'
   endif
-  foreach folder : module_names + folders_beside + ['story', 'surroundings', 'sweep', 'torture', 'interop', 'exchange', 'fuzz', 'cli', 'contract', 'seeded']
+  foreach folder : module_names + folders_beside + ['story', 'surroundings', 'sweep', 'torture', 'interop', 'exchange', 'fuzz', 'cli', 'seeded']
     module_tests = []
     module_thread_tests = []
     module_compiler_tests = []
     module_timeouts = {}
     module_needs = {}
     module_alone = []
+    module_top_layer = folder in module_names ? folder : module_names[-1]
     if fs.exists(folder / 'meson.build')
       subdir(folder)
     endif
-    layers_here = folder in module_names ? module_dependencies[folder] : module_dependencies[module_names[-1]]
+    layers_here = module_dependencies[module_top_layer]
     foreach name : module_tests
       depends_on_compiler = name in module_compiler_tests or folder in ['torture', 'tls']
       program = executable('test_' + folder + '_' + name, folder / name + '.c',

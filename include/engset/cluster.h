@@ -83,7 +83,7 @@ typedef struct es_join_options {
  * es_last_detail() says more. Any thread. Source: net_kernel:start/2. */
 ES_API es_err es_node_join(const char *name, const es_join_options *options);
 
-/* How libengset-tls encrypts the connections of a node: src/dist/encryption.h. */
+/* How libengset-tls encrypts the connections of a node: src/cluster/security/encryption.h. */
 typedef const struct esi_encryption *esi_encrypt;
 
 /* For es_tls_node_join() (engset/tls.h). */

@@ -4,7 +4,7 @@
 #include <engset/build.h>
 #include <engset/link.h>
 #include "behaviour/why.h"
-#include "chan/wire.h"
+#include "contract/runtime/wire.h"
 #include "proc/mailbox/message.h"
 
 /* ---- reading ---- */

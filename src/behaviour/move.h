@@ -5,7 +5,7 @@
  *    +------------------+------undo----> the old code runs, with its state and memory as they were
  *
  * All functions run in that process, between two messages, outside the runtime. The process handles no message
- * from esi_move_new() until the move has ended. code/changeover.c sees to that. */
+ * from esi_move_new() until the move has ended. upgrade/switch/changeover.c sees to that. */
 #ifndef BEHAVIOUR_MOVE_H
 #define BEHAVIOUR_MOVE_H
 

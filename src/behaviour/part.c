@@ -59,7 +59,7 @@ static __attribute__((noinline)) const void *part_find_current(const struct esi_
 
 const void *esi_part_current(const struct esi_part *part)
 {
-    /* acquire: pairs with the release in code/version.c, after the other version was loaded. */
+    /* acquire: pairs with the release in upgrade/load/version.c, after the other version was loaded. */
     const void *current = __atomic_load_n(&part->current, __ATOMIC_ACQUIRE);
     return !current ? part->what : current == part ? part_find_current(part) : current;
 }

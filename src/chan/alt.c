@@ -9,13 +9,12 @@
 #include <string.h>
 #include "base/alloc.h"
 #include "chan/chan.h"
-#include "chan/chooser.h"
+#include "chan/waiter.h"
 #include "chan/exchange.h"
-#include "chan/endpoint.h"
-#include "chan/ready.h"
-#include "chan/talk.h"
-#include "chan/usual.h"
-#include "chan/value.h"
+#include "chan/endpoint_hooks.h"
+#include "chan/alt_fd.h"
+#include "chan/fast_path.h"
+#include "chan/boxed_value.h"
 #include "platform/clock.h"
 #include "platform/poller.h"
 #include "port/fd.h"
@@ -61,10 +60,8 @@ void esi_alt_add(struct esi_alt *alt, int kind, void *chan, void *value, int64_t
         more_room(alt);
     uint64_t deadline_ns = ESI_NO_DEADLINE;
     if (kind == ESI_GUARD_TALK && chan) {
-        if (timeout_ms != ESI_TALK_ANY_MESSAGE)
-            deadline_ns = esi_talk_deadline(chan);
-        if (!(chan = esi_endpoint_receives(chan)))
-            esi_talk_stale();
+        chan = esi_endpoint_hooks->guard(chan, &deadline_ns);
+        deadline_ns = timeout_ms == ESI_TALK_ANY_MESSAGE ? ESI_NO_DEADLINE : deadline_ns;
     } else if (kind == ESI_GUARD_AFTER || kind == ESI_GUARD_TIME) {
         if (timeout_ms < 0 && timeout_ms != ES_INFINITY)
             esi_badarg(enter(), "alt");
@@ -422,7 +419,7 @@ static __attribute__((noinline)) bool alt_undo_choice(struct esi_process *self, 
 {
     const struct esi_guard *guard = &alt->guards[alt->chosen];
     if (alt->error != ES_OK || guard->size == ESI_TALK_ANY_MESSAGE ||
-        esi_talk_drop_ignored(self, esi_chan_of(guard->chan)))
+        esi_endpoint_hooks->drop_ignored(self, esi_chan_of(guard->chan)))
         return false;
     for (int i = alt->count; i-- > 0;)
         if (alt->guards[i].kind > ESI_GUARD_SEND && alt->guards[i].ready_ns == alt->deadline_ns)

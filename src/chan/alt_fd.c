@@ -1,6 +1,6 @@
-/* ready.c - see ready.h. A descriptor that becomes ready is a partner as one at a channel is: it claims the
+/* alt_fd.c - see alt_fd.h. A descriptor that becomes ready is a partner as one at a channel is: it claims the
  * process, so that exactly one guard is chosen. */
-#include "chan/ready.h"
+#include "chan/alt_fd.h"
 
 #include "port/fd.h"
 #include "proc/process/process.h"

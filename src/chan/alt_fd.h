@@ -1,8 +1,8 @@
-/* chan/ready.h - descriptors for which a process waits by es_alt. */
-#ifndef CHAN_READY_H
-#define CHAN_READY_H
+/* chan/alt_fd.h - descriptors for which a process waits by es_alt. */
+#ifndef CHAN_ALT_FD_H
+#define CHAN_ALT_FD_H
 
-#include "chan/chooser.h"
+#include "chan/waiter.h"
 
 /* The guard number `index` is chosen when `fd` is ready for `wanted` (ESI_POLL_IN or ESI_POLL_OUT). Errors
  * as for esi_fd_wait(). */

@@ -3,7 +3,7 @@
 
 #include <engset/par.h>
 #include "base/alloc.h"
-#include "chan/members.h"
+#include "chan/barrier_members.h"
 #include "platform/clock.h"
 #include "proc/process/memory.h"
 #include "proc/process/process.h"

@@ -2,7 +2,7 @@
 #ifndef CHAN_BARRIER_H
 #define CHAN_BARRIER_H
 
-#include "chan/chooser.h"
+#include "chan/waiter.h"
 
 /* Enrols `process`, which has not started yet or is the caller. ES_ECLOSED: the barrier is gone.
  * ES_ENOMEM. */

@@ -1,7 +1,7 @@
-/* members.c - see members.h. */
-#include "chan/members.h"
+/* barrier_members.c - see barrier_members.h. */
+#include "chan/barrier_members.h"
 
-#include "chan/chooser.h"
+#include "chan/waiter.h"
 #include "chan/exchange.h"
 
 void esi_members_check(struct esi_chan *barrier)

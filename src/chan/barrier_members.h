@@ -1,10 +1,10 @@
-/* chan/members.h - who takes part in a barrier.
+/* chan/barrier_members.h - who takes part in a barrier.
  *
  * A barrier uses the memory of a channel: `capacity` is the number of enrolled processes, `count` the
  * number of those that take no part for now, and `first` the number of those that have arrived and wait at
  * the end ESI_CHAN_IN. */
-#ifndef CHAN_MEMBERS_H
-#define CHAN_MEMBERS_H
+#ifndef CHAN_BARRIER_MEMBERS_H
+#define CHAN_BARRIER_MEMBERS_H
 
 #include "chan/chan.h"
 

@@ -1,7 +1,6 @@
-/* value.c - finds the struct that the user of a channel means, and converts values to it. */
-#include "chan/value.h"
+/* boxed_value.c - finds the struct that the user of a channel means, and converts values to it. */
+#include "chan/boxed_value.h"
 
-#include <engset/contract.h>
 #include <string.h>
 #include "proc/fault/error_trace.h"
 #include "proc/mailbox/typed.h"
@@ -160,13 +159,7 @@ void esi_value_unload(struct esi_process *self, struct esi_cargo cargo, void *va
         value_convert(self, scope_translate(self, scope, esi_message_of(object)->type, 0), value);
 }
 
-void esi_value_convert_message(struct esi_process *self, const struct es_contract_message *type,
-                               void *message)
+void esi_value_convert(struct esi_process *self, const struct es_struct_descriptor *type, void *slot)
 {
-    for (int i = 0; esi_code_hooks.has_versions && i < type->field_count; i++) {
-        const struct es_contract_field *field = &type->fields[i];
-        if (field->kind == ESI_FIELD_OBJECT && esi_cargo_pointer(field, message))
-            value_convert(self, value_keep_type(self, field->type),
-                          (uint8_t *)message + ESI_TALK_FIELDS_AT + field->offset);
-    }
+    value_convert(self, value_keep_type(self, type), slot);
 }

@@ -1,4 +1,4 @@
-/* chan/value.h - gives each process the values of a channel in the layout that its own code has.
+/* chan/boxed_value.h - gives each process the values of a channel in the layout that its own code has.
  *
  * A struct of ES_STRUCT() is boxed if it has terms, or if a release is open: the channel then holds a pointer
  * to a typed message, as for es_chan_give(). So each value has the type of its sender, and two new processes
@@ -6,8 +6,8 @@
  *
  * The process itself calls these functions, in the runtime, without a lock. They may end it with
  * {bad_layout, What} or system_limit. */
-#ifndef CHAN_VALUE_H
-#define CHAN_VALUE_H
+#ifndef CHAN_BOXED_VALUE_H
+#define CHAN_BOXED_VALUE_H
 
 #include "chan/chan.h"
 
@@ -37,8 +37,7 @@ void esi_value_unbox(struct esi_process *self, const struct es_struct_descriptor
 void esi_value_unload(struct esi_process *self, struct esi_cargo cargo, void *value,
                       struct esi_struct_scope *scope);
 
-/* Converts the objects of a message that `self` has unloaded to the structs that `type` names. */
-void esi_value_convert_message(struct esi_process *self, const struct es_contract_message *type,
-                               void *message);
+/* Converts the unloaded object whose pointer is at `slot` to `type`. */
+void esi_value_convert(struct esi_process *self, const struct es_struct_descriptor *type, void *slot);
 
 #endif

@@ -2,9 +2,9 @@
 #include "chan/chan.h"
 
 #include "base/assert.h"
-#include "chan/chooser.h"
+#include "chan/waiter.h"
 #include "chan/exchange.h"
-#include "chan/value.h"
+#include "chan/boxed_value.h"
 #include "proc/process/memory.h"
 #include "proc/process/process.h"
 #include "proc/schedule/schedule.h"

@@ -14,7 +14,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 #include "base/list.h"
-#include "chan/cargo.h"
+#include "chan/payload.h"
 #include "platform/spin.h"
 
 struct esi_process;
@@ -30,7 +30,7 @@ struct esi_chan {
     bool is_abandoned;               /* the end of a sender has closed it; not logged yet */
     uint32_t size, capacity;         /* the bytes of a value, and how many may wait here */
     uint32_t count, first;           /* the values in `values`, which is a ring */
-    _Atomic(uint32_t) plain_size;    /* `size`; 0: the values are boxed (value.h) */
+    _Atomic(uint32_t) plain_size;    /* `size`; 0: the values are boxed (boxed_value.h) */
     uint8_t *values;
     struct esi_list waiting[2]; /* struct esi_clause, in the order in which they came */
     _Atomic(uint64_t)
@@ -38,7 +38,7 @@ struct esi_chan {
     es_term reason; /* why it was closed, in memory of esi_keep_outside(); es_none(): it is open */
     struct esi_cargo cargo;
 
-    /* One direction of a conversation, for the side that receives: talk.c. */
+    /* One direction of a conversation, for the side that receives: contract/runtime/conversation.c. */
     struct esi_chan *back;   /* the other direction */
     _Atomic(uint32_t) stage; /* the number of the step in the high half, and the state */
     union {

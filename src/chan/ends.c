@@ -1,6 +1,6 @@
 /* ends.c - the ends of channels that a process has, and the barriers in which it is enrolled. */
 #include "base/alloc.h"
-#include "chan/chooser.h"
+#include "chan/waiter.h"
 #include "proc/process/process.h"
 
 enum { REMOVED = 1 };

@@ -4,7 +4,7 @@
 
 #include <string.h>
 #include "base/log.h"
-#include "chan/chooser.h"
+#include "chan/waiter.h"
 #include "proc/call/call.h"
 #include "proc/process/process.h"
 #include "proc/schedule/schedule.h"

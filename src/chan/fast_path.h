@@ -1,11 +1,11 @@
-/* chan/usual.h - the usual exchange, inline: the process has the end already, and waits without a deadline.
+/* chan/fast_path.h - the usual exchange, inline: the process has the end already, and waits without a deadline.
  *
  * transfer.c and exchange.c handle every case, and this file does the same as they do in less time. */
-#ifndef CHAN_USUAL_H
-#define CHAN_USUAL_H
+#ifndef CHAN_FAST_PATH_H
+#define CHAN_FAST_PATH_H
 
 #include <string.h>
-#include "chan/chooser.h"
+#include "chan/waiter.h"
 #include "chan/exchange.h"
 #include "platform/clock.h"
 #include "proc/schedule/schedule.h"

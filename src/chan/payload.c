@@ -1,15 +1,14 @@
-/* cargo.c - values that own something: who owns it while it is on its way. */
-#include "chan/cargo.h"
+/* payload.c - values that own something: who owns it while it is on its way. */
+#include "chan/payload.h"
 
-#include <engset/contract.h>
 #include <string.h>
-#include "chan/chooser.h"
+#include "chan/waiter.h"
 #include "chan/exchange.h"
-#include "chan/endpoint.h"
+#include "chan/endpoint_hooks.h"
 #include "proc/mailbox/message.h"
 #include "proc/process/memory.h"
-#include "term/copy.h"
-#include "term/tag.h"
+
+const struct esi_endpoint_hooks *esi_endpoint_hooks;
 
 /* ---- ends of other channels ---- */
 
@@ -18,32 +17,31 @@ static bool is_end(const void *object)
     return esi_chan_generation(object) != 0;
 }
 
-/* On the way an end has no owner. */
-static void load_end(struct esi_process *self, void *handle)
+/* On the way an end has no owner. Returns its handle, which is new for an endpoint. */
+static void *load_end(struct esi_process *self, void *handle)
 {
     struct esi_chan *chan = esi_chan_of(handle);
     struct esi_chooser *chooser = esi_chooser_of(self);
     if (esi_handle_kind(handle) == ESI_HANDLE_WHOLE || !chooser)
         esi_badarg(self, "chan_give");
-    if (esi_handle_kind(handle) == ESI_HANDLE_OTHER) {
-        esi_endpoint_load(self, handle, chooser);
-        return;
-    }
+    if (esi_handle_kind(handle) == ESI_HANDLE_OTHER)
+        return esi_endpoint_hooks->load(self, handle, chooser);
     if (!esi_chan_lock(chan, handle))
-        return; /* it is closed, which its receiver will find out */
+        return handle; /* it is closed, which its receiver will find out */
     es_err error = esi_chooser_take_end(chan, esi_end_of(handle), chooser);
     if (error == ES_OK && !chan->is_shared[esi_end_of(handle)])
         atomic_store_explicit(&chan->owner[esi_end_of(handle)], 0, memory_order_relaxed);
     esi_chan_unlock(chan);
     if (error != ES_OK)
         esi_end_with(self, es_from_atom(error == ES_EBUSY ? es_am_not_owner : es_am_system_limit));
+    return handle;
 }
 
 static void free_end(void *handle)
 {
     struct esi_chan *chan = esi_chan_of(handle);
     if (esi_handle_kind(handle) == ESI_HANDLE_OTHER) {
-        esi_endpoint_free(handle);
+        esi_endpoint_hooks->free(handle);
     } else if (esi_chan_lock(chan, handle)) {
         int end = esi_end_of(handle);
         if (atomic_load_explicit(&chan->owner[end], memory_order_relaxed) == 0) { /* else it is shared */
@@ -61,7 +59,7 @@ static void unload_end(struct esi_process *self, void *handle)
     struct esi_chooser *chooser = esi_chooser_of(self);
     es_err error = chooser ? ES_OK : ES_ENOMEM;
     if (chooser && esi_handle_kind(handle) == ESI_HANDLE_OTHER) {
-        error = esi_endpoint_take(handle, chooser);
+        error = esi_endpoint_hooks->take(handle, chooser);
     } else if (chooser && esi_chan_lock(chan, handle)) {
         error = esi_chooser_take_end(chan, esi_end_of(handle), chooser);
         esi_chan_unlock(chan);
@@ -84,17 +82,10 @@ void *esi_cargo_load_object(struct esi_process *self, void *object, uintptr_t pl
 {
     if (object && !is_end(object))
         return esi_memory_take(self, object, "chan_give", place)->words;
-    if (!object)
-        return NULL;
-    load_end(self, object);
-    if (esi_handle_kind(object) != ESI_HANDLE_OTHER)
-        return object;
-    /* An endpoint gets a new handle in the same state: the one that the sender has is stale. */
-    struct esi_chan *in = esi_chan_of(object);
-    return esi_endpoint_enter(in, (uint16_t)esi_endpoint_stage(in));
+    return object ? load_end(self, object) : NULL;
 }
 
-static void unload_object(struct esi_process *self, void *object)
+void esi_cargo_unload_object(struct esi_process *self, void *object)
 {
     if (is_end(object))
         unload_end(self, object);
@@ -102,7 +93,7 @@ static void unload_object(struct esi_process *self, void *object)
         esi_memory_hang(self, esi_message_of(object));
 }
 
-static void free_object(void *object)
+void esi_cargo_free_object(void *object)
 {
     if (is_end(object))
         free_end(object);
@@ -110,186 +101,32 @@ static void free_object(void *object)
         esi_message_free(esi_message_of(object));
 }
 
-/* ---- terms ---- */
-
-static es_term *term_at(void *place)
+static void *object_in(const void *value)
 {
-    return place;
+    void *object;
+    memcpy(&object, value, sizeof object);
+    return object;
 }
 
-static bool has_block(es_term term)
+static void object_unload(struct esi_process *self, struct esi_cargo cargo, void *value)
 {
-    return !es_is_none(term) && !esi_term_is_word(term);
+    (void)cargo;
+    esi_cargo_unload_object(self, object_in(value));
 }
 
-static struct esi_message *block_of(es_term term)
+static void object_free(struct esi_cargo cargo, void *value)
 {
-    return esi_message_of((const void *)(uintptr_t)(term.w & ~(uint64_t)7));
+    (void)cargo;
+    esi_cargo_free_object(object_in(value));
 }
 
-static bool is_term(const struct es_contract_field *field)
-{
-    return field->kind == ESI_FIELD_TERM || field->kind == ESI_FIELD_BYTES;
-}
-
-static void *place_of(const struct es_contract_field *field, void *value)
-{
-    return (uint8_t *)value + ESI_TALK_FIELDS_AT + field->offset;
-}
-
-/* Replaces the terms by copies, each the first thing in its block. After an error the first `*count` fields are
- * copies. */
-static es_err copy_terms(const struct es_contract_message *message, void *value, int *count)
-{
-    for (*count = 0; *count < message->field_count; ++*count) {
-        es_term *place = place_of(&message->fields[*count], value);
-        struct esi_message *block;
-        if (!is_term(&message->fields[*count]) || !has_block(*place))
-            continue;
-        es_err error = esi_message_copy(*place, &block);
-        if (error != ES_OK)
-            return error;
-        *place = block->term;
-    }
-    return ES_OK;
-}
-
-/* ---- messages of a contract ---- */
-
-enum { FIELDS_MOST = 32 }; /* `engset contract` refuses more */
-
-static void *pointer_at(const void *place)
-{
-    void *pointer;
-    memcpy(&pointer, place, sizeof pointer);
-    return pointer;
-}
-
-void *esi_cargo_pointer(const struct es_contract_field *field, void *message)
-{
-    return pointer_at(place_of(field, message));
-}
-
-void esi_cargo_look_at_message(const struct es_contract_message *type, void *message)
-{
-    for (int i = 0; i < type->field_count; i++)
-        if (type->fields[i].kind == ESI_FIELD_OBJECT || type->fields[i].kind == ESI_FIELD_ENDPOINT) {
-            const void *object = esi_cargo_pointer(&type->fields[i], message);
-            if (object)
-                esi_cargo_look_at(object);
-        }
-}
-
-void esi_cargo_load_message(struct esi_process *self, const struct es_contract_message *message, void *value,
-                            uintptr_t caller)
-{
-    es_term moved[FIELDS_MOST];
-    int copied;
-    for (int i = 0; i < message->field_count; i++) {
-        void *place = place_of(&message->fields[i], value);
-        moved[i] = message->fields[i].kind == ESI_FIELD_BYTES ? *term_at(place) : es_none();
-        if (message->fields[i].kind == ESI_FIELD_OBJECT) {
-            void *object = esi_cargo_load_object(self, pointer_at(place), caller);
-            memcpy(place, &object, sizeof object);
-        }
-    }
-    es_err error = copy_terms(message, value, &copied);
-    for (int i = 0; error == ES_OK && i < message->field_count; i++)
-        esi_memory_drop(self, moved[i]); /* its long binaries are shared: only their header was copied */
-    /* Last: if the process ends before, its ends close with it. */
-    for (int i = 0; error == ES_OK && i < message->field_count; i++)
-        if (message->fields[i].kind == ESI_FIELD_ENDPOINT) {
-            void *endpoint =
-                esi_cargo_load_object(self, esi_cargo_pointer(&message->fields[i], value), caller);
-            memcpy(place_of(&message->fields[i], value), &endpoint, sizeof endpoint);
-        }
-    if (error == ES_OK)
-        return;
-    for (int i = 0; i < message->field_count; i++) {
-        void *place = place_of(&message->fields[i], value);
-        if (is_term(&message->fields[i]) && i < copied && has_block(*term_at(place)))
-            esi_message_free(block_of(*term_at(place)));
-        else if (message->fields[i].kind == ESI_FIELD_OBJECT)
-            free_object(pointer_at(place));
-    }
-    if (error == ES_EINVAL)
-        esi_badarg(self, "contract");
-    esi_end_with(self, es_from_atom(es_am_system_limit));
-}
-
-void esi_cargo_drop_message(struct esi_process *self, const struct es_contract_message *message, void *value)
-{
-    for (int i = 0; i < message->field_count; i++) {
-        const struct es_contract_field *field = &message->fields[i];
-        void *place = (uint8_t *)value + ESI_TALK_FIELDS_AT + field->offset;
-        if (field->kind == ESI_FIELD_TERM || field->kind == ESI_FIELD_BYTES) {
-            esi_memory_drop(self, *term_at(place));
-        } else if (field->kind == ESI_FIELD_OBJECT || field->kind == ESI_FIELD_ENDPOINT) {
-            free_object(esi_cargo_load_object(self, pointer_at(place), 0));
-        }
-    }
-}
-
-static const struct es_contract_message *message_of(struct esi_cargo cargo, const void *value)
-{
-    return &cargo.contract->messages[*(const uint32_t *)value];
-}
-
-/* Calls one of the two functions for each thing that the value has. */
-static void each(struct esi_cargo cargo, void *value, void *context, void (*object)(void *, void *),
-                 void (*term)(void *, es_term))
-{
-    if (cargo.kind == &esi_cargo_object) {
-        object(context, pointer_at(value));
-        return;
-    }
-    const struct es_contract_message *message = message_of(cargo, value);
-    for (int i = 0; message->has_moved && i < message->field_count; i++) {
-        const struct es_contract_field *field = &message->fields[i];
-        void *place = (uint8_t *)value + ESI_TALK_FIELDS_AT + field->offset;
-        if (field->kind == ESI_FIELD_TERM || field->kind == ESI_FIELD_BYTES)
-            term(context, *term_at(place));
-        else if (field->kind == ESI_FIELD_OBJECT || field->kind == ESI_FIELD_ENDPOINT)
-            object(context, pointer_at(place));
-    }
-}
-
-static void take_object(void *self, void *object)
-{
-    unload_object(self, object);
-}
-
-static void take_term(void *self, es_term term)
-{
-    if (has_block(term))
-        esi_memory_hang(self, block_of(term));
-}
+const struct esi_cargo_kind esi_cargo_object = {object_free, object_unload};
 
 void esi_cargo_unload(struct esi_process *self, struct esi_cargo cargo, void *value)
 {
     if (!cargo.kind)
         return;
-    each(cargo, value, self, take_object, take_term);
+    cargo.kind->unload(self, cargo, value);
     if (self->is_doomed)
         esi_end_now(self);
 }
-
-static void drop_object(void *context, void *object)
-{
-    (void)context;
-    free_object(object);
-}
-
-static void drop_term(void *context, es_term term)
-{
-    (void)context;
-    if (has_block(term))
-        esi_message_free(block_of(term));
-}
-
-static void cargo_free(struct esi_cargo cargo, void *value)
-{
-    each(cargo, value, NULL, drop_object, drop_term);
-}
-
-const struct esi_cargo_kind esi_cargo_object = {cargo_free}, esi_cargo_message = {cargo_free};

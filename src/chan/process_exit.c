@@ -1,10 +1,10 @@
-/* leave.c - what a process has that uses channels, and what becomes of it when the process ends. */
+/* process_exit.c - what a process has that uses channels, and what becomes of it when the process ends. */
 #include "base/alloc.h"
 #include "base/assert.h"
-#include "chan/chooser.h"
+#include "chan/waiter.h"
 #include "chan/exchange.h"
-#include "chan/members.h"
-#include "chan/ready.h"
+#include "chan/barrier_members.h"
+#include "chan/alt_fd.h"
 #include "proc/node/hooks.h"
 #include "proc/process/memory.h"
 #include "proc/process/process.h"

@@ -104,7 +104,7 @@ static void free_remains(const struct remains *r)
     esi_drop_outside(r->reason);
 }
 
-/* From here on no handle matches, nor an endpoint (talk.c: the number of the step is in the high half). */
+/* From here on no handle matches, nor an endpoint (contract/runtime/conversation.c: the number of the step is in the high half). */
 static void next_generation(struct esi_chan *chan)
 {
     uint32_t stage = atomic_load_explicit(&chan->stage, memory_order_relaxed);

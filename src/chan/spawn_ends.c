@@ -1,6 +1,6 @@
-/* given.c - the ends that are passed to a new process, as its argument or by ES_WITH_ENDS(), belong to it. */
+/* spawn_ends.c - the ends that are passed to a new process, as its argument or by ES_WITH_ENDS(), belong to it. */
 #include <string.h>
-#include "chan/endpoint.h"
+#include "chan/endpoint_hooks.h"
 #include "proc/node/hooks.h"
 #include "proc/process/memory.h"
 #include "proc/schedule/schedule.h"
@@ -28,7 +28,7 @@ static es_err end_given(struct esi_process *self, struct esi_process *child, uin
     if (!to)
         return ES_ENOMEM;
     if (kind == ESI_HANDLE_OTHER)
-        return esi_endpoint_take(handle, to);
+        return esi_endpoint_hooks->take(handle, to);
     es_err error = ES_OK;
     if (esi_chan_lock(chan, handle)) {
         error = give_end(self, to, chan, esi_end_of(handle));

@@ -3,10 +3,10 @@
 #include "chan/transfer.h"
 
 #include <string.h>
-#include "chan/chooser.h"
+#include "chan/waiter.h"
 #include "chan/exchange.h"
-#include "chan/usual.h"
-#include "chan/value.h"
+#include "chan/fast_path.h"
+#include "chan/boxed_value.h"
 #include "platform/clock.h"
 #include "proc/process/memory.h"
 #include "proc/process/process.h"

@@ -11,7 +11,7 @@ struct esi_transfer {
     uintptr_t place;     /* of the call in the program */
     /* The value has a cargo, which is loaded already; or the caller unloads it. */
     bool has_cargo;
-    bool is_boxed; /* value.h */
+    bool is_boxed; /* boxed_value.h */
     /* What the received value has. */
     struct esi_cargo cargo;
 };

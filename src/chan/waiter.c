@@ -1,9 +1,9 @@
-/* chooser.c - how a process waits for a partner.
+/* waiter.c - how a process waits for a partner.
  *
  *   OPEN ----> CLAIMED ----> DONE       a partner, under the lock of the channel where it found the clause
- *     |--------------------> DONE       the same for a usual clause, which needs no claim (usual.h)
+ *     |--------------------> DONE       the same for a usual clause, which needs no claim (fast_path.h)
  *     '------> OVER                     the waiting process: its time has passed, or it ends */
-#include "chan/chooser.h"
+#include "chan/waiter.h"
 
 #include <string.h>
 #include "base/alloc.h"
@@ -118,7 +118,7 @@ es_err esi_chooser_wait(struct esi_process *self, struct esi_chooser *chooser, u
 
 bool esi_chooser_abandon(struct esi_chooser *chooser)
 {
-    /* The partner of a usual clause makes no claim (usual.h), so the lock of the channel decides. */
+    /* The partner of a usual clause makes no claim (fast_path.h), so the lock of the channel decides. */
     if (chooser->count == 1 && chooser->clauses->is_usual)
         remove_clauses(chooser);
     bool has_no_partner = chooser_give_up(chooser);

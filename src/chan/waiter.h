@@ -1,10 +1,10 @@
-/* chan/chooser.h - what a process has that uses channels: the clauses by which it waits, and the ends that it
+/* chan/waiter.h - what a process has that uses channels: the clauses by which it waits, and the ends that it
  * owns.
  *
  * Others write to the memory here, and never to the process's stack. So the process may be killed, or
  * hibernated, while it waits. */
-#ifndef CHAN_CHOOSER_H
-#define CHAN_CHOOSER_H
+#ifndef CHAN_WAITER_H
+#define CHAN_WAITER_H
 
 #include "chan/chan.h"
 #include "proc/process/attachment.h"
@@ -27,11 +27,11 @@ struct esi_clause {
     int index;      /* of the guard */
     int end;
     bool is_waiting;
-    bool is_usual;   /* the only clause of its process, without a deadline: usual.h */
+    bool is_usual;   /* the only clause of its process, without a deadline: fast_path.h */
     bool only_looks; /* it wants to know that a value is there, and takes it later: es_alt_talk() */
 };
 
-/* Stands for the value of a guard of es_alt whose channel has boxed values (value.h). */
+/* Stands for the value of a guard of es_alt whose channel has boxed values (boxed_value.h). */
 struct esi_boxed_guard {
     void *box;                               /* that is not sent yet, or was received; else NULL */
     void *value;                             /* of the program */
@@ -51,7 +51,7 @@ struct esi_chooser {
     uintptr_t place;
     bool is_patient;
     uint32_t cycle_mark;       /* proc/process/cycle.h */
-    struct esi_watch *watches; /* ready.h */
+    struct esi_watch *watches; /* alt_fd.h */
     int count, room;           /* clauses */
     struct esi_clause *clauses;
     size_t value_room;

@@ -6,7 +6,7 @@
 #include <unistd.h>
 #include <engset/base.h>
 #include "cli/verb.h"
-#include "contract/distance.h"
+#include "contract/compiler/spelling.h"
 
 static const struct {
     const char *name;

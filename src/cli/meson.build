@@ -22,7 +22,7 @@ engset_node = executable('engset-node', 'node/main.c', 'node/options.c',
   install_rpath: '$ORIGIN/..' / get_option('libdir'),
   install: true)
 
-# A node finds this program below the folder of its library (code/types.c).
+# A node finds this program below the folder of its library (upgrade/convert/layout_check.c).
 libdw = dependency('libdw', required: get_option('libdw'))
 engset_types = []
 if libdw.found()

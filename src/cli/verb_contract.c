@@ -1,4 +1,4 @@
-/* verb_contract.c - `engset contract`: writes the C files of contracts. The compiler is in tools/contract. */
+/* verb_contract.c - `engset contract`: writes the C files of contracts. The compiler is in src/contract/compiler. */
 #include <errno.h>
 #include <getopt.h>
 #include <stdbool.h>
@@ -7,8 +7,8 @@
 #include <string.h>
 #include <unistd.h>
 #include "cli/verb.h"
-#include "contract/compile.h"
-#include "contract/write.h"
+#include "contract/compiler/compile.h"
+#include "contract/compiler/emit/emit.h"
 
 enum { PATH = 4096, STEM = 200 };
 

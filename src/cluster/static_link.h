@@ -1,8 +1,8 @@
-/* dist/wanted.h - makes a static link include the files that only register something before main(): the
- * linker takes from libengset.a only what an object refers to. node.c refers to these functions, which do
+/* cluster/static_link.h - makes a static link include the files that only register something before main(): the
+ * linker takes from libengset.a only what an object refers to. node/membership.c refers to these functions, which do
  * nothing. */
-#ifndef DIST_WANTED_H
-#define DIST_WANTED_H
+#ifndef CLUSTER_STATIC_LINK_H
+#define CLUSTER_STATIC_LINK_H
 
 void esi_carry_is_wanted(void);
 void esi_builtin_is_wanted(void);

@@ -1,5 +1,5 @@
-/* dictionary.c - a map whose keys are terms: a tree by their hashes. Keys with equal hashes are numbered. */
-#include "dist/dictionary.h"
+/* term_map.c - a map whose keys are terms: a tree by their hashes. Keys with equal hashes are numbered. */
+#include "cluster/term_map.h"
 
 #include <engset/memory.h>
 #include <engset/process.h>

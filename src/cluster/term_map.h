@@ -1,9 +1,9 @@
-/* dist/dictionary.h - a map whose keys are terms, such as the names and the groups of a cluster.
+/* cluster/term_map.h - a map whose keys are terms, such as the names and the groups of a cluster.
  *
  * Two keys are the same if es_equal() says so. The entries are members of the mapped objects. The caller is a
  * process, and owns everything in the map. */
-#ifndef DIST_DICTIONARY_H
-#define DIST_DICTIONARY_H
+#ifndef CLUSTER_TERM_MAP_H
+#define CLUSTER_TERM_MAP_H
 
 #include <engset/term.h>
 #include "base/map.h"

@@ -5,7 +5,7 @@
 #include <string.h>
 #include "base/alloc.h"
 #include "base/uninterrupted.h"
-#include "chan/chooser.h"
+#include "chan/waiter.h"
 #include "proc/fault/where.h"
 #include "proc/process/process.h"
 

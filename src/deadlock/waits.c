@@ -3,7 +3,7 @@
 
 #include <pthread.h>
 #include "backtrace/unwind.h"
-#include "chan/chooser.h"
+#include "chan/waiter.h"
 #include "chan/par.h"
 #include "platform/clock.h"
 #include "platform/context.h"

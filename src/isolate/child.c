@@ -1,6 +1,6 @@
-/* inside.c - the OS process of an isolated child. Its first process, the keeper, starts the child and tells
+/* child.c - the OS process of an isolated child. Its first process, the keeper, starts the child and tells
  * the node how it ends. */
-#include "dist/isolated/isolated.h"
+#include "isolate/isolate.h"
 
 #include <engset/event.h>
 #include <engset/external.h>

@@ -1,5 +1,5 @@
-/* link.c - the connection between the node and an isolated child. Both sides use this file. */
-#include "dist/isolated/isolated.h"
+/* connection.c - the connection between the node and an isolated child. Both sides use this file. */
+#include "isolate/isolate.h"
 
 #include <engset/external.h>
 #include <engset/link.h>
@@ -7,13 +7,13 @@
 #include <engset/port.h>
 #include <engset/process.h>
 #include <engset/receive.h>
-#include "dist/handshake.h"
-#include "dist/outgoing.h"
-#include "dist/protocol.h"
-#include "dist/read.h"
-#include "dist/route.h"
-#include "dist/tie.h"
-#include "dist/write.h"
+#include "cluster/conn/handshake.h"
+#include "cluster/conn/encode.h"
+#include "cluster/conn/control.h"
+#include "cluster/conn/reader.h"
+#include "cluster/conn/connection_table.h"
+#include "cluster/signal/link_table.h"
+#include "cluster/conn/writer.h"
 
 ES_ATOMS(go, node);
 

@@ -1,6 +1,6 @@
 /* filter.c - the system calls that a confined child can make. Any other call fails, so that code which can do
- * without it goes on. Which files the allowed calls can open is decided by confine.c. */
-#include "dist/isolated/isolated.h"
+ * without it goes on. Which files the allowed calls can open is decided by sandbox.c. */
+#include "isolate/isolate.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,26 +1,26 @@
-/* dist/isolated/isolated.h - children that run in an OS process of their own: es_child_spec.isolated.
+/* isolate/isolate.h - children that run in an OS process of their own: es_child_spec.isolated.
  *
- *     supervisor === outside.c === link.c ......... link.c === inside.c === the child
+ *     supervisor === parent.c === connection.c ......... connection.c === child.c === the child
  *     '------------ the node ------------'         '--- its own OS process ---------'
  *
- * The process of outside.c stands for the child in the node: it has the pid, the name, the links and the
+ * The process of parent.c stands for the child in the node: it has the pid, the name, the links and the
  * monitors that others know, passes on what it gets, and ends as the child has ended. A connection with the
- * frames of Erlang's distribution protocol goes from there to the OS process of the child, in which inside.c
- * starts the child. The child may be hostile: guard.c says what it may send.
+ * frames of Erlang's distribution protocol goes from there to the OS process of the child, in which child.c
+ * starts the child. The child may be hostile: message_policy.c says what it may send.
  *
  * The node's side first writes a frame with {{Module, Offset, Behaviour}, Name, Report, Node, Creation,
  * Args}. The child answers with its pid, and then both sides carry signals. Or it answers {refused, Text} and
  * ends. */
-#ifndef DIST_ISOLATED_ISOLATED_H
-#define DIST_ISOLATED_ISOLATED_H
+#ifndef ISOLATE_ISOLATE_H
+#define ISOLATE_ISOLATE_H
 
 #include <engset/match.h>
 #include "term/alias.h"
 
 enum { ESI_ISOLATED_REASON_BYTES = 256 }; /* of Text */
 
-/* Terms between outside.c and inside.c: {Report, up, Keeper}, {Report, refused, Answer}, {Report, ended,
- * Reason}, {Report, log, Level, Text}. Report is an alias of outside.c's process. Keeper gets {stop, Reason}.
+/* Terms between parent.c and child.c: {Report, up, Keeper}, {Report, refused, Answer}, {Report, ended,
+ * Reason}, {Report, log, Level, Text}. Report is an alias of parent.c's process. Keeper gets {stop, Reason}.
  * */
 
 /* Starts the process that carries signals over `fd` to `peer`, and returns its pid. It is linked to the

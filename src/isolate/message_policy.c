@@ -1,8 +1,8 @@
-/* guard.c - what an isolated child may send, and to whom: to processes of the node, not to those of other
+/* message_policy.c - what an isolated child may send, and to whom: to processes of the node, not to those of other
  * nodes. It may send messages and ask questions. It reaches no process that the library has marked as its
  * own, and no supervisor but for the answer to its own heartbeat. It cannot pretend that a signal or a
  * request of `sys` came. */
-#include "dist/isolated/isolated.h"
+#include "isolate/isolate.h"
 
 #include "proc/node/hooks.h"
 #include "proc/process/process.h"

@@ -1,5 +1,5 @@
-/* outside.c - the process that stands for an isolated child in the node. */
-#include "dist/isolated/isolated.h"
+/* parent.c - the process that stands for an isolated child in the node. */
+#include "isolate/isolate.h"
 
 #include <engset/child.h>
 #include <engset/external.h>
@@ -21,11 +21,12 @@
 #include <string.h>
 #include <unistd.h>
 #include "behaviour/isolated.h"
-#include "dist/handshake.h"
-#include "dist/outgoing.h"
-#include "dist/protocol.h"
-#include "dist/wanted.h"
-#include "dist/write.h"
+#include "cluster/conn/dispatch.h"
+#include "cluster/conn/handshake.h"
+#include "cluster/conn/encode.h"
+#include "cluster/conn/control.h"
+#include "cluster/static_link.h"
+#include "cluster/conn/writer.h"
 #include "platform/module_address.h"
 #include "platform/program.h"
 #include "proc/process/process.h"
@@ -256,7 +257,7 @@ static bool is_report(const struct outside *o, es_term message)
     return es_get_ref(es_tuple_get(message, 0), &ref) && es_ref_equal(ref, o->report);
 }
 
-/* What the keeper says: see isolated.h. */
+/* What the keeper says: see isolate.h. */
 static void outside_take_report(struct outside *o, es_term message)
 {
     es_term what = es_tuple_get(message, 1), about = es_tuple_get(message, 2);
@@ -359,4 +360,5 @@ __attribute__((constructor(150))) static void outside_register(void)
 {
     esi_isolated_hooks.outside = &outside;
     esi_isolated_hooks.run = esi_isolated_run;
+    esi_child_may_send_hook = esi_isolated_may_send;
 }

@@ -1,7 +1,7 @@
-/* confine.c - takes rights from all threads of the OS process of an isolated child, for ever:
+/* sandbox.c - takes rights from all threads of the OS process of an isolated child, for ever:
  * es_isolation.confined. landlock decides here which files it can open, and filter.c which system calls it
  * can make. */
-#include "dist/isolated/isolated.h"
+#include "isolate/isolate.h"
 
 #include <dirent.h>
 #include <errno.h>

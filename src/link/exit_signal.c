@@ -5,7 +5,7 @@
 #include "proc/node/outside.h"
 
 #include "link/alias.h"
-#include "link/far.h"
+#include "link/remote.h"
 #include "link/reason.h"
 #include "proc/mailbox/block.h"
 #include "proc/mailbox/deliver.h"

@@ -21,7 +21,7 @@
 
 #include <engset/link.h>
 #include "link/exit_signal.h"
-#include "link/far.h"
+#include "link/remote.h"
 #include "link/link.h"
 #include "link/reason.h"
 #include "proc/node/hooks.h"

@@ -17,7 +17,7 @@
 #include <engset/link.h>
 #include "link/alias.h"
 #include "link/exit_signal.h"
-#include "link/far.h"
+#include "link/remote.h"
 #include "link/link.h"
 #include "link/monitor.h"
 #include "proc/mailbox/block.h"

@@ -1,9 +1,9 @@
-/* link/far.h - links and monitors between two nodes, for the module dist.
+/* link/remote.h - links and monitors between two nodes, for the module dist.
  *
  * On this node such a link or monitor is an attachment as any other. The signals to the other node go through
  * esi_far_hooks, and those from the other node come through the functions here. */
-#ifndef LINK_FAR_H
-#define LINK_FAR_H
+#ifndef LINK_REMOTE_H
+#define LINK_REMOTE_H
 
 #include <engset/term.h>
 #include "proc/process/attachment.h"

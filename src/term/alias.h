@@ -1,5 +1,5 @@
 /* term/alias.h - the names that this node and one of its processes have on the connection to an isolated
- * child (dist/isolated/). They do not change when the node joins a cluster. */
+ * child (isolate/). They do not change when the node joins a cluster. */
 #ifndef TERM_ALIAS_H
 #define TERM_ALIAS_H
 

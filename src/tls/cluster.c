@@ -11,7 +11,7 @@
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
-#include "dist/encryption.h"
+#include "cluster/security/encryption.h"
 #include "tls/certificate.h"
 #include "tls/connection.h"
 

@@ -2,7 +2,7 @@
  * a simulated world localhost is 127.0.0.1 and ::1. surroundings.py has the cases that need a hosts file or a
  * network. */
 #include "conversation.h"
-#include "dist/mapper.h"
+#include "cluster/epmd/server.h"
 
 enum { PORT = 4370, PEER_PORT = 4371 };
 

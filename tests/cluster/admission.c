@@ -1,8 +1,8 @@
 /* admission.c - proves whom a node lets in, and what its log says of that: nodes without a name, with a flag
  * missing or with too many atoms, and a cluster without port mappers. */
 #include "conversation.h"
-#include "dist/export.h"
-#include "dist/quota.h"
+#include "cluster/rpc/export.h"
+#include "cluster/security/atom_quota.h"
 
 ES_ATOMS(engset, admit_node, not_refused);
 

@@ -2,10 +2,10 @@
  * frames of long messages. */
 #include <sys/uio.h>
 #include "conversation.h"
-#include "dist/atom_list.h"
-#include "dist/epmd_bytes.h"
-#include "dist/outgoing.h"
-#include "dist/protocol.h"
+#include "cluster/conn/atom_list.h"
+#include "cluster/epmd/codec.h"
+#include "cluster/conn/encode.h"
+#include "cluster/conn/control.h"
 
 #define BYTES(text)                   (const uint8_t *)(text), sizeof(text) - 1
 #define assert_bytes(size, out, text) assert_same((out), (size), BYTES(text))

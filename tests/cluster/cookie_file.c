@@ -6,7 +6,7 @@
 #include <sys/stat.h>
 #include "base/secret_file.h"
 #include "conversation.h"
-#include "dist/cookie.h"
+#include "cluster/node/cookie.h"
 
 static char home[] = "/tmp/engset-home-XXXXXX", cookie[ESI_COOKIE_MOST + 1];
 

@@ -3,8 +3,8 @@
 #include <engset.h>
 #include <engset/cluster.h>
 #include <fcntl.h>
-#include "dist/discover/sources.h"
-#include "dist/discover/srv.h"
+#include "cluster/discover/sources.h"
+#include "cluster/discover/srv.h"
 #include "peer.h"
 
 /* The names that a source has, with a blank behind each. */

@@ -2,7 +2,7 @@
  * by its environment alone. */
 #include <fcntl.h>
 #include <sys/wait.h>
-#include "dist/self.h"
+#include "cluster/node/identity.h"
 #include "peer.h"
 
 ES_ATOMS(greet);

@@ -1,6 +1,6 @@
 /* environment.c - proves what es_node_join() does with its options when ENGSET_NODE has joined the node. */
 #include "conversation.h"
-#include "dist/self.h"
+#include "cluster/node/identity.h"
 #include "proc/node/hooks.h"
 
 /* The node gets `line` on its standard input, which stays open. */

@@ -3,8 +3,8 @@
 #include <engset.h>
 #include <engset/cluster.h>
 #include <sys/mman.h>
-#include "dist/export.h"
-#include "dist/wanted.h"
+#include "cluster/rpc/export.h"
+#include "cluster/static_link.h"
 #include "quiet.h"
 #include "story.h"
 

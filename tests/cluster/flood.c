@@ -5,7 +5,7 @@
 #include <stdint.h>
 
 #include <cmocka.h>
-#include "dist/flood.h"
+#include "cluster/conn/flood.h"
 
 enum { US = 1000, MUCH = 100000 };
 

@@ -1,8 +1,8 @@
 /* flow.c - proves what a node does with long messages, and with a connection that takes less than processes
  * send. */
-#include "dist/parts.h"
-#include "dist/protocol.h"
-#include "dist/route.h"
+#include "cluster/conn/reassemble.h"
+#include "cluster/conn/control.h"
+#include "cluster/conn/connection_table.h"
 #include "peer.h"
 #include "process_memory.h"
 #include "term/copy.h"

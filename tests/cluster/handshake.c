@@ -1,8 +1,8 @@
 /* handshake.c - proves that the handshake is Erlang's, byte for byte, and that it refuses what it must. */
 #include <string.h>
 #include "case.h"
-#include "dist/handshake.h"
-#include "dist/md5.h"
+#include "cluster/conn/handshake.h"
+#include "cluster/conn/md5.h"
 
 /* A handshake between two OTP 25 nodes with the cookie `monster`, without the lengths in front. */
 static const uint8_t name_of_a[] = "N\0\0\0\x0d\x07\xdf\x7f\xbd\x5f\0\x02\x02\0\x0b"

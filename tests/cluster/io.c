@@ -2,8 +2,8 @@
  * it goes to another node. The expected texts are those that io_lib:format/2 of OTP 25 returns. */
 #include <engset.h>
 #include <engset/cluster.h>
-#include "dist/io/format.h"
-#include "dist/io/leader.h"
+#include "cluster/io/format.h"
+#include "cluster/io/leader.h"
 #include "story.h"
 #include "term/atom.h"
 

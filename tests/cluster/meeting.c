@@ -1,8 +1,8 @@
 /* meeting.c - proves how a node calls other nodes, how often it tries, and what it has to do with port
  * mappers. */
 #include "conversation.h"
-#include "dist/mapper.h"
-#include "dist/route.h"
+#include "cluster/epmd/server.h"
+#include "cluster/conn/connection_table.h"
 
 ES_ATOMS(node_discovery);
 

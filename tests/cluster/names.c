@@ -2,9 +2,9 @@
  * losses. */
 #include <engset/global.h>
 #include "conversation.h"
-#include "dist/global/resolve.h"
-#include "dist/global/sync.h"
-#include "dist/global/transaction.h"
+#include "cluster/global/resolve.h"
+#include "cluster/global/sync.h"
+#include "cluster/global/transaction.h"
 
 ES_ATOMS(global, global_name_server, set_lock, del_lock, can_lock, register_, register_ext, unregister, red,
          green, blue, tested, choose, random_notify_name, notify_all_name, global_name_conflict);

@@ -4,7 +4,7 @@
  * Each seed of the simulated world makes other bytes. The long test run has a hundred times as many
  * connections. */
 #include <engset/build.h>
-#include "dist/protocol.h"
+#include "cluster/conn/control.h"
 #include "peer.h"
 
 enum { FRAMES = 30, BYTES_MOST = 4096 };

@@ -1,6 +1,6 @@
 /* peer.h - a node, and another one that is a process of the test and writes the protocol's bytes itself. */
-#ifndef DIST_PEER_H
-#define DIST_PEER_H
+#ifndef TESTS_CLUSTER_PEER_H
+#define TESTS_CLUSTER_PEER_H
 
 #include <engset/cluster.h>
 #include <engset/external.h>
@@ -8,9 +8,9 @@
 #include <netinet/in.h>
 #include <stdlib.h>
 #include <string.h>
-#include "dist/address.h"
-#include "dist/epmd.h"
-#include "dist/handshake.h"
+#include "cluster/node/address.h"
+#include "cluster/epmd/client.h"
+#include "cluster/conn/handshake.h"
 #include "mapper_port.h"
 #include "quiet.h"
 #include "story.h"

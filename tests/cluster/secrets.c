@@ -3,7 +3,7 @@
 #include <sys/mman.h>
 #include <sys/resource.h>
 #include <sys/wait.h>
-#include "dist/cookie.h"
+#include "cluster/node/cookie.h"
 #include "last_run.h"
 #include "peer.h"
 

@@ -1,7 +1,7 @@
 /* security.c - proves the limits of docs/explanation/security.md: what a caller gets before it has proved the
  * cookie, and what a node gets afterwards. */
 #include "conversation.h"
-#include "dist/encryption.h"
+#include "cluster/security/encryption.h"
 #include "process_memory.h"
 
 ES_ATOMS(engset, admit_node, notsup, dbg, do_relay);

@@ -5,10 +5,10 @@
 #include <sys/un.h>
 #include "conversation.h"
 #include "descriptors.h"
-#include "dist/cookie.h"
-#include "dist/io/leader.h"
-#include "dist/io/user.h"
-#include "dist/ready.h"
+#include "cluster/node/cookie.h"
+#include "cluster/io/leader.h"
+#include "cluster/io/user.h"
+#include "cluster/node/readiness.h"
 
 ES_ATOMS(io_request, io_reply, put_chars, unicode, io_lib, format, requests, request, enotsup);
 

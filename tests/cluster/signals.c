@@ -1,9 +1,9 @@
 /* signals.c - proves which signals a node writes for what its processes do, and what it does with each signal
- * of another node. The numbers are those of dist/protocol.h. */
+ * of another node. The numbers are those of cluster/conn/control.h. */
 #include <pthread.h>
 #include "conversation.h"
-#include "dist/io/leader.h"
-#include "dist/route.h"
+#include "cluster/io/leader.h"
+#include "cluster/conn/connection_table.h"
 
 ES_ATOMS(tested, leader, notsup, badopt, user, rex, call, block_call, cast, badrpc, erpc, execute_cast, twice,
          features_request, features_reply, erlang, system_info, otp_release);

@@ -1,7 +1,7 @@
 /* tools.c - proves each value that Erlang's shell, observer, etop and LiveDashboard get of a node. */
 #include "conversation.h"
-#include "dist/export.h"
-#include "dist/tools/facts.h"
+#include "cluster/rpc/export.h"
+#include "cluster/observer/process_info.h"
 
 ES_ATOMS(engset, named, waiting, nil, total, processes, shop, delivery, app, app_ctrl);
 static const char dashboard[] = "Elixir.Phoenix.LiveDashboard.SystemInfo";

@@ -2,7 +2,7 @@
  * arrive are played. */
 #include "compiled.h"
 #include <glob.h>
-#include "contract/play.h"
+#include "contract/compiler/explore.h"
 
 enum { SEEDS = 20000 };
 

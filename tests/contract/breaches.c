@@ -1,7 +1,7 @@
-/* talk.c - proves the time limits, reasons and breaches of conversations, and their messages as terms. */
+/* breaches.c - proves the time limits, reasons and breaches of conversations, and their messages as terms. */
 #include "outcome.h"
 #include <engset/contract.h>
-#include "chan/wire.h"
+#include "contract/runtime/wire.h"
 
 ES_ATOMS(first);
 

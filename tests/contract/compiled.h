@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <cmocka.h>
-#include "contract/compile.h"
+#include "contract/compiler/compile.h"
 
 /* Compiles `text` as the file t.contract. Returns all errors, without the lines that they show; free() them.
  */

@@ -1,7 +1,7 @@
 /* endpoints.c - proves derived endpoints, further start states, and what becomes of arguments out of
  * range. */
 #include <sys/mman.h>
-#include "chan/wire.h"
+#include "contract/runtime/wire.h"
 #include "pairs.h"
 #include "quiet.h"
 #include "story.h"

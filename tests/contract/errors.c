@@ -1,6 +1,6 @@
 /* errors.c - proves that each mistake in a contract is reported at its word. In the texts a ^ marks that word. */
 #include "compiled.h"
-#include "contract/distance.h"
+#include "contract/compiler/spelling.h"
 
 #define ONE             "contract t { in X(); state A { X? -> end; } }"
 #define WITH(arguments) "contract t { in X(" arguments "); state A { X? -> end; } }"

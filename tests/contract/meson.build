@@ -1,10 +1,15 @@
-# The contract compiler: tools/contract. What C compilers say of its output is in tests/source/test_mistakes.py.
+# The contract compiler: src/contract/compiler. What C compilers say of its output is in tests/source/test_mistakes.py.
 module_tests = ['syntax', 'names', 'rules', 'races', 'agreement', 'requests']
 module_tests += ['errors', 'limits', 'meaning', 'output', 'protocols']
 foreach name : module_tests
   module_needs += {name: declare_dependency(dependencies: contract_dep,
     compile_args: '-DEXAMPLES="' + meson.project_source_root() / 'examples/contracts' + '"')}
 endforeach
+
+# Conversations, also with servers and between simulated nodes.
+module_top_layer = module_names[-1]
+module_tests += ['breaches', 'runtime']
+module_thread_tests = ['runtime']
 
 # The C files of these contracts, and the library.
 written = []

@@ -1,7 +1,7 @@
 /* output.c - proves what the written files declare for C, Erlang, Elixir and Graphviz. written.c runs such files. */
 #include "compiled.h"
-#include "contract/c_text.h"
-#include "contract/write.h"
+#include "contract/compiler/emit/c_text.h"
+#include "contract/compiler/emit/emit.h"
 
 enum { HEADER, SOURCE, DOT, ERLANG, ELIXIR };
 

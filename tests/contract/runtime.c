@@ -1,4 +1,4 @@
-/* contract.c - proves what the run-time half of contracts promises. The tables and functions below are those
+/* runtime.c - proves what the run-time half of contracts promises. The tables and functions below are those
  * that `engset contract` would write for
  *
  *     contract bank {

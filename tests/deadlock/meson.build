@@ -1,5 +1,5 @@
-module_tests = ['running']
-module_thread_tests = ['running']
+module_tests = ['running', 'waits']
+module_thread_tests = ['running', 'waits']
 
 # It needs es_simulate(), of a higher layer.
 test('deadlock/generated', executable('test_deadlock_generated', 'generated.c',

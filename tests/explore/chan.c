@@ -6,8 +6,8 @@
 #include <engset/chan.h>
 #include <engset/contract.h>
 #include <engset/link.h>
-#include "chan/chooser.h"
-#include "chan/endpoint.h"
+#include "chan/waiter.h"
+#include "contract/runtime/endpoint.h"
 #include "platform/clock.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/scheduler.h"

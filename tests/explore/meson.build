@@ -43,19 +43,19 @@ if (not get_option('tests').disabled() and not get_option('house').disabled() an
     'timers': {'timer-alive': 'link/timer.c', 'timer-lock': 'link/timer.c'},
     'alias': {'alias-once': 'link/alias.c'},
     'known': {'known-lock': 'link/name.c'},
-    'chan': {'alt-again': 'chan/alt.c', 'chan-claim': 'chan/exchange.c', 'chan-copy': 'chan/chooser.c', 'chan-cargo': 'chan/leave.c'},
-    'par': {'par-last': 'chan/par.c', 'par-frames': 'proc/schedule/worker.c', 'barrier-ends': 'chan/members.c'},
+    'chan': {'alt-again': 'chan/alt.c', 'chan-claim': 'chan/exchange.c', 'chan-copy': 'chan/waiter.c', 'chan-cargo': 'chan/process_exit.c'},
+    'par': {'par-last': 'chan/par.c', 'par-frames': 'proc/schedule/worker.c', 'barrier-ends': 'chan/barrier_members.c'},
     'door': {'door-order': 'proc/node/outside.c', 'door-keeper': 'proc/node/outside.c'},
   }
   weak_bugs = ['enter-barrier', 'sleep-order']
   # Of the module port, the programs link only what channels need to wait for a descriptor.
   explored_modules = files('../../src/port/descriptor.c', '../../src/port/fd.c', '../../src/port/pause.c', '../../src/port/stream_state.c')
   # No program links these large files. The linker tells if one comes to need them.
-  not_explored = ['compress.c', 'decode.c', 'encode.c', 'external.c', 'loop.c', 'node.c', 'react.c', 'receive.c', 'relay.c', 'send_wait.c',
-    'suspend.c', 'waiter.c', 'wire.c']
+  not_explored = ['compress.c', 'decode.c', 'encode.c', 'external.c', 'loop.c', 'node.c', 'react.c', 'receive.c', 'send_wait.c',
+    'suspend.c', 'waiter.c']
   foreach module : ['base', 'platform', 'term', 'backtrace', 'proc', 'link', 'chan']
     foreach source : module_files[module]
-      if fs.name(source) not in not_explored
+      if module == 'chan' or fs.name(source) not in not_explored
         explored_modules += source
       endif
     endforeach

@@ -1,10 +1,10 @@
 /* tests/fuzz/contract_fuzz.c - the contract compiler gives an answer for any text: errors, or C files.
  *
- * With clang: -fsanitize=fuzzer,address,undefined, and tools/contract. */
+ * With clang: -fsanitize=fuzzer,address,undefined, and src/contract/compiler. */
 #include <stdint.h>
 #include <stdlib.h>
-#include "contract/compile.h"
-#include "contract/write.h"
+#include "contract/compiler/compile.h"
+#include "contract/compiler/emit/emit.h"
 
 /* Writes all files to nowhere, and finds out whether the contract has one meaning. */
 static void check_right(struct esi_file *file, FILE *nowhere)

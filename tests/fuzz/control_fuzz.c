@@ -23,13 +23,14 @@
 #include <sys/socket.h>
 #include "../support/quiet.h"
 #include "base/assert.h"
-#include "dist/handshake.h"
-#include "dist/isolated/isolated.h"
-#include "dist/receive.h"
-#include "dist/route.h"
-#include "dist/tie.h"
-#include "dist/wanted.h"
-#include "dist/write.h"
+#include "cluster/conn/handshake.h"
+#include "isolate/isolate.h"
+#include "cluster/conn/dispatch.h"
+#include "cluster/conn/connection_table.h"
+#include "cluster/signal/link_table.h"
+#include "cluster/static_link.h"
+#include "cluster/conn/writer.h"
+#include "isolate/isolate.h"
 #include "proc/node/hooks.h"
 #include "proc/node/node.h"
 #include "term/atom.h"
@@ -166,6 +167,7 @@ static void reads(es_term carrier)
         .node = peer_node, .creation = PEER_CREATION, .flags = chosen_flags(), .new_atoms = NEW_ATOMS};
     const char *fault = NULL;
     es_get_pid(carrier, &peer.carrier);
+    esi_child_may_send_hook = esi_isolated_may_send;
     peer.child = chosen_alias();
     peer.parts = esi_parts_new();
     if (peer.flags & ESI_NODE_ATOM_CACHE)

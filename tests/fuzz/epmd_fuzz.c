@@ -4,7 +4,7 @@
  * Input: one byte that chooses the side, then a request without its length, or an answer. */
 #include <stdlib.h>
 #include <string.h>
-#include "dist/epmd_bytes.h"
+#include "cluster/epmd/codec.h"
 
 static void check(bool holds)
 {

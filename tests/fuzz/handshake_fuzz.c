@@ -4,7 +4,7 @@
  * Input: one byte that chooses the role and the answers, then messages, each with its length in one byte. */
 #include <stdlib.h>
 #include <string.h>
-#include "dist/handshake.h"
+#include "cluster/conn/handshake.h"
 
 static void check(const struct esi_handshake *h)
 {

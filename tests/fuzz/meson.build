@@ -26,33 +26,33 @@ fuzz_of = {
     'sources': [],
     'include': [public_include, source_include],
     'dependencies': threads,
-    'modules': 'dist',
-    'with_bug': meson.project_source_root() / 'src/dist/receive.c',
+    'modules': 'cluster',
+    'with_bug': meson.project_source_root() / 'src/cluster/conn/dispatch.c',
   },
   'epmd': {
-    'sources': files('../../src/dist/epmd_bytes.c'),
+    'sources': files('../../src/cluster/epmd/codec.c'),
     'include': [public_include, source_include],
     'dependencies': threads,
-    'with_bug': meson.project_source_root() / 'src/dist/epmd_bytes.c',
+    'with_bug': meson.project_source_root() / 'src/cluster/epmd/codec.c',
   },
 }
 fuzz_of += {'handshake': {
-  'sources': files('../../src/dist/handshake.c', '../../src/dist/md5.c'),
+  'sources': files('../../src/cluster/conn/handshake.c', '../../src/cluster/conn/md5.c'),
   'include': [public_include, source_include],
   'dependencies': threads,
-  'with_bug': meson.project_source_root() / 'src/dist/handshake.c',
+  'with_bug': meson.project_source_root() / 'src/cluster/conn/handshake.c',
 }}
 fuzz_of += {'contract': {
   'sources': contract_files,
   'include': contract_include,
   'dependencies': threads,
-  'with_bug': meson.project_source_root() / 'tools/contract/lexer.c',
+  'with_bug': meson.project_source_root() / 'src/contract/compiler/lexer.c',
 }}
 fuzz_of += {'release': {
-  'sources': files('../../src/code/catalog.c', '../../src/code/record.c', '../../src/code/folder.c', '../../src/code/sha256.c'),
+  'sources': files('../../src/upgrade/convert/catalog.c', '../../src/upgrade/release/record.c', '../../src/upgrade/load/folder.c', '../../src/upgrade/load/sha256.c'),
   'include': [public_include, source_include],
   'dependencies': threads,
-  'modules': 'dist',
+  'modules': 'cluster',
   'seconds': 3,
 }}
 fuzz_osip = dependency('libosip2', required: get_option('sip'))
@@ -75,15 +75,15 @@ if has_fuzzer
   is_long = get_option('rounds') == 1
   fuzz_script = find_program('fuzz.sh')
   patch_program = find_program('patch', required: false)
-  # No fuzzer links these folders and files of src/dist. A fuzzer that comes to need one gets no coverage of it while it stands here.
-  not_fuzzed = ['discover', 'global', 'pg', 'appmon.c', 'confine.c', 'cookie.c', 'dashboard.c', 'dictionary.c', 'format.c', 'inside.c', 'inspect.c',
-    'join.c', 'mapper.c', 'node.c', 'observer.c', 'outside.c', 'ready.c', 'registrar.c', 'spawn_link.c', 'statistics.c', 'user.c']
+  # No fuzzer links these folders and files of src/cluster. A fuzzer that comes to need one gets no coverage of it while it stands here.
+  not_fuzzed = ['discover', 'global', 'pg', 'appmon.c', 'sandbox.c', 'cookie.c', 'dashboard.c', 'term_map.c', 'format.c', 'child.c', 'inspect.c',
+    'join.c', 'epmd/server.c', 'membership.c', 'observer.c', 'parent.c', 'readiness.c', 'registration.c', 'spawn_link.c', 'statistics.c', 'user.c']
   covered_libraries = []
-  foreach modules : [['link', 'dist'], ['term']]
+  foreach modules : [['link', 'cluster', 'isolate'], ['term']]
     sources = []
     foreach module : modules
       foreach source : module_files[module]
-        if fs.name(source) not in not_fuzzed and fs.name(fs.parent(source)) not in not_fuzzed
+        if fs.name(source) not in not_fuzzed and fs.name(fs.parent(source)) / fs.name(source) not in not_fuzzed and fs.name(fs.parent(source)) not in not_fuzzed
           sources += source
         endif
       endforeach
@@ -94,7 +94,7 @@ if has_fuzzer
   # The linker takes the files that are compiled for the fuzzer, and the rest from the library. What runs the processes is not covered: that
   # also depends on the time.
   fuzzed_up_to = {'none': [], 'term': [covered_libraries[1], lower_layers[1], lower_layers[0]],
-    'dist': [covered_libraries, libengset.get_static_lib()]}
+    'cluster': [covered_libraries, libengset.get_static_lib()]}
   foreach name, what : fuzz_of
     dictionary = files(name + '.dict')
     modules = fuzzed_up_to[what.get('modules', 'none')]

@@ -5,8 +5,8 @@
 #include <sys/mman.h>
 #include <unistd.h>
 #include "base/alloc.h"
-#include "code/catalog.h"
-#include "code/record.h"
+#include "upgrade/convert/catalog.h"
+#include "upgrade/release/record.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,10 +1,10 @@
 /* far.c - proves links, monitors and exit signals between a local process and one of another node. The test
- * plays the other node: it calls the functions of link/far.h, and notes what esi_far_hooks is told. */
+ * plays the other node: it calls the functions of link/remote.h, and notes what esi_far_hooks is told. */
 #include <engset.h>
 #include "as_written.h"
 #include "ending.h"
 #include "quiet.h"
-#include "link/far.h"
+#include "link/remote.h"
 #include "proc/node/hooks.h"
 #include "proc/schedule/schedule.h"
 #include "term/atom.h"

@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 #include "case.h"
-#include "dist/epmd.h"
-#include "dist/route.h"
+#include "cluster/epmd/client.h"
+#include "cluster/conn/connection_table.h"
 #include "joined.h"
 #include "process_memory.h"
 #include "quiet.h"

@@ -21,7 +21,7 @@ EMULATORS = ('qemu-aarch64', 'qemu-aarch64-static')
 FLAGS = ('-DESI_RUNTIME', '-Wall', '-Wextra', '-Werror', '-fstack-clash-protection', '-mbranch-protection=bti', '-funwind-tables')
 SMOKE_MODULES = ('base', 'platform')
 IN_ASSEMBLY, PORTABLE = ('context.c', 'context_aarch64.S'), ('context_ucontext.c',)
-UPPER_MODULES = ('behaviour', 'supervise', 'dist', 'code')
+UPPER_MODULES = ('behaviour', 'supervise', 'cluster', 'isolate', 'upgrade')
 THREAD_LOCAL = re.compile(r'TPOFF|TPREL|TLS[GLD]|errno|pthread_self')
 
 
@@ -50,6 +50,7 @@ def stand_ins(root: pathlib.Path, folder: pathlib.Path, objects: list[pathlib.Pa
 def compiled(root: pathlib.Path, folder: pathlib.Path, left_out: set[pathlib.Path]) -> dict[pathlib.Path, pathlib.Path]:
     """Source -> object, of the runtime with both kinds of context switch."""
     sources = source_tree.sources(root, *(f'src/{module}' for module in source_tree.modules(root)), endings=('.c', '.S'))
+    sources = [source for source in sources if root / 'src/contract/compiler' not in source.parents]  # a part of the command
     sources = [s for s in sources if s.suffix == '.c' or s.name in IN_ASSEMBLY]
     objects = {source: folder / f'{number}.o' for number, source in enumerate(sources) if source not in left_out}
 

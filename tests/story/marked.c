@@ -5,7 +5,7 @@
 #include <engset/global.h>
 #include <engset/release.h>
 #include <ftw.h>
-#include "dist/isolated/isolated.h"
+#include "isolate/isolate.h"
 #include "mapper_port.h"
 #include "quiet.h"
 #include "story.h"

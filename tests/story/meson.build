@@ -3,9 +3,9 @@ module_tests += ['full', 'deadlines']
 module_tests += ['logger_event', 'logger_thread']
 module_tests += 'second_wait'
 module_tests += ['misuse', 'snapshot', 'owned', 'receivers', 'report_fields', 'own_settings', 'last_signals', 'locks']
-module_tests += ['alt_guards', 'channel_ends', 'barrier', 'talk', 'struct_fields']
+module_tests += 'struct_fields'
 module_tests += ['supervisor_spec', 'supervisor_answer', 'application_start', 'server_answer', 'task_time']
-module_tests += ['application_end', 'terms', 'priority', 'channel', 'alt', 'par', 'give', 'contract', 'waits', 'poll_spin']
+module_tests += ['application_end', 'terms', 'priority', 'poll_spin']
 module_compiler_tests = ['stale', 'receive', 'send', 'call', 'spawn', 'schedule', 'crash_fault', 'crash_resources', 'loop', 'limits', 'report', 'sweep']
 # The rounding mode is changed by a function of libm.
 module_needs = {'limits': cc.find_library('m', required: false)}
@@ -69,7 +69,7 @@ test('story/stale_unoptimised', executable('test_story_stale_unoptimised', 'stal
   suite: 'story', env: test_env, timeout: test_timeout)
 
 module_tests += 'trim'
-module_thread_tests += ['trim', 'channel', 'alt', 'par', 'give', 'contract', 'waits', 'poll_spin']
+module_thread_tests += ['trim', 'poll_spin']
 
 module_tests += 'thread_exit'
 module_tests += ['fork', 'marked']

@@ -2,8 +2,8 @@
  * Each term has a shared binary, whose count shows whether a copy of the term is alive. */
 #include "story.h"
 #include <engset.h>
-#include "chan/wire.h"
-#include "code/layout.h"
+#include "contract/runtime/wire.h"
+#include "upgrade/convert/struct_message.h"
 #include "../simulate/joined.h"
 #include "term/struct.h"
 

@@ -1,6 +1,6 @@
 /* outcome.h - what a call has led to in a simulated world: its time, an exit reason, lines of the log. */
-#ifndef STORY_OUTCOME_H
-#define STORY_OUTCOME_H
+#ifndef TESTS_SUPPORT_OUTCOME_H
+#define TESTS_SUPPORT_OUTCOME_H
 
 #include "story.h"
 #include "quiet.h"

@@ -1,5 +1,5 @@
 /* tests/sweep/code.c - the functions of engset/code.h and engset/release.h without memory. The version is the one that
- * is linked into this program; tests/code/trial.c changes versions while allocations fail. */
+ * is linked into this program; tests/upgrade/trial.c changes versions while allocations fail. */
 #include "sweep.h"
 
 ES_ATOMS(engset_release);

@@ -4,9 +4,9 @@
 #include <engset/tls.h>
 #include <fcntl.h>
 #include <pthread.h>
-#include "../dist/peer.h"
+#include "../cluster/peer.h"
 #include "certificates.h"
-#include "dist/self.h"
+#include "cluster/node/identity.h"
 #define folder dump_folder /* certificates.h has a folder too */
 #include "last_run.h"
 #undef folder

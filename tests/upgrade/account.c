@@ -1,4 +1,4 @@
-/* tests/code/account.c - a module whose state changes by the macros that are defined. `put` stores an account,
+/* tests/upgrade/account.c - a module whose state changes by the macros that are defined. `put` stores an account,
  * and each request shows it. */
 #include <engset.h>
 #include <stdio.h>

@@ -1,6 +1,6 @@
-/* tests/code/builtin.c - a program that has a version in itself: it is linked with version 1 of shop.c. */
+/* tests/upgrade/builtin.c - a program that has a version in itself: it is linked with version 1 of shop.c. */
 #include "release.h"
-#include "dist/export.h"
+#include "cluster/rpc/export.h"
 
 extern const es_application shop_application;
 extern const es_behaviour porter_server;

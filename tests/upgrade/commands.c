@@ -1,7 +1,7 @@
-/* tests/code/commands.c - what each command answers, and what a node reads and writes in its release folder. */
+/* tests/upgrade/commands.c - what each command answers, and what a node reads and writes in its release folder. */
 #include <time.h>
 #include "release.h"
-#include "code/state.h"
+#include "upgrade/release/state.h"
 #include "term/atom.h"
 
 ES_ATOMS(engset_release, command, confirm, done, verb, promote);

@@ -1,11 +1,11 @@
-/* tests/code/edges.c - the limits of a release's files, of struct messages between versions, and of a trial. No node
+/* tests/upgrade/edges.c - the limits of a release's files, of struct messages between versions, and of a trial. No node
  * runs. */
 #include <fcntl.h>
 #include "release.h"
-#include "code/layout.h"
-#include "code/record.h"
-#include "code/successor.h"
-#include "code/trial.h"
+#include "upgrade/convert/struct_message.h"
+#include "upgrade/release/record.h"
+#include "upgrade/restart/successor.h"
+#include "upgrade/trial/verdict.h"
 
 #define HASH        "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
 #define TELLS(text) assert_non_null(strstr(es_last_detail(), (text)))

@@ -1,9 +1,9 @@
-/* tests/code/load.c - a version is checked before anything changes, and unloaded only when nothing holds it. */
+/* tests/upgrade/load.c - a version is checked before anything changes, and unloaded only when nothing holds it. */
 #include <fcntl.h>
 #include <malloc.h>
 #include "proc/schedule/worker.h"
 #include "release.h"
-#include "code/state.h"
+#include "upgrade/release/state.h"
 
 static bool is_untouched(void)
 {

@@ -1,16 +1,16 @@
 # The tests have the runtime in them, and give its functions to the modules.
-code_modules = []
-code_module_options = {'include_directories': public_include, 'name_prefix': '', 'override_options': ['optimization=0']}
+upgrade_modules = []
+upgrade_module_options = {'include_directories': public_include, 'name_prefix': '', 'override_options': ['optimization=0']}
 receipt_contract = custom_target('receipt_contract', input: 'receipt.contract', output: ['receipt.h', 'receipt.c'],
   command: [engset_command, 'contract', '-o', '@OUTDIR@', '@INPUT@'])
 foreach version : ['1', '2', '3', '10']
-  code_modules += shared_module('shop_' + version, 'shop.c', receipt_contract, c_args: test_args + ('-DVERSION=' + version),
-    link_args: module_link_args, kwargs: code_module_options)
+  upgrade_modules += shared_module('shop_' + version, 'shop.c', receipt_contract, c_args: test_args + ('-DVERSION=' + version),
+    link_args: module_link_args, kwargs: upgrade_module_options)
 endforeach
 # Its file has another name than its soname, so that only a release folder has it.
 odd_library = shared_module('odd_foreign', 'odd.c', c_args: test_args + '-DODD_foreign',
-  link_args: module_link_args + '-Wl,-soname,libodd.so', kwargs: code_module_options)
-code_modules += odd_library
+  link_args: module_link_args + '-Wl,-soname,libodd.so', kwargs: upgrade_module_options)
+upgrade_modules += odd_library
 odd_link_args = {
   'flags': [],
   'stays': module_link_args + '-Wl,-z,nodelete',
@@ -19,36 +19,36 @@ odd_link_args = {
   'library': module_link_args + odd_library.full_path(), # by its path, so that the module gets no RUNPATH
 }
 foreach name : ['constructor', 'symbol', 'library', 'flags', 'other', 'lacks', 'one_way', 'size', 'fields', 'states', 'stays', 'unique', 'local']
-  code_modules += shared_module('odd_' + name, 'odd.c', c_args: test_args + ('-DODD_' + name),
+  upgrade_modules += shared_module('odd_' + name, 'odd.c', c_args: test_args + ('-DODD_' + name),
     link_args: odd_link_args.get(name, module_link_args),
-    link_depends: odd_library, kwargs: code_module_options)
+    link_depends: odd_library, kwargs: upgrade_module_options)
 endforeach
 
-code_args = test_args + ['-DMODULES="@0@"'.format(meson.current_build_dir()), '-DSAMPLES="@0@"'.format(meson.current_source_dir())]
-code_more_sources = {'builtin': ['shop.c', receipt_contract], 'trial': receipt_contract}
-code_programs = {}
+upgrade_args = test_args + ['-DMODULES="@0@"'.format(meson.current_build_dir()), '-DSAMPLES="@0@"'.format(meson.current_source_dir())]
+upgrade_more_sources = {'builtin': ['shop.c', receipt_contract], 'trial': receipt_contract}
+upgrade_programs = {}
 foreach name : ['upgrade', 'load', 'trial', 'record', 'builtin']
-  program = executable('test_code_' + name, name + '.c', code_more_sources.get(name, []),
+  program = executable('test_upgrade_' + name, name + '.c', upgrade_more_sources.get(name, []),
     include_directories: [source_include, test_support_include],
-    c_args: code_args + '-DVERSION=1',
+    c_args: upgrade_args + '-DVERSION=1',
     link_args: test_link_args,
     export_dynamic: true,
     override_options: ['optimization=0'],
-    dependencies: [module_dependencies['code'], cmocka])
-  code_programs += {name: program}
+    dependencies: [module_dependencies['upgrade'], cmocka])
+  upgrade_programs += {name: program}
   races = name in ['upgrade', 'trial']
-  test('code/' + name, program, depends: code_modules, suite: races ? ['code', 'threads'] : 'code', env: test_env, timeout: test_timeout)
+  test('upgrade/' + name, program, depends: upgrade_modules, suite: races ? ['upgrade', 'threads'] : 'upgrade', env: test_env, timeout: test_timeout)
   thread_test_programs += races ? [program] : []
 endforeach
-thread_test_programs += [code_modules[0], code_modules[1], code_modules[2]]
+thread_test_programs += [upgrade_modules[0], upgrade_modules[1], upgrade_modules[2]]
 
-# An Erlang node of each release as a client. Only this one of the modules in tests/dist is compiled.
-configure_file(input: '../dist/node_test.erl', output: 'node_test.erl', copy: true)
+# An Erlang node of each release as a client. Only this one of the modules in tests/cluster is compiled.
+configure_file(input: '../cluster/node_test.erl', output: 'node_test.erl', copy: true)
 foreach release, erlang : erlang_releases
-  test('code/proxy_test/' + release, import('python').find_installation(),
-    args: [files('../dist/against_erlang.py'), 'node', 'proxy_test', meson.current_source_dir() + ':' + meson.current_build_dir(),
-      erlang, code_programs['trial'], '--node'],
-    depends: code_modules, suite: release == 'installed' ? ['code', 'erlang'] : ['code', 'erlang', 'all'], env: test_env, timeout: 900)
+  test('upgrade/proxy_test/' + release, import('python').find_installation(),
+    args: [files('../cluster/against_erlang.py'), 'node', 'proxy_test', meson.current_source_dir() + ':' + meson.current_build_dir(),
+      erlang, upgrade_programs['trial'], '--node'],
+    depends: upgrade_modules, suite: release == 'installed' ? ['upgrade', 'erlang'] : ['upgrade', 'erlang', 'all'], env: test_env, timeout: 900)
 endforeach
 
 # The command, with the versions of the tutorial. With a sanitizer each start takes longer than the test's work.
@@ -56,27 +56,27 @@ if get_option('b_sanitize') == 'none'
   command_modules = []
   foreach version : ['1', '2', '3']
     command_modules += shared_module('counter_' + version, '../../examples/upgrade/counter_' + version + '.c',
-      dependencies: engset_module_dep, kwargs: code_module_options)
+      dependencies: engset_module_dep, kwargs: upgrade_module_options)
   endforeach
   foreach version : ['1', '2']
     command_modules += shared_module('relay_' + version, 'relay.c', c_args: '-DVERSION="@0@"'.format(version),
-      dependencies: engset_module_dep, kwargs: code_module_options)
+      dependencies: engset_module_dep, kwargs: upgrade_module_options)
   endforeach
-  test('code/command', find_program('test_command.py'), args: [meson.project_build_root(), command_modules],
-    depends: [engset_command, engset_node], suite: 'code', env: test_env, timeout: 3 * test_timeout)
+  test('upgrade/command', find_program('test_command.py'), args: [meson.project_build_root(), command_modules],
+    depends: [engset_command, engset_node], suite: 'upgrade', env: test_env, timeout: 3 * test_timeout)
   foreach name : ['faulty', 'restart', 'retire', 'settings'] + (libdw.found() ? ['channels', 'layout', 'layout_generated'] : [])
-    test('code/' + name, find_program('test_' + name + '.py'), args: meson.project_build_root(),
-      depends: [engset_command, engset_node, engset_types], suite: 'code', env: test_env, timeout: 5 * test_timeout)
+    test('upgrade/' + name, find_program('test_' + name + '.py'), args: meson.project_build_root(),
+      depends: [engset_command, engset_node, engset_types], suite: 'upgrade', env: test_env, timeout: 5 * test_timeout)
   endforeach
 endif
 
-foreach name : ['edges', 'orders', 'commands', 'holds', 'retired']
-  test('code/' + name, executable('test_code_' + name, name + '.c', name == 'holds' ? receipt_contract : [],
+foreach name : ['edges', 'requests', 'commands', 'holds', 'retired']
+  test('upgrade/' + name, executable('test_upgrade_' + name, name + '.c', name == 'holds' ? receipt_contract : [],
       include_directories: [source_include, test_support_include],
-      c_args: code_args,
+      c_args: upgrade_args,
       link_args: test_link_args,
       export_dynamic: true,
       override_options: ['optimization=0'],
-      dependencies: [module_dependencies['code'], cmocka]),
-    depends: code_modules, suite: 'code', env: test_env, timeout: test_timeout)
+      dependencies: [module_dependencies['upgrade'], cmocka]),
+    depends: upgrade_modules, suite: 'upgrade', env: test_env, timeout: test_timeout)
 endforeach

@@ -1,4 +1,4 @@
-/* tests/code/odd.c - small modules that are wrong in one way each, by the macro that is defined. Each says that it is
+/* tests/upgrade/odd.c - small modules that are wrong in one way each, by the macro that is defined. Each says that it is
  * version 9 of `shop`. */
 #include <engset.h>
 #include <stdlib.h>

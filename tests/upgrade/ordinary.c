@@ -1,4 +1,4 @@
-/* tests/code/ordinary.c - a module that leaves pointers to itself where no search finds them: with the C
+/* tests/upgrade/ordinary.c - a module that leaves pointers to itself where no search finds them: with the C
  * library, and with each library whose macro WITH_... is defined. */
 #include <engset.h>
 #include <pthread.h>

@@ -1,4 +1,4 @@
-/* tests/code/ordinary_library.cpp - a C++ library that keeps callbacks, throws, and has a thread-local object. */
+/* tests/upgrade/ordinary_library.cpp - a C++ library that keeps callbacks, throws, and has a thread-local object. */
 #include <functional>
 #include <stdexcept>
 #include <string>

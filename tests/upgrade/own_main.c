@@ -1,4 +1,4 @@
-/* tests/code/own_main.c - a program with a main() of its own for the release folder `app`.
+/* tests/upgrade/own_main.c - a program with a main() of its own for the release folder `app`.
  * With the first argument port=N its cluster has no port mapper. */
 #include <engset.h>
 #include <stdlib.h>

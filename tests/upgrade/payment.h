@@ -1,6 +1,6 @@
 /* payment.h - the struct that payments.c passes around, in the form that -DLAYOUT selects. */
-#ifndef PAYMENT_H
-#define PAYMENT_H
+#ifndef TESTS_UPGRADE_PAYMENT_H
+#define TESTS_UPGRADE_PAYMENT_H
 
 #include <engset.h>
 

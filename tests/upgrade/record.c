@@ -1,7 +1,7 @@
-/* tests/code/record.c - the files of a release folder, the digest, and the verdicts of a trial. */
+/* tests/upgrade/record.c - the files of a release folder, the digest, and the verdicts of a trial. */
 #include "case.h"
-#include "code/record.h"
-#include "code/trial.h"
+#include "upgrade/release/record.h"
+#include "upgrade/trial/verdict.h"
 
 static struct esi_record record;
 

@@ -1,4 +1,4 @@
-/* tests/code/relay.c - a module with a datagram socket, for restarts. A datagram is "CALL WORD": `begin`, `end`, or
+/* tests/upgrade/relay.c - a module with a datagram socket, for restarts. A datagram is "CALL WORD": `begin`, `end`, or
  * `crash`, which ends the node. The answer is the pid of the OS process that has the call. */
 #include <engset.h>
 #include <stdatomic.h>

@@ -1,18 +1,18 @@
-/* tests/code/release.h - a release folder with the versions of `shop`, for stories.
+/* tests/upgrade/release.h - a release folder with the versions of `shop`, for stories.
  *
  *     RELEASE_STORY(an_upgrade_converts_the_state, "REL-04") { ... }
  *
  * plays the story on a real node and in simulated worlds, each time with a new folder, in which version 1 runs.
  * The node unloads old versions, so that a pointer which the runtime keeps into one is a fault. */
-#ifndef TESTS_CODE_RELEASE_H
-#define TESTS_CODE_RELEASE_H
+#ifndef TESTS_UPGRADE_RELEASE_H
+#define TESTS_UPGRADE_RELEASE_H
 
 #include <ftw.h>
 #include <sys/stat.h>
 #include "quiet.h"
 #include "shop.h"
 #include "story.h"
-#include "code/sha256.h"
+#include "upgrade/load/sha256.h"
 
 static char folder[64];
 static es_release_options release;

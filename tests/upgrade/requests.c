@@ -1,7 +1,7 @@
-/* tests/code/orders.c - a command on its way to a node, and the conversions that a node finds for it. */
+/* tests/upgrade/requests.c - a command on its way to a node, and the conversions that a node finds for it. */
 #include "release.h"
-#include "code/order.h"
-#include "code/route.h"
+#include "upgrade/command/request.h"
+#include "upgrade/convert/route.h"
 
 #define TELLS(text) (strstr(es_last_detail(), (text)) != NULL)
 

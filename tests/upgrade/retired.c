@@ -1,11 +1,11 @@
-/* tests/code/retired.c - what the runtime keeps of a retired version, and what it forgets. */
+/* tests/upgrade/retired.c - what the runtime keeps of a retired version, and what it forgets. */
 #include <malloc.h>
 #include "backtrace/symbol.h"
 #include "behaviour/part.h"
-#include "dist/export.h"
+#include "cluster/rpc/export.h"
 #include "proc/fault/module_kind.h"
 #include "release.h"
-#include "code/version.h"
+#include "upgrade/load/version.h"
 
 enum { RETIRED_AFTER_MS = 5000 };
 

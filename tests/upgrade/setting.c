@@ -1,4 +1,4 @@
-/* tests/code/setting.c - a program that prints its setting shop.name, a binary as its bytes, and ends. */
+/* tests/upgrade/setting.c - a program that prints its setting shop.name, a binary as its bytes, and ends. */
 #include <engset.h>
 #include <unistd.h>
 

@@ -1,4 +1,4 @@
-/* tests/code/shop.c - a module with one of each thing that an upgrade meets, in the versions 1, 2 and 3.
+/* tests/upgrade/shop.c - a module with one of each thing that an upgrade meets, in the versions 1, 2 and 3.
  *
  * The state of a till has another type in each version, and each version converts only from the one before.
  * Version 10 has no conversions: it serves the order of versions. */

@@ -1,6 +1,6 @@
-/* tests/code/shop.h - what the tests share with the versions of the module `shop`. */
-#ifndef TESTS_CODE_SHOP_H
-#define TESTS_CODE_SHOP_H
+/* tests/upgrade/shop.h - what the tests share with the versions of the module `shop`. */
+#ifndef TESTS_UPGRADE_SHOP_H
+#define TESTS_UPGRADE_SHOP_H
 
 #include <engset.h>
 #include <stdatomic.h>

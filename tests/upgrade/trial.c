@@ -1,7 +1,7 @@
-/* tests/code/trial.c - a version becomes known good, or the node goes back; with a proxy and without. */
+/* tests/upgrade/trial.c - a version becomes known good, or the node goes back; with a proxy and without. */
 #include "receipt.h"
 #include "release.h"
-#include "dist/export.h"
+#include "cluster/rpc/export.h"
 #include "proc/call/call.h"
 
 static void crash_a_till(void)

@@ -1,7 +1,7 @@
-/* tests/code/upgrade.c - processes change over from one version to another: all of them, or none. */
+/* tests/upgrade/upgrade.c - processes change over from one version to another: all of them, or none. */
 #include "release.h"
-#include "code/layout.h"
-#include "dist/export.h"
+#include "upgrade/convert/struct_message.h"
+#include "cluster/rpc/export.h"
 
 static es_pid started(es_atom what)
 {

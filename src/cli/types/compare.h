@@ -11,7 +11,7 @@ enum esi_comparison {
     ESI_COMPARE_COPYABLE  /* the same, without the list of copies */
 };
 
-/* Compares two types, and all types that can be reached from them. Prints the lines of code/types.h for `key`. */
+/* Compares two types, and all types that can be reached from them. Prints the lines of upgrade/convert/layout_check.h for `key`. */
 void esi_compare(const struct esi_debug_info *old_info, const struct esi_debug_info *new_info,
                  enum esi_comparison comparison, const char *key, Dwarf_Die old, Dwarf_Die new);
 

@@ -1,7 +1,7 @@
 /* main.c - engset-types OLDER NEWER: compares the types of two versions of a module.
  *
  * A node starts this program before an upgrade, so libengset needs no libdw, and damaged debug information
- * cannot harm the node. code/types.h describes the output. */
+ * cannot harm the node. upgrade/convert/layout_check.h describes the output. */
 #include <err.h>
 #include <fcntl.h>
 #include <inttypes.h>

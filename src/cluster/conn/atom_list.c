@@ -1,5 +1,5 @@
 /* atom_list.c - the list of atoms at the start of a frame between two nodes. */
-#include "dist/atom_list.h"
+#include "cluster/conn/atom_list.h"
 
 #include <string.h>
 #include "term/atom.h"

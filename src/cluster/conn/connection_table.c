@@ -1,5 +1,5 @@
-/* route.c - a list of nodes with their carriers, under a lock. There are few nodes. */
-#include "dist/route.h"
+/* connection_table.c - a list of nodes with their carriers, under a lock. There are few nodes. */
+#include "cluster/conn/connection_table.h"
 
 #include <pthread.h>
 #include <stdatomic.h>

@@ -1,9 +1,9 @@
-/* dist/route.h - which process has the connection to which node.
+/* cluster/conn/connection_table.h - which process has the connection to which node.
  *
  * A node has at most one such process, its carrier. It exists from the first attempt to connect until the
  * connection ends; what is sent meanwhile waits in its mailbox. All functions: any thread. */
-#ifndef DIST_ROUTE_H
-#define DIST_ROUTE_H
+#ifndef CLUSTER_CONN_CONNECTION_TABLE_H
+#define CLUSTER_CONN_CONNECTION_TABLE_H
 
 #include <engset/term.h>
 

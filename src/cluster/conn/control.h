@@ -1,8 +1,8 @@
-/* dist/protocol.h - the numbers of the control messages between nodes.
+/* cluster/conn/control.h - the numbers of the control messages between nodes.
  *
  * Source: "Erlang Distribution Protocol", section "Protocol between Connected Nodes". */
-#ifndef DIST_PROTOCOL_H
-#define DIST_PROTOCOL_H
+#ifndef CLUSTER_CONN_CONTROL_H
+#define CLUSTER_CONN_CONTROL_H
 
 enum esi_control {
     ESI_CONTROL_LINK = 1,                  /* {1, From, To} */

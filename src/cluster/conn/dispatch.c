@@ -1,5 +1,5 @@
-/* receive.c - acts on the frames that come from another node. */
-#include "dist/receive.h"
+/* dispatch.c - acts on the frames that come from another node. */
+#include "cluster/conn/dispatch.h"
 
 #include <engset/call.h>
 #include <engset/link.h>
@@ -9,16 +9,15 @@
 #include <engset/process.h>
 #include <engset/send.h>
 #include <string.h>
-#include "dist/atom_list.h"
-#include "dist/attach.h"
-#include "dist/handshake.h"
-#include "dist/io/leader.h"
-#include "dist/isolated/isolated.h"
-#include "dist/older.h"
-#include "dist/protocol.h"
-#include "dist/restricted.h"
-#include "dist/spawn.h"
-#include "dist/write.h"
+#include "cluster/conn/atom_list.h"
+#include "cluster/signal/deliver.h"
+#include "cluster/conn/handshake.h"
+#include "cluster/io/leader.h"
+#include "cluster/signal/old_peer.h"
+#include "cluster/conn/control.h"
+#include "cluster/security/messages_only.h"
+#include "cluster/rpc/spawn_request.h"
+#include "cluster/conn/writer.h"
 #include "proc/mailbox/block.h"
 #include "proc/mailbox/send.h"
 #include "proc/node/hooks.h"
@@ -180,7 +179,7 @@ static const char *act_between(struct esi_peer *peer, int64_t number, es_term co
                             ES_TUPLE(signal_, ES_TUPLE(ESI_CONTROL_PAYLOAD_EXIT, to, from), es_am_noproc));
     if (number == ESI_CONTROL_LINK)
         return what_is(esi_attach_link(peer->carrier, from, to.id));
-    if (number == ESI_CONTROL_OLD_UNLINK) /* any id serves: older.c drops the answer */
+    if (number == ESI_CONTROL_OLD_UNLINK) /* any id serves: signal/old_peer.c drops the answer */
         return to.node ? NULL : what_is(esi_attach_unlink(from, to.id, 1));
     if (number == ESI_CONTROL_EXIT || number == ESI_CONTROL_EXIT2)
         reason = es_keep(es_tuple_get(control, es_tuple_size(control) - 1)); /* behind a token */
@@ -301,6 +300,8 @@ static void report_child(struct esi_peer *peer, const char *what)
     peer->is_reported = true;
 }
 
+bool (*esi_child_may_send_hook)(es_pid child, es_term to, es_term message, es_pid *receiver);
+
 static const char *send_for_child(struct esi_peer *peer, es_term to, struct payload payload)
 {
     es_term message = es_none();
@@ -310,7 +311,7 @@ static const char *send_for_child(struct esi_peer *peer, es_term to, struct payl
     const char *fault = read_payload(peer, payload, &message);
     if (fault)
         return fault;
-    if (!esi_isolated_may_send(child, to, message, &receiver))
+    if (!esi_child_may_send_hook(child, to, message, &receiver))
         report_child(peer, "has sent a message that an isolated child may not send");
     else if (es_get_ref(to, &alias))
         pass_on(to, message);

@@ -1,9 +1,9 @@
-/* dist/receive.h - acts on the frames that come from another node. */
-#ifndef DIST_RECEIVE_H
-#define DIST_RECEIVE_H
+/* cluster/conn/dispatch.h - acts on the frames that come from another node. */
+#ifndef CLUSTER_CONN_DISPATCH_H
+#define CLUSTER_CONN_DISPATCH_H
 
 #include <engset/term.h>
-#include "dist/parts.h"
+#include "cluster/conn/reassemble.h"
 #include "proc/mailbox/batch.h"
 #include "term/alias.h"
 
@@ -30,6 +30,9 @@ struct esi_peer {
     es_term control;
     struct esi_batch batch; /* messages that are decoded and not yet delivered */
 };
+
+/* esi_isolated_may_send() of isolate/isolate.h. That layer sets it before main(). */
+extern bool (*esi_child_may_send_hook)(es_pid child, es_term to, es_term message, es_pid *receiver);
 
 /* What stands in front of the bytes in a later fragment of a long message. */
 enum { ESI_FRAGMENT_HEAD = 18 };

@@ -1,14 +1,14 @@
-/* outgoing.c - signals to another node, as the bytes that are written to the connection. */
-#include "dist/outgoing.h"
+/* encode.c - signals to another node, as the bytes that are written to the connection. */
+#include "cluster/conn/encode.h"
 
 #include <engset/logger.h>
 #include <engset/memory.h>
 #include <engset/process.h>
 #include <string.h>
 #include <sys/uio.h>
-#include "dist/atom_list.h"
-#include "dist/handshake.h"
-#include "dist/protocol.h"
+#include "cluster/conn/atom_list.h"
+#include "cluster/conn/handshake.h"
+#include "cluster/conn/control.h"
 #include <engset/match.h>
 #include "term/encode.h"
 #include "term/external.h"

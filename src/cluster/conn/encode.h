@@ -1,10 +1,10 @@
-/* dist/outgoing.h - signals to another node, as the bytes that are written to the connection.
+/* cluster/conn/encode.h - signals to another node, as the bytes that are written to the connection.
  *
  * A message that is longer than a fragment goes in parts, between which other signals go. The later signals
  * of its sender wait for its end, so that each receiver gets what a process sends in its order. All of it
  * belongs to the calling process, the carrier. */
-#ifndef DIST_OUTGOING_H
-#define DIST_OUTGOING_H
+#ifndef CLUSTER_CONN_ENCODE_H
+#define CLUSTER_CONN_ENCODE_H
 
 #include <engset/term.h>
 #include "term/alias.h"

@@ -1,5 +1,5 @@
 /* flood.c - see flood.h. */
-#include "dist/flood.h"
+#include "cluster/conn/flood.h"
 
 #include <stdbool.h>
 

@@ -1,4 +1,4 @@
-/* dist/flood.h - decides when the reader of a connection lets bytes gather. read.c carries it out.
+/* cluster/conn/flood.h - decides when the reader of a connection lets bytes gather. reader.c carries it out.
  *
  * An Erlang node writes each message by itself. If the reader sleeps in the poller between two of them, each
  * write has to wake it and is a TCP segment of its own, which halves what the other node can send. So the
@@ -8,8 +8,8 @@
  * The flood ends when this node sends a few messages: the other node may wait for them. With hundreds it has
  * work for longer than the pause. If it does not read as fast as this node sends, megabytes wait for it: then
  * the pause grows further, until the full window makes its system join the writes. */
-#ifndef DIST_FLOOD_H
-#define DIST_FLOOD_H
+#ifndef CLUSTER_CONN_FLOOD_H
+#define CLUSTER_CONN_FLOOD_H
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -1,9 +1,9 @@
 /* handshake.c - the handshake between two nodes. */
-#include "dist/handshake.h"
+#include "cluster/conn/handshake.h"
 
 #include <stdio.h>
 #include <string.h>
-#include "dist/md5.h"
+#include "cluster/conn/md5.h"
 
 /* ---- bytes ---- */
 

@@ -1,11 +1,11 @@
-/* dist/handshake.h - the handshake between two nodes: each learns the other's name, and proves that it knows
+/* cluster/conn/handshake.h - the handshake between two nodes: each learns the other's name, and proves that it knows
  * the cookie.
  *
  * Version 6 of Erlang's distribution protocol, which OTP 25 and later speak. These functions only compute:
  * the caller reads each message, without its length of 2 bytes, and sends what is in `out`. Source: "Erlang
  * Distribution Protocol", section "Distribution Handshake". */
-#ifndef DIST_HANDSHAKE_H
-#define DIST_HANDSHAKE_H
+#ifndef CLUSTER_CONN_HANDSHAKE_H
+#define CLUSTER_CONN_HANDSHAKE_H
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -14,18 +14,18 @@
 enum { ESI_NODE_NAME_MOST = 255, ESI_HANDSHAKE_MOST = 2 + 1 + 8 + 4 + 4 + 2 + ESI_NODE_NAME_MOST };
 
 /* The abilities of a node, as flags. A connection has those that both sides have. */
-#define ESI_NODE_PUBLISHED    UINT64_C(1)            /* visible to others in nodes() */
-#define ESI_NODE_MONITOR      UINT64_C(8)            /* ESI_CONTROL_MONITOR of a pid */
-#define ESI_NODE_MONITOR_NAME UINT64_C(0x20)         /* the same of a name */
-#define ESI_NODE_UNLINK_ID    UINT64_C(0x2000000)    /* ESI_CONTROL_UNLINK, and its answer */
-#define ESI_NODE_SPAWN        UINT64_C(0x100000000)  /* ESI_CONTROL_SPAWN_REQUEST */
-#define ESI_NODE_ALIAS        UINT64_C(0x800000000)  /* ESI_CONTROL_ALIAS_SEND */
-#define ESI_NODE_DEMANDED     UINT64_C(0x1070f94)    /* OTP 25 demands each of these */
-#define ESI_NODE_ALL_OF_25    UINT64_C(0x4000000)    /* the same in one flag */
-#define ESI_NODE_ATOM_CACHE   UINT64_C(0x2000)       /* frames have a list of atoms: dist/atom_list.h */
-#define ESI_NODE_SEND_SENDER  UINT64_C(0x80000)      /* ESI_CONTROL_SEND_SENDER */
-#define ESI_NODE_EXIT_PAYLOAD UINT64_C(0x400000)     /* an exit reason follows its control message */
-#define ESI_NODE_FRAGMENTS    UINT64_C(0x800000)     /* long messages come in parts */
+#define ESI_NODE_PUBLISHED    UINT64_C(1)           /* visible to others in nodes() */
+#define ESI_NODE_MONITOR      UINT64_C(8)           /* ESI_CONTROL_MONITOR of a pid */
+#define ESI_NODE_MONITOR_NAME UINT64_C(0x20)        /* the same of a name */
+#define ESI_NODE_UNLINK_ID    UINT64_C(0x2000000)   /* ESI_CONTROL_UNLINK, and its answer */
+#define ESI_NODE_SPAWN        UINT64_C(0x100000000) /* ESI_CONTROL_SPAWN_REQUEST */
+#define ESI_NODE_ALIAS        UINT64_C(0x800000000) /* ESI_CONTROL_ALIAS_SEND */
+#define ESI_NODE_DEMANDED     UINT64_C(0x1070f94)   /* OTP 25 demands each of these */
+#define ESI_NODE_ALL_OF_25    UINT64_C(0x4000000)   /* the same in one flag */
+#define ESI_NODE_ATOM_CACHE   UINT64_C(0x2000)   /* frames have a list of atoms: cluster/conn/atom_list.h */
+#define ESI_NODE_SEND_SENDER  UINT64_C(0x80000)  /* ESI_CONTROL_SEND_SENDER */
+#define ESI_NODE_EXIT_PAYLOAD UINT64_C(0x400000) /* an exit reason follows its control message */
+#define ESI_NODE_FRAGMENTS    UINT64_C(0x800000) /* long messages come in parts */
 #define ESI_NODE_NAME_ME      UINT64_C(0x200000000)  /* no ability: the calling node asks for a name */
 #define ESI_NODE_ALTERNATIVE  UINT64_C(0x2000000000) /* ESI_CONTROL_ALTERNATIVE; OTP 28 */
 /* This node's: those above, and long pids. */

@@ -1,5 +1,5 @@
 /* md5.c - the digest MD5. Source: RFC 1321. */
-#include "dist/md5.h"
+#include "cluster/conn/md5.h"
 
 #include <string.h>
 

@@ -1,8 +1,8 @@
-/* dist/md5.h - the digest MD5, by which Erlang's nodes prove that they know the cookie.
+/* cluster/conn/md5.h - the digest MD5, by which Erlang's nodes prove that they know the cookie.
  *
  * It stands here, and not in a library, so that a program which links libengset.a needs no other one. */
-#ifndef DIST_MD5_H
-#define DIST_MD5_H
+#ifndef CLUSTER_CONN_MD5_H
+#define CLUSTER_CONN_MD5_H
 
 #include <stddef.h>
 #include <stdint.h>

@@ -1,5 +1,5 @@
-/* callers.c - lists of names and processes, under a lock. */
-#include "dist/callers.h"
+/* pending.c - lists of names and processes, under a lock. */
+#include "cluster/conn/pending.h"
 
 #include <engset/process.h>
 #include <pthread.h>

@@ -1,11 +1,11 @@
-/* dist/callers.h - which nodes are calling this one.
+/* cluster/conn/pending.h - which nodes are calling this one.
  *
  * A node that is calling is not called: its connection is used. Both may have begun at the same moment. If
  * the other node's call is finished first, it says of this node's call that there is a connection already.
  * Then this node must know that it is a new one, and not one that was lost here. All functions: any thread.
  * */
-#ifndef DIST_CALLERS_H
-#define DIST_CALLERS_H
+#ifndef CLUSTER_CONN_PENDING_H
+#define CLUSTER_CONN_PENDING_H
 
 #include <engset/term.h>
 

@@ -1,5 +1,5 @@
-/* read.c - reads frames, each with its length in front, from another node. */
-#include "dist/read.h"
+/* reader.c - reads frames, each with its length in front, from another node. */
+#include "cluster/conn/reader.h"
 
 #include <engset/link.h>
 #include <engset/logger.h>
@@ -12,14 +12,14 @@
 #include <string.h>
 #include <sys/socket.h>
 #include "behaviour/retry.h"
-#include "dist/address.h"
-#include "dist/flood.h"
-#include "dist/handshake.h"
-#include "dist/protocol.h"
-#include "dist/quota.h"
-#include "dist/receive.h"
-#include "dist/self.h"
-#include "dist/write.h"
+#include "cluster/node/address.h"
+#include "cluster/conn/flood.h"
+#include "cluster/conn/handshake.h"
+#include "cluster/conn/control.h"
+#include "cluster/security/atom_quota.h"
+#include "cluster/conn/dispatch.h"
+#include "cluster/node/identity.h"
+#include "cluster/conn/writer.h"
 #include "platform/os.h"
 #include "proc/mailbox/room.h"
 #include "proc/schedule/schedule.h"

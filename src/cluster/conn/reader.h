@@ -1,6 +1,6 @@
-/* dist/read.h - the process that reads what another node writes. */
-#ifndef DIST_READ_H
-#define DIST_READ_H
+/* cluster/conn/reader.h - the process that reads what another node writes. */
+#ifndef CLUSTER_CONN_READER_H
+#define CLUSTER_CONN_READER_H
 
 #include <engset/term.h>
 

@@ -1,12 +1,12 @@
-/* parts.c - puts together the messages that another node sends in fragments. */
-#include "dist/parts.h"
+/* reassemble.c - puts together the messages that another node sends in fragments. */
+#include "cluster/conn/reassemble.h"
 
 #include <engset/match.h>
 #include <engset/memory.h>
 #include <engset/process.h>
 #include <string.h>
 #include "base/list.h"
-#include "dist/protocol.h"
+#include "cluster/conn/control.h"
 #include "term/copy.h"
 
 /* What one connection may have unfinished. */

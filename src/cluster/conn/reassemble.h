@@ -1,11 +1,11 @@
-/* dist/parts.h - puts together the messages that another node sends in fragments. All of it belongs to the
+/* cluster/conn/reassemble.h - puts together the messages that another node sends in fragments. All of it belongs to the
  * calling process, which reads the connection. */
-#ifndef DIST_PARTS_H
-#define DIST_PARTS_H
+#ifndef CLUSTER_CONN_REASSEMBLE_H
+#define CLUSTER_CONN_REASSEMBLE_H
 
 #include <engset/term.h>
 #include "base/map.h"
-#include "dist/atom_list.h"
+#include "cluster/conn/atom_list.h"
 
 struct esi_parts {
     struct esi_map by_sequence;

@@ -1,5 +1,5 @@
-/* connection.c - makes connections to other nodes, and takes those that they make. */
-#include "dist/connection.h"
+/* setup.c - makes connections to other nodes, and takes those that they make. */
+#include "cluster/conn/setup.h"
 
 #include <engset/call.h>
 #include <engset/cluster.h>
@@ -12,18 +12,18 @@
 #include <stdlib.h>
 #include <string.h>
 #include "behaviour/retry.h"
-#include "dist/address.h"
-#include "dist/callers.h"
-#include "dist/cleartext.h"
-#include "dist/dynamic.h"
-#include "dist/epmd.h"
-#include "dist/node_events.h"
-#include "dist/quota.h"
-#include "dist/read.h"
-#include "dist/route.h"
-#include "dist/self.h"
-#include "dist/tie.h"
-#include "dist/write.h"
+#include "cluster/node/address.h"
+#include "cluster/conn/pending.h"
+#include "cluster/security/cleartext.h"
+#include "cluster/node/dynamic_name.h"
+#include "cluster/epmd/client.h"
+#include "cluster/node/node_events.h"
+#include "cluster/security/atom_quota.h"
+#include "cluster/conn/reader.h"
+#include "cluster/conn/connection_table.h"
+#include "cluster/node/identity.h"
+#include "cluster/signal/link_table.h"
+#include "cluster/conn/writer.h"
 #include "proc/process/process.h"
 
 ES_ATOMS(node_discovery, port_, go, take, none);

@@ -1,10 +1,10 @@
-/* dist/connection.h - the processes that carry signals to one other node.
+/* cluster/conn/setup.h - the processes that carry signals to one other node.
  *
  * The carrier makes the connection, or takes one that another node has made, and then writes what it gets as
- * messages (write.h). A second process, linked to it, reads what comes (read.h). When the connection is lost,
+ * messages (writer.h). A second process, linked to it, reads what comes (reader.h). When the connection is lost,
  * both end. */
-#ifndef DIST_CONNECTION_H
-#define DIST_CONNECTION_H
+#ifndef CLUSTER_CONN_SETUP_H
+#define CLUSTER_CONN_SETUP_H
 
 #include <engset/term.h>
 

@@ -1,5 +1,5 @@
-/* write.c - writes signals to another node. What waits in the mailbox is gathered, and written at once. */
-#include "dist/write.h"
+/* writer.c - writes signals to another node. What waits in the mailbox is gathered, and written at once. */
+#include "cluster/conn/writer.h"
 
 #include <engset/call.h>
 #include <engset/link.h>
@@ -12,14 +12,14 @@
 #include <string.h>
 #include <sys/socket.h>
 #include "behaviour/retry.h"
-#include "dist/older.h"
-#include "dist/outgoing.h"
-#include "dist/protocol.h"
-#include "dist/route.h"
-#include "dist/self.h"
-#include "dist/tie.h"
-#include "dist/watch.h"
-#include "link/far.h"
+#include "cluster/signal/old_peer.h"
+#include "cluster/conn/encode.h"
+#include "cluster/conn/control.h"
+#include "cluster/conn/connection_table.h"
+#include "cluster/node/identity.h"
+#include "cluster/signal/link_table.h"
+#include "cluster/signal/monitor_table.h"
+#include "link/remote.h"
 #include "port/stream.h"
 #include "proc/mailbox/block.h"
 #include "proc/mailbox/room.h"
@@ -310,7 +310,7 @@ static inline void write_signal(struct writer *w, es_term control, es_term paylo
         let_go(w);
 }
 
-/* Acts on one of the rarer messages of write.h. False: the connection ends. */
+/* Acts on one of the rarer messages of writer.h. False: the connection ends. */
 static __attribute__((noinline)) bool write_take_other(struct writer *w, es_term message)
 {
     es_term control, payload, object, from;
@@ -339,7 +339,7 @@ static __attribute__((noinline)) bool write_take_other(struct writer *w, es_term
     else if (es_match(message, ES_TUPLE(es_am_gen_call, &from, busy)))
         wants_to_go_on(w, from);
     else if (es_match(message, ES_TUPLE(es_am_EXIT, ES_ANY, &payload))) {
-        w->is_lost = es_match(payload, ES_TUPLE(connection, ES_ANY)); /* read.h */
+        w->is_lost = es_match(payload, ES_TUPLE(connection, ES_ANY)); /* reader.h */
         return false;
     }
     return true;

@@ -1,6 +1,6 @@
-/* dist/write.h - the signals that a carrier writes to another node.
+/* cluster/conn/writer.h - the signals that a carrier writes to another node.
  *
- * A carrier gets these messages. Control and Payload are terms of the distribution protocol (protocol.h).
+ * A carrier gets these messages. Control and Payload are terms of the distribution protocol (control.h).
  *
  *   {signal, Control}, {signal, Control, Payload}   to write
  *   {watched, Here, Watcher, There, Object}         the other node's process Watcher monitors the local Object
@@ -13,8 +13,8 @@
  *   {signal, frames, Bytes}                         whole frames to write: see esi_outgoing_add()
  *   call `busy`                                     answered when fewer bytes wait than `busy_bytes`
  *   {fired, Ref, Reason}                            what a local process monitors by Ref has ended */
-#ifndef DIST_WRITE_H
-#define DIST_WRITE_H
+#ifndef CLUSTER_CONN_WRITER_H
+#define CLUSTER_CONN_WRITER_H
 
 #include <engset/match.h>
 #include "term/alias.h"

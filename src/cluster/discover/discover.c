@@ -1,5 +1,5 @@
 /* discover.c - es_discover(): a process that keeps this node connected to the nodes of which it hears. */
-#include "dist/discover/discover.h"
+#include "cluster/discover/discover.h"
 
 #include <engset/build.h>
 #include <engset/call.h>
@@ -13,10 +13,10 @@
 #include <stdio.h>
 #include <string.h>
 #include "behaviour/retry.h"
-#include "dist/discover/sources.h"
-#include "dist/handshake.h"
-#include "dist/route.h"
-#include "dist/self.h"
+#include "cluster/discover/sources.h"
+#include "cluster/conn/handshake.h"
+#include "cluster/conn/connection_table.h"
+#include "cluster/node/identity.h"
 
 ES_ATOMS(net_sup, discover, port, await_sync);
 

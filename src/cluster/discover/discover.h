@@ -1,12 +1,12 @@
-/* dist/discover/discover.h - the process node_discovery, which keeps this node connected to the nodes of
+/* cluster/discover/discover.h - the process node_discovery, which keeps this node connected to the nodes of
  * which it hears. It answers the call {port, Node} with the port of that node's SRV record, or 0; and the
  * call {await_sync, _} when it has called each node once. */
-#ifndef DIST_DISCOVER_DISCOVER_H
-#define DIST_DISCOVER_DISCOVER_H
+#ifndef CLUSTER_DISCOVER_DISCOVER_H
+#define CLUSTER_DISCOVER_DISCOVER_H
 
 #include <engset/term.h>
 
-/* The function of that process. `about` is what es_discover() has given to net_sup (services.h). */
+/* The function of that process. `about` is what es_discover() has given to net_sup (node/services.h). */
 void esi_discovery_main(es_term about);
 
 #endif

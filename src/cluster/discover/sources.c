@@ -1,5 +1,5 @@
 /* sources.c - the names of nodes in a file, and those that the name server knows. */
-#include "dist/discover/sources.h"
+#include "cluster/discover/sources.h"
 
 #include <arpa/inet.h>
 #include <engset/cluster.h>
@@ -9,7 +9,7 @@
 #include <netinet/in.h>
 #include <stdio.h>
 #include <string.h>
-#include "dist/discover/srv.h"
+#include "cluster/discover/srv.h"
 
 enum { FIRST_ANSWERS = 64, DNS_MS = 5000, NS_PER_MS = 1000000, NAME_BYTES = 2 * ESI_HOST_BYTES };
 

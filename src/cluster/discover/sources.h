@@ -1,6 +1,6 @@
-/* dist/discover/sources.h - the names of other nodes in a file, and those that the name server knows. */
-#ifndef DIST_DISCOVER_SOURCES_H
-#define DIST_DISCOVER_SOURCES_H
+/* cluster/discover/sources.h - the names of other nodes in a file, and those that the name server knows. */
+#ifndef CLUSTER_DISCOVER_SOURCES_H
+#define CLUSTER_DISCOVER_SOURCES_H
 
 #include <engset/term.h>
 

@@ -1,5 +1,5 @@
 /* srv.c - SRV records, by the C library's resolver, in a thread of its own. */
-#include "dist/discover/srv.h"
+#include "cluster/discover/srv.h"
 
 #include <arpa/nameser.h>
 #include <engset/blocking.h>

@@ -1,6 +1,6 @@
-/* dist/discover/srv.h - the hosts of a service, by the SRV records of the name server. */
-#ifndef DIST_DISCOVER_SRV_H
-#define DIST_DISCOVER_SRV_H
+/* cluster/discover/srv.h - the hosts of a service, by the SRV records of the name server. */
+#ifndef CLUSTER_DISCOVER_SRV_H
+#define CLUSTER_DISCOVER_SRV_H
 
 #include <engset/base.h>
 #include <netinet/in.h>

@@ -1,10 +1,10 @@
-/* epmd.c - asks Erlang's port mapper. */
-#include "dist/epmd.h"
+/* client.c - asks Erlang's port mapper. */
+#include "cluster/epmd/client.h"
 
 #include <errno.h>
 #include <stdlib.h>
-#include "dist/address.h"
-#include "dist/epmd_bytes.h"
+#include "cluster/node/address.h"
+#include "cluster/epmd/codec.h"
 #include "platform/platform.h"
 
 enum { PORT_MAPPER = 4369 };

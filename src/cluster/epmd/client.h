@@ -1,8 +1,8 @@
-/* dist/epmd.h - asks Erlang's port mapper, which tells at which port a node listens.
+/* cluster/epmd/client.h - asks Erlang's port mapper, which tells at which port a node listens.
  *
  * Call from: processes. Source: "Erlang Distribution Protocol", section "EPMD Protocol". */
-#ifndef DIST_EPMD_H
-#define DIST_EPMD_H
+#ifndef CLUSTER_EPMD_CLIENT_H
+#define CLUSTER_EPMD_CLIENT_H
 
 #include <engset/port.h>
 

@@ -1,5 +1,5 @@
-/* epmd_bytes.c - the messages between a node and a port mapper, as bytes. */
-#include "dist/epmd_bytes.h"
+/* codec.c - the messages between a node and a port mapper, as bytes. */
+#include "cluster/epmd/codec.h"
 
 #include <stdio.h>
 #include <string.h>

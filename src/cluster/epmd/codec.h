@@ -1,16 +1,16 @@
-/* dist/epmd_bytes.h - the messages between a node and a port mapper, as bytes. Pure functions, for both
+/* cluster/epmd/codec.h - the messages between a node and a port mapper, as bytes. Pure functions, for both
  * sides.
  *
  * A request has its length in front, in two bytes, and an answer has none. Source: "Erlang Distribution
  * Protocol", section "EPMD Protocol". */
-#ifndef DIST_EPMD_BYTES_H
-#define DIST_EPMD_BYTES_H
+#ifndef CLUSTER_EPMD_CODEC_H
+#define CLUSTER_EPMD_CODEC_H
 
 #include <engset/base.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
-#include "dist/handshake.h"
+#include "cluster/conn/handshake.h"
 
 enum {
     ESI_EPMD_ABOUT = 8,                                        /* Port:2 Type:1 Proto:1 High:2 Low:2 */

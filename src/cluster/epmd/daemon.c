@@ -1,5 +1,5 @@
-/* epmd_start.c - starts Erlang's port mapper, the program epmd, as `erl` does. */
-#include "dist/epmd_start.h"
+/* daemon.c - starts Erlang's port mapper, the program epmd, as `erl` does. */
+#include "cluster/epmd/daemon.h"
 
 #include <engset/child.h>
 #include <engset/logger.h>
@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include "dist/epmd.h"
+#include "cluster/epmd/client.h"
 #include "platform/clock.h"
 #include "platform/platform.h"
 

@@ -1,6 +1,6 @@
-/* dist/epmd_start.h - starts Erlang's port mapper, the program epmd, as `erl` does. */
-#ifndef DIST_EPMD_START_H
-#define DIST_EPMD_START_H
+/* cluster/epmd/daemon.h - starts Erlang's port mapper, the program epmd, as `erl` does. */
+#ifndef CLUSTER_EPMD_DAEMON_H
+#define CLUSTER_EPMD_DAEMON_H
 
 #include <stdbool.h>
 

@@ -1,5 +1,5 @@
-/* registrar.c - keeps this node registered at the port mapper of its host. */
-#include "dist/registrar.h"
+/* registration.c - keeps this node registered at the port mapper of its host. */
+#include "cluster/epmd/registration.h"
 
 #include <engset/libc.h>
 #include <engset/logger.h>
@@ -11,12 +11,12 @@
 #include <engset/spawn.h>
 #include <errno.h>
 #include <string.h>
-#include "dist/address.h"
-#include "dist/epmd.h"
-#include "dist/epmd_start.h"
-#include "dist/mapper.h"
-#include "dist/mapper_addresses.h"
-#include "dist/self.h"
+#include "cluster/node/address.h"
+#include "cluster/epmd/client.h"
+#include "cluster/epmd/daemon.h"
+#include "cluster/epmd/server.h"
+#include "cluster/epmd/server_addresses.h"
+#include "cluster/node/identity.h"
 
 ES_ATOMS(registered, not_registered);
 

@@ -1,7 +1,7 @@
-/* mapper.c - Erlang's port mapper: each connection has a process, and a name is registered as long as its
+/* server.c - Erlang's port mapper: each connection has a process, and a name is registered as long as its
  * connection lasts. */
 #include "behaviour/retry.h"
-#include "dist/mapper.h"
+#include "cluster/epmd/server.h"
 
 #include <engset/libc.h>
 #include <engset/link.h>
@@ -19,11 +19,11 @@
 #include <string.h>
 #include "base/list.h"
 #include "base/uninterrupted.h"
-#include "dist/address.h"
-#include "dist/epmd.h"
-#include "dist/epmd_bytes.h"
-#include "dist/mapper_addresses.h"
-#include "dist/self.h"
+#include "cluster/node/address.h"
+#include "cluster/epmd/client.h"
+#include "cluster/epmd/codec.h"
+#include "cluster/epmd/server_addresses.h"
+#include "cluster/node/identity.h"
 
 enum { REQUEST_MS = 60000 /* as epmd */, PAUSE_MIN_MS = 5, PAUSE_MAX_MS = 2000, NS_PER_MS = 1000000 };
 

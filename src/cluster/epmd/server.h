@@ -1,15 +1,15 @@
-/* dist/mapper.h - Erlang's port mapper, for a host on which no epmd runs.
+/* cluster/epmd/server.h - Erlang's port mapper, for a host on which no epmd runs.
  *
  * It tells other nodes at which port a node of this host listens. One node of the host keeps the names. A
  * loopback node may be that one, and listens at no other address. So each node sees to it that its own
  * addresses are served: if no other node listens there, it does, and passes the questions on as a proxy.
  *
  * Call from: processes. Source: "Erlang Distribution Protocol", section "EPMD Protocol". */
-#ifndef DIST_MAPPER_H
-#define DIST_MAPPER_H
+#ifndef CLUSTER_EPMD_SERVER_H
+#define CLUSTER_EPMD_SERVER_H
 
 #include <engset/term.h>
-#include "dist/address.h"
+#include "cluster/node/address.h"
 
 /* This port mapper finds a node of this name, which no node can have. epmd does not. */
 #define ESI_MAPPER_MARK "@engset"

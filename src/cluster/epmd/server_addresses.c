@@ -1,5 +1,5 @@
-/* mapper_addresses.c - chooses the addresses at which the port mapper in a node is served. */
-#include "dist/mapper_addresses.h"
+/* server_addresses.c - chooses the addresses at which the port mapper in a node is served. */
+#include "cluster/epmd/server_addresses.h"
 
 #include <engset/logger.h>
 #include <errno.h>
@@ -8,8 +8,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include "dist/epmd.h"
-#include "dist/self.h"
+#include "cluster/epmd/client.h"
+#include "cluster/node/identity.h"
 #include "platform/platform.h"
 
 /* Debian gives the name of the machine the address 127.0.1.1. */

@@ -1,11 +1,11 @@
-/* dist/mapper_addresses.h - chooses the addresses at which the port mapper in a node is served.
+/* cluster/epmd/server_addresses.h - chooses the addresses at which the port mapper in a node is served.
  *
  * If ERL_EPMD_ADDRESS is set, it lists the addresses other than loopback that may be used, as for epmd. Each
  * address that these functions return has the port of port mappers. Call from: processes. */
-#ifndef DIST_MAPPER_ADDRESSES_H
-#define DIST_MAPPER_ADDRESSES_H
+#ifndef CLUSTER_EPMD_SERVER_ADDRESSES_H
+#define CLUSTER_EPMD_SERVER_ADDRESSES_H
 
-#include "dist/address.h"
+#include "cluster/node/address.h"
 
 /* Only one program can listen here, and that makes it the port mapper. It is esi_epmd_local(), or 0.0.0.0 or
  * :: if this node listens there. */

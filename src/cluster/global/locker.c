@@ -2,7 +2,7 @@
  *
  * Each of the two lockers locks its own part with the same id, which names both. One of them begins, at the
  * time that it chose; if the other cannot lock its part, both release theirs and try again later. */
-#include "dist/global/locker.h"
+#include "cluster/global/locker.h"
 
 #include <engset/cluster.h>
 #include <engset/link.h>
@@ -12,8 +12,8 @@
 #include <engset/receive.h>
 #include <engset/send.h>
 #include "behaviour/retry.h"
-#include "dist/global/transaction.h"
-#include "dist/route.h"
+#include "cluster/global/transaction.h"
+#include "cluster/conn/connection_table.h"
 #include "term/atom.h"
 
 ES_ATOMS(global, global_name_server, partner, cancel, lock_set, lock_is_set);

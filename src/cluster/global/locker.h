@@ -1,4 +1,4 @@
-/* dist/global/locker.h - the process that locks the global names when two parts of a cluster meet.
+/* cluster/global/locker.h - the process that locks the global names when two parts of a cluster meet.
  *
  * It gets these messages from global_name_server:
  *   {partner, Node, Locker, HisTag, MyTag}        `node` has begun an exchange; `Locker` is its locker
@@ -6,8 +6,8 @@
  *                                                 global_name_server at `Nodes`, then releases the lock
  *   {lock_set, Locker, IsSet, Known, MyTag}       from the other locker
  * and tells it of a lock by the cast {lock_is_set, Node, MyTag, LockId}. */
-#ifndef DIST_GLOBAL_LOCKER_H
-#define DIST_GLOBAL_LOCKER_H
+#ifndef CLUSTER_GLOBAL_LOCKER_H
+#define CLUSTER_GLOBAL_LOCKER_H
 
 #include <engset/term.h>
 

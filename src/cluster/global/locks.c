@@ -1,5 +1,5 @@
 /* locks.c - the locks of the cluster that are set at this node. */
-#include "dist/global/locks.h"
+#include "cluster/global/locks.h"
 
 #include <engset/link.h>
 #include <engset/match.h>

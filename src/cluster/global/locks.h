@@ -1,12 +1,12 @@
-/* dist/global/locks.h - the locks of the cluster that are set at this node. They belong to the process
+/* cluster/global/locks.h - the locks of the cluster that are set at this node. They belong to the process
  * global_name_server.
  *
  * A lock is {Resource, Requester}. Several processes may hold it at the same time if they name the same
  * requester. It is free when the last of them has released it, or has ended. */
-#ifndef DIST_GLOBAL_LOCKS_H
-#define DIST_GLOBAL_LOCKS_H
+#ifndef CLUSTER_GLOBAL_LOCKS_H
+#define CLUSTER_GLOBAL_LOCKS_H
 
-#include "dist/dictionary.h"
+#include "cluster/term_map.h"
 
 struct esi_locks {
     struct esi_map by_resource, by_monitor;

@@ -1,5 +1,5 @@
 /* names.c - the global names that this node knows. */
-#include "dist/global/names.h"
+#include "cluster/global/names.h"
 
 #include <engset/link.h>
 #include <engset/match.h>

@@ -1,11 +1,11 @@
-/* dist/global/names.h - the global names that this node knows. They belong to the process global_name_server.
+/* cluster/global/names.h - the global names that this node knows. They belong to the process global_name_server.
  */
-#ifndef DIST_GLOBAL_NAMES_H
-#define DIST_GLOBAL_NAMES_H
+#ifndef CLUSTER_GLOBAL_NAMES_H
+#define CLUSTER_GLOBAL_NAMES_H
 
 #include <engset/build.h>
-#include "dist/cleartext.h"
-#include "dist/dictionary.h"
+#include "cluster/security/cleartext.h"
+#include "cluster/term_map.h"
 
 struct esi_names {
     struct esi_map by_name, by_monitor, by_pid;
@@ -13,7 +13,7 @@ struct esi_names {
 };
 
 /* Registers `pid`, and forgets which process had the name before. `method` decides in a conflict: see
- * es_global_register(). A process of a node that this one ignores (cleartext.h) gets no name. */
+ * es_global_register(). A process of a node that this one ignores (security/cleartext.h) gets no name. */
 void esi_names_insert(struct esi_names *names, es_term name, es_pid pid, es_term method);
 void esi_names_delete(struct esi_names *names, es_term name);
 

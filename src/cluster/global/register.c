@@ -1,5 +1,5 @@
 /* register.c - registers global names at all nodes: es_global_register() and the functions beside it. */
-#include "dist/global/register.h"
+#include "cluster/global/register.h"
 
 #include <engset/call.h>
 #include <engset/cluster.h>
@@ -11,7 +11,7 @@
 #include <engset/request.h>
 #include <engset/send.h>
 #include "behaviour/retry.h"
-#include "dist/global/transaction.h"
+#include "cluster/global/transaction.h"
 
 ES_ATOMS(global, global_name_server, global_registrar, register_, unregister, where, random_exit_name,
          withdraw, await_sync, node_discovery);

@@ -1,6 +1,6 @@
-/* dist/global/register.h - registers global names at all nodes. */
-#ifndef DIST_GLOBAL_REGISTER_H
-#define DIST_GLOBAL_REGISTER_H
+/* cluster/global/register.h - registers global names at all nodes. */
+#ifndef CLUSTER_GLOBAL_REGISTER_H
+#define CLUSTER_GLOBAL_REGISTER_H
 
 #include <engset/term.h>
 

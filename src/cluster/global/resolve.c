@@ -1,5 +1,5 @@
 /* resolve.c - decides what becomes of the names that two parts of a cluster have. */
-#include "dist/global/resolve.h"
+#include "cluster/global/resolve.h"
 
 #include <engset/cluster.h>
 #include <engset/link.h>
@@ -10,7 +10,7 @@
 #include <engset/send.h>
 #include <engset/spawn.h>
 #include "behaviour/retry.h"
-#include "dist/export.h"
+#include "cluster/rpc/export.h"
 #include "term/atom.h"
 #include "term/compare.h"
 

@@ -1,8 +1,8 @@
-/* dist/global/resolve.h - decides what becomes of the names that two parts of a cluster have. */
-#ifndef DIST_GLOBAL_RESOLVE_H
-#define DIST_GLOBAL_RESOLVE_H
+/* cluster/global/resolve.h - decides what becomes of the names that two parts of a cluster have. */
+#ifndef CLUSTER_GLOBAL_RESOLVE_H
+#define CLUSTER_GLOBAL_RESOLVE_H
 
-#include "dist/global/names.h"
+#include "cluster/global/names.h"
 
 /* Compares the names of this node with those of `node`: a list of {Name, Pid, Method}. Starts a process that
  * asks what to do where both have a name, and then casts {exchange_ops, Node, Tag, Ops, Resolved} to the

@@ -1,5 +1,5 @@
 /* server.c - the process global_name_server. */
-#include "dist/global/server.h"
+#include "cluster/global/server.h"
 
 #include <engset/call.h>
 #include <engset/cluster.h>
@@ -9,11 +9,11 @@
 #include <engset/receive.h>
 #include <engset/spawn.h>
 #include "behaviour/retry.h"
-#include "dist/global/locker.h"
-#include "dist/global/locks.h"
-#include "dist/global/register.h"
-#include "dist/global/sync.h"
-#include "dist/node_events.h"
+#include "cluster/global/locker.h"
+#include "cluster/global/locks.h"
+#include "cluster/global/register.h"
+#include "cluster/global/sync.h"
+#include "cluster/node/node_events.h"
 
 ES_ATOMS(global, set_lock, del_lock, can_lock, register_, register_ext, unregister, get_known, where, whereis,
          ready, await_sync);

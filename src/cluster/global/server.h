@@ -1,7 +1,7 @@
-/* dist/global/server.h - the process global_name_server, which other nodes call to lock, register and find
+/* cluster/global/server.h - the process global_name_server, which other nodes call to lock, register and find
  * global names. */
-#ifndef DIST_GLOBAL_SERVER_H
-#define DIST_GLOBAL_SERVER_H
+#ifndef CLUSTER_GLOBAL_SERVER_H
+#define CLUSTER_GLOBAL_SERVER_H
 
 #include <engset/term.h>
 

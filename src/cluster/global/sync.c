@@ -1,5 +1,5 @@
 /* sync.c - keeps the global names of this node and of all other visible nodes the same. */
-#include "dist/global/sync.h"
+#include "cluster/global/sync.h"
 
 #include <engset/cluster.h>
 #include <engset/link.h>
@@ -10,10 +10,10 @@
 #include <engset/send.h>
 #include <engset/spawn.h>
 #include "behaviour/retry.h"
-#include "dist/global/resolve.h"
-#include "dist/route.h"
-#include "dist/self.h"
-#include "dist/write.h"
+#include "cluster/global/resolve.h"
+#include "cluster/conn/connection_table.h"
+#include "cluster/node/identity.h"
+#include "cluster/conn/writer.h"
 #include "proc/schedule/worker.h"
 
 ES_ATOMS(global_name_server, init_connect, init_connect_ack, cancel_connect, locker, no_longer_a_pid,

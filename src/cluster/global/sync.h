@@ -1,4 +1,4 @@
-/* dist/global/sync.h - keeps the global names of this node and of all other visible nodes the same.
+/* cluster/global/sync.h - keeps the global names of this node and of all other visible nodes the same.
  *
  * Two nodes that connect first lock the names at all nodes that either of them knows (locker.h). Then they
  * exchange their names, resolve conflicts, and tell the others of the new nodes, which connect too. So all
@@ -8,11 +8,11 @@
  * This is version 8 of the protocol of OTP's module global, which OTP 25 to 28 speak. Source: the comments in
  * lib/kernel/src/global.erl, "Connection algorithm" and "Prevent Overlapping Partitions Algorithm". All
  * functions: the process global_name_server. */
-#ifndef DIST_GLOBAL_SYNC_H
-#define DIST_GLOBAL_SYNC_H
+#ifndef CLUSTER_GLOBAL_SYNC_H
+#define CLUSTER_GLOBAL_SYNC_H
 
-#include "dist/global/locks.h"
-#include "dist/global/names.h"
+#include "cluster/global/locks.h"
+#include "cluster/global/names.h"
 
 struct esi_partner;
 struct esi_sync_loss;

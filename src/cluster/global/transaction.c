@@ -2,7 +2,7 @@
  *
  * Each process first locks the node with the greatest name. So of several that want the lock, one gets it
  * there, and the others do not lock a part of the nodes each. */
-#include "dist/global/transaction.h"
+#include "cluster/global/transaction.h"
 
 #include <engset/build.h>
 #include <engset/call.h>

@@ -1,7 +1,7 @@
-/* dist/global/transaction.h - locks at several nodes at once. All functions: a process, not the process
+/* cluster/global/transaction.h - locks at several nodes at once. All functions: a process, not the process
  * global_name_server, which they ask. `id` is {Resource, Requester}. */
-#ifndef DIST_GLOBAL_TRANSACTION_H
-#define DIST_GLOBAL_TRANSACTION_H
+#ifndef CLUSTER_GLOBAL_TRANSACTION_H
+#define CLUSTER_GLOBAL_TRANSACTION_H
 
 #include <engset/term.h>
 

@@ -1,5 +1,5 @@
 /* format.c - the text that Erlang's io:format() would write. */
-#include "dist/io/format.h"
+#include "cluster/io/format.h"
 
 #include <engset/match.h>
 #include <stdlib.h>

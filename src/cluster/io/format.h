@@ -1,6 +1,6 @@
-/* dist/io/format.h - the text that Erlang's io:format() would write. */
-#ifndef DIST_IO_FORMAT_H
-#define DIST_IO_FORMAT_H
+/* cluster/io/format.h - the text that Erlang's io:format() would write. */
+#ifndef CLUSTER_IO_FORMAT_H
+#define CLUSTER_IO_FORMAT_H
 
 #include <engset/term.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* leader.c - which processes have a group leader on another node. */
-#include "dist/io/leader.h"
+#include "cluster/io/leader.h"
 
 #include <engset/process.h>
 #include <pthread.h>

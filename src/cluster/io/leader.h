@@ -1,7 +1,7 @@
-/* dist/io/leader.h - which processes have a group leader on another node: those that it has started here,
+/* cluster/io/leader.h - which processes have a group leader on another node: those that it has started here,
  * and those to which it has given one. */
-#ifndef DIST_IO_LEADER_H
-#define DIST_IO_LEADER_H
+#ifndef CLUSTER_IO_LEADER_H
+#define CLUSTER_IO_LEADER_H
 
 #include <engset/term.h>
 

@@ -2,7 +2,7 @@
  *
  * It gets {io_request, From, ReplyAs, Request}, and answers {io_reply, ReplyAs, Reply}. Source: "The Erlang I/O
  * Protocol". */
-#include "dist/io/user.h"
+#include "cluster/io/user.h"
 
 #include <engset/match.h>
 #include <engset/memory.h>
@@ -10,7 +10,7 @@
 #include <engset/send.h>
 #include <stdio.h>
 #include "behaviour/retry.h"
-#include "dist/io/format.h"
+#include "cluster/io/format.h"
 
 ES_ATOMS(io_request, io_reply, put_chars, io_lib, format_, requests, request_, getopts, setopts, binary_,
          encoding, unicode_, get_geometry, enotsup, get_line, get_chars, get_until);

@@ -1,6 +1,6 @@
-/* dist/io/user.h - the process that prints for processes of other nodes. */
-#ifndef DIST_IO_USER_H
-#define DIST_IO_USER_H
+/* cluster/io/user.h - the process that prints for processes of other nodes. */
+#ifndef CLUSTER_IO_USER_H
+#define CLUSTER_IO_USER_H
 
 #include <engset/term.h>
 

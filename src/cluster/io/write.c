@@ -6,7 +6,7 @@
 #include <engset/receive.h>
 #include <engset/send.h>
 #include <stdio.h>
-#include "dist/io/leader.h"
+#include "cluster/io/leader.h"
 
 ES_ATOMS(io_request, io_reply, put_chars, unicode_);
 

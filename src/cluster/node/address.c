@@ -1,5 +1,5 @@
 /* address.c - Internet addresses, and who connects to one. */
-#include "dist/address.h"
+#include "cluster/node/address.h"
 
 #include <engset/libc.h>
 #include <engset/process.h>

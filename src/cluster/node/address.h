@@ -1,6 +1,6 @@
-/* dist/address.h - Internet addresses, and who connects to one. */
-#ifndef DIST_ADDRESS_H
-#define DIST_ADDRESS_H
+/* cluster/node/address.h - Internet addresses, and who connects to one. */
+#ifndef CLUSTER_NODE_ADDRESS_H
+#define CLUSTER_NODE_ADDRESS_H
 
 #include <engset/port.h>
 

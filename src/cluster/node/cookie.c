@@ -1,5 +1,5 @@
 /* cookie.c - reads the cookie file, and makes it. */
-#include "dist/cookie.h"
+#include "cluster/node/cookie.h"
 
 #include <engset/logger.h>
 #include <errno.h>
@@ -11,7 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include "base/secret_file.h"
-#include "dist/self.h"
+#include "cluster/node/identity.h"
 
 /* Writes a new cookie to `fd`, and closes that. */
 static bool cookie_write_new(int fd)

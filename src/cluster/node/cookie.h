@@ -1,6 +1,6 @@
-/* dist/cookie.h - the secret that the nodes of a cluster share. */
-#ifndef DIST_COOKIE_H
-#define DIST_COOKIE_H
+/* cluster/node/cookie.h - the secret that the nodes of a cluster share. */
+#ifndef CLUSTER_NODE_COOKIE_H
+#define CLUSTER_NODE_COOKIE_H
 
 #include <engset/base.h>
 

@@ -1,15 +1,15 @@
-/* dynamic.c - names for nodes that have none. Each name becomes an atom, which is never freed, so the lowest
+/* dynamic_name.c - names for nodes that have none. Each name becomes an atom, which is never freed, so the lowest
  * free number is used again. */
-#include "dist/dynamic.h"
+#include "cluster/node/dynamic_name.h"
 
 #include <engset/memory.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
-#include "dist/md5.h"
-#include "dist/quota.h"
-#include "dist/route.h"
-#include "dist/self.h"
+#include "cluster/conn/md5.h"
+#include "cluster/security/atom_quota.h"
+#include "cluster/conn/connection_table.h"
+#include "cluster/node/identity.h"
 
 enum { NUMBERS = 4096 };
 

@@ -1,8 +1,8 @@
-/* dist/dynamic.h - names for nodes that call this one and have none.
+/* cluster/node/dynamic_name.h - names for nodes that call this one and have none.
  *
  * Source: "Distributed Erlang", section "Dynamic Node Name". */
-#ifndef DIST_DYNAMIC_H
-#define DIST_DYNAMIC_H
+#ifndef CLUSTER_NODE_DYNAMIC_NAME_H
+#define CLUSTER_NODE_DYNAMIC_NAME_H
 
 #include <stdbool.h>
 

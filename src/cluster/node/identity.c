@@ -1,5 +1,5 @@
-/* self.c - what this node is in the cluster. */
-#include "dist/self.h"
+/* identity.c - what this node is in the cluster. */
+#include "cluster/node/identity.h"
 
 #include <stdio.h>
 #include <string.h>

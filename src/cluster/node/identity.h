@@ -1,13 +1,13 @@
-/* dist/self.h - what this node is in the cluster. */
-#ifndef DIST_SELF_H
-#define DIST_SELF_H
+/* cluster/node/identity.h - what this node is in the cluster. */
+#ifndef CLUSTER_NODE_IDENTITY_H
+#define CLUSTER_NODE_IDENTITY_H
 
 #include <engset/term.h>
 #include <engset/cluster.h>
-#include "dist/address.h"
-#include "dist/cookie.h"
-#include "dist/encryption.h"
-#include "dist/handshake.h"
+#include "cluster/node/address.h"
+#include "cluster/node/cookie.h"
+#include "cluster/security/encryption.h"
+#include "cluster/conn/handshake.h"
 
 /* Each membership has its own struct esi_self, so that a handshake that began in the one before can still
  * read that. A handshake ends long before the node has joined this many times. */
@@ -30,7 +30,7 @@ struct esi_self {
     int peer_port;      /* where all other nodes listen; 0: the port mapper tells it */
     int64_t busy_bytes; /* if more waits for a connection, senders wait, too */
     int64_t tick_ms;    /* a peer that is silent for this time is down */
-    _Atomic(bool) has_ignored_outside, has_called_outside; /* cleartext.c has warned of it */
+    _Atomic(bool) has_ignored_outside, has_called_outside; /* security/cleartext.c has warned of it */
 
     struct esi_addresses addresses; /* where it listens */
 };

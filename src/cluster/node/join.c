@@ -29,9 +29,9 @@
 #include "base/log.h"
 #include "base/log_frame.h"
 #include "base/uninterrupted.h"
-#include "dist/join.h"
-#include "dist/node.h"
-#include "dist/self.h"
+#include "cluster/node/join.h"
+#include "cluster/node/membership.h"
+#include "cluster/node/identity.h"
 #include "proc/node/hooks.h"
 
 ES_ATOMS(node_environment, joined, token);

@@ -1,6 +1,6 @@
-/* dist/join.h - lets two OS processes pass on the name of ENGSET_NODE at a restart. */
-#ifndef DIST_JOIN_H
-#define DIST_JOIN_H
+/* cluster/node/join.h - lets two OS processes pass on the name of ENGSET_NODE at a restart. */
+#ifndef CLUSTER_NODE_JOIN_H
+#define CLUSTER_NODE_JOIN_H
 
 /* The node does not join when it starts, but at es_node_join(). Before the node starts. */
 void esi_join_defer(void);

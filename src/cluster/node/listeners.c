@@ -1,12 +1,12 @@
 /* listeners.c - chooses the addresses at which this node listens, and opens a listener at each. */
-#include "dist/listeners.h"
+#include "cluster/node/listeners.h"
 
 #include <engset/libc.h>
 #include <engset/logger.h>
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
-#include "dist/self.h"
+#include "cluster/node/identity.h"
 
 enum { PORT_TRIES = 20 };
 

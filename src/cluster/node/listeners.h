@@ -1,8 +1,8 @@
-/* dist/listeners.h - chooses the addresses at which this node listens, and opens a listener at each. */
-#ifndef DIST_LISTENERS_H
-#define DIST_LISTENERS_H
+/* cluster/node/listeners.h - chooses the addresses at which this node listens, and opens a listener at each. */
+#ifndef CLUSTER_NODE_LISTENERS_H
+#define CLUSTER_NODE_LISTENERS_H
 
-#include "dist/address.h"
+#include "cluster/node/address.h"
 
 /* All have the same port, since a port mapper knows only one for each node. */
 struct esi_listeners {

@@ -1,4 +1,4 @@
-/* node.c - makes this node a member of a cluster, and ends that. */
+/* membership.c - makes this node a member of a cluster, and ends that. */
 #include <engset/cluster.h>
 
 #include <engset/call.h>
@@ -10,17 +10,17 @@
 #include <stdlib.h>
 #include <string.h>
 #include "behaviour/retry.h"
-#include "dist/callers.h"
-#include "dist/cookie.h"
-#include "dist/epmd.h"
-#include "dist/listeners.h"
-#include "dist/node.h"
-#include "dist/node_watch.h"
-#include "dist/registrar.h"
-#include "dist/route.h"
-#include "dist/self.h"
-#include "dist/services.h"
-#include "dist/wanted.h"
+#include "cluster/conn/pending.h"
+#include "cluster/node/cookie.h"
+#include "cluster/epmd/client.h"
+#include "cluster/node/listeners.h"
+#include "cluster/node/membership.h"
+#include "cluster/node/node_monitor.h"
+#include "cluster/epmd/registration.h"
+#include "cluster/conn/connection_table.h"
+#include "cluster/node/identity.h"
+#include "cluster/node/services.h"
+#include "cluster/static_link.h"
 #include "proc/node/hooks.h"
 #include "proc/process/root.h"
 #include "term/compare.h"
@@ -286,10 +286,11 @@ static void node_supervise(es_term unused)
 
 /* ---- the public functions ---- */
 
-static void (*const wanted[])(void)
-    __attribute__((used)) = {esi_carry_is_wanted,    esi_builtin_is_wanted, esi_observer_is_wanted,
-                             esi_appmon_is_wanted,   esi_tracing_is_wanted, esi_dashboard_is_wanted,
-                             esi_isolated_is_wanted, esi_inspect_is_wanted, esi_statistics_is_wanted};
+static void (*const wanted[])(void) __attribute__((used)) = {
+    esi_carry_is_wanted,   esi_builtin_is_wanted,   esi_observer_is_wanted, esi_appmon_is_wanted,
+    esi_tracing_is_wanted, esi_dashboard_is_wanted, esi_inspect_is_wanted,  esi_statistics_is_wanted};
+/* A static program that joins a cluster gets isolated children, too. Nothing calls that higher layer. */
+__asm__(".globl esi_isolated_is_wanted");
 
 es_err esi_node_join(const char *name, const es_join_options *options, esi_encrypt encrypt)
 {

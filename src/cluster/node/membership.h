@@ -1,6 +1,6 @@
-/* dist/node.h - makes this node a member of a cluster. */
-#ifndef DIST_NODE_H
-#define DIST_NODE_H
+/* cluster/node/membership.h - makes this node a member of a cluster. */
+#ifndef CLUSTER_NODE_MEMBERSHIP_H
+#define CLUSTER_NODE_MEMBERSHIP_H
 
 #include <engset/cluster.h>
 

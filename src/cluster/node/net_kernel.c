@@ -1,5 +1,5 @@
-/* kernel.c - the process net_kernel. */
-#include "dist/kernel.h"
+/* net_kernel.c - the process net_kernel. */
+#include "cluster/node/net_kernel.h"
 
 #include <engset/call.h>
 #include <engset/match.h>

@@ -1,6 +1,6 @@
-/* dist/kernel.h - the process net_kernel, which other nodes ask whether this node lives. */
-#ifndef DIST_KERNEL_H
-#define DIST_KERNEL_H
+/* cluster/node/net_kernel.h - the process net_kernel, which other nodes ask whether this node lives. */
+#ifndef CLUSTER_NODE_NET_KERNEL_H
+#define CLUSTER_NODE_NET_KERNEL_H
 
 #include <engset/term.h>
 

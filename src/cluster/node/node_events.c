@@ -1,8 +1,8 @@
 /* node_events.c - tells processes which visible nodes are connected.
  *
- * A carrier tells them of its connection. For the end of it they have a watch at the carrier (node_watch.h),
+ * A carrier tells them of its connection. For the end of it they have a watch at the carrier (node_monitor.h),
  * which needs no memory then. */
-#include "dist/node_events.h"
+#include "cluster/node/node_events.h"
 
 #include <engset/cluster.h>
 #include <engset/match.h>
@@ -12,12 +12,12 @@
 #include <string.h>
 #include "base/alloc.h"
 #include "base/uninterrupted.h"
-#include "dist/node_watch.h"
-#include "dist/route.h"
+#include "cluster/node/node_monitor.h"
+#include "cluster/conn/connection_table.h"
 #include "proc/node/hooks.h"
 #include "proc/process/process.h"
 
-/* Guards the list, and that a new entry knows exactly the connections that were up before: route.c's lock is
+/* Guards the list, and that a new entry knows exactly the connections that were up before: conn/connection_table.c's lock is
  * taken while it is held. */
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct subscriber {

@@ -1,6 +1,6 @@
-/* dist/node_events.h - tells processes which visible nodes are connected: es_monitor_nodes(). */
-#ifndef DIST_NODE_EVENTS_H
-#define DIST_NODE_EVENTS_H
+/* cluster/node/node_events.h - tells processes which visible nodes are connected: es_monitor_nodes(). */
+#ifndef CLUSTER_NODE_NODE_EVENTS_H
+#define CLUSTER_NODE_NODE_EVENTS_H
 
 #include <engset/term.h>
 

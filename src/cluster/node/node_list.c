@@ -1,10 +1,10 @@
-/* nodes.c - tells which nodes are connected. */
+/* node_list.c - tells which nodes are connected. */
 #include <engset/cluster.h>
 
 #include <engset/process.h>
-#include "dist/connection.h"
-#include "dist/node_watch.h"
-#include "dist/route.h"
+#include "cluster/conn/setup.h"
+#include "cluster/node/node_monitor.h"
+#include "cluster/conn/connection_table.h"
 #include "term/compare.h"
 
 es_err es_monitor_node(es_atom node, bool is_on)

@@ -1,5 +1,5 @@
-/* node_watch.c - tells processes when a connection to another node is lost. */
-#include "dist/node_watch.h"
+/* node_monitor.c - tells processes when a connection to another node is lost. */
+#include "cluster/node/node_monitor.h"
 
 #include "base/list.h"
 #include "proc/mailbox/block.h"

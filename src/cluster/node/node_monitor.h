@@ -1,9 +1,9 @@
-/* dist/node_watch.h - tells processes when a connection to another node is lost.
+/* cluster/node/node_monitor.h - tells processes when a connection to another node is lost.
  *
  * Who wants to know is an attachment of the carrier, so that nobody is forgotten, however the carrier ends.
  * */
-#ifndef DIST_NODE_WATCH_H
-#define DIST_NODE_WATCH_H
+#ifndef CLUSTER_NODE_NODE_MONITOR_H
+#define CLUSTER_NODE_NODE_MONITOR_H
 
 #include <engset/term.h>
 

@@ -1,5 +1,5 @@
-/* ready.c - tells the service manager whether the program can be used: es_ready(). */
-#include "dist/ready.h"
+/* readiness.c - tells the service manager whether the program can be used: es_ready(). */
+#include "cluster/node/readiness.h"
 
 #include <engset/cluster.h>
 #include <errno.h>

@@ -1,6 +1,6 @@
-/* dist/ready.h - tells the service manager of a restart. */
-#ifndef DIST_READY_H
-#define DIST_READY_H
+/* cluster/node/readiness.h - tells the service manager of a restart. */
+#ifndef CLUSTER_NODE_READINESS_H
+#define CLUSTER_NODE_READINESS_H
 
 #include <engset/base.h>
 

@@ -1,5 +1,5 @@
 /* services.c - starts the processes that serve a node of a cluster, and starts them again. */
-#include "dist/services.h"
+#include "cluster/node/services.h"
 
 #include <engset/link.h>
 #include <engset/logger.h>
@@ -10,14 +10,14 @@
 #include <stdio.h>
 #include <string.h>
 #include "behaviour/retry.h"
-#include "dist/connection.h"
-#include "dist/discover/discover.h"
-#include "dist/global/server.h"
-#include "dist/io/user.h"
-#include "dist/kernel.h"
-#include "dist/registrar.h"
-#include "dist/rex.h"
-#include "dist/self.h"
+#include "cluster/conn/setup.h"
+#include "cluster/discover/discover.h"
+#include "cluster/global/server.h"
+#include "cluster/io/user.h"
+#include "cluster/node/net_kernel.h"
+#include "cluster/epmd/registration.h"
+#include "cluster/rpc/server.h"
+#include "cluster/node/identity.h"
 #include "proc/process/memory.h"
 #include "proc/schedule/worker.h"
 

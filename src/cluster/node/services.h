@@ -1,17 +1,17 @@
-/* dist/services.h - the processes that serve a node of a cluster, and how their supervisor net_sup starts
+/* cluster/node/services.h - the processes that serve a node of a cluster, and how their supervisor net_sup starts
  * them.
  *
  * Each is linked to net_sup, and ends with it. One that ends alone is logged and started again, however
  * often. All functions: net_sup, which traps exits. */
-#ifndef DIST_SERVICES_H
-#define DIST_SERVICES_H
+#ifndef CLUSTER_NODE_SERVICES_H
+#define CLUSTER_NODE_SERVICES_H
 
-#include "dist/listeners.h"
+#include "cluster/node/listeners.h"
 
 /* Forgets the processes of the last membership. `listeners` are lent until the next call. */
 void esi_services_init(const struct esi_listeners *listeners);
 
-/* Starts the process that registers the node `name` at the port mapper (registrar.h), and returns it. */
+/* Starts the process that registers the node `name` at the port mapper (epmd/registration.h), and returns it. */
 es_pid esi_services_start_registrar(const char *name);
 
 /* Returns that process; ES_NO_PID: there is none. */

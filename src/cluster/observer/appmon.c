@@ -11,9 +11,9 @@
 #include <engset/send.h>
 #include <engset/spawn.h>
 #include <stdio.h>
-#include "dist/tools/facts.h"
-#include "dist/tools/tree.h"
-#include "dist/wanted.h"
+#include "cluster/observer/process_info.h"
+#include "cluster/observer/tree.h"
+#include "cluster/static_link.h"
 
 ES_ATOMS(app_ctrl, app, delivery);
 

@@ -14,9 +14,9 @@
 #include <string.h>
 #include <strings.h>
 #include <sys/utsname.h>
-#include "dist/tools/facts.h"
-#include "dist/tools/tree.h"
-#include "dist/wanted.h"
+#include "cluster/observer/process_info.h"
+#include "cluster/observer/tree.h"
+#include "cluster/static_link.h"
 #include "term/atom.h"
 
 ES_ATOMS(system_info, dashboard, os_mon, nil, net_kernel_, pid, name_or_initial_call, memory, reductions,

@@ -3,7 +3,7 @@
 #include <engset/cluster.h>
 #include <engset/match.h>
 #include <engset/process.h>
-#include "dist/wanted.h"
+#include "cluster/static_link.h"
 #include "proc/call/call.h"
 
 ES_ATOMS(statistics, get_childspec, which_child, notsup, sys, gen_server);

@@ -12,8 +12,8 @@
 #include <string.h>
 #include <sys/utsname.h>
 #include <time.h>
-#include "dist/tools/facts.h"
-#include "dist/wanted.h"
+#include "cluster/observer/process_info.h"
+#include "cluster/static_link.h"
 #include "term/atom.h"
 
 ES_ATOMS(procs_info, etop_proc_info, etop_info, stats, input, output, total, processes, ets, atom_, code,

@@ -1,5 +1,5 @@
-/* facts.c - what this node tells other nodes' tools of itself and its processes. */
-#include "dist/tools/facts.h"
+/* process_info.c - what this node tells other nodes' tools of itself and its processes. */
+#include "cluster/observer/process_info.h"
 
 #include <engset/match.h>
 #include <engset/memory.h>
@@ -9,7 +9,7 @@
 #include "backtrace/symbol.h"
 #include "base/uninterrupted.h"
 #include "base/utf8.h"
-#include "dist/io/leader.h"
+#include "cluster/io/leader.h"
 #include "platform/clock.h"
 #include "proc/node/node.h"
 #include "proc/process/process.h"

@@ -1,7 +1,7 @@
-/* dist/tools/facts.h - what this node tells other nodes' tools of itself and its processes, in the words of
+/* cluster/observer/process_info.h - what this node tells other nodes' tools of itself and its processes, in the words of
  * Erlang's process_info/2, system_info/1 and memory/0. */
-#ifndef DIST_TOOLS_FACTS_H
-#define DIST_TOOLS_FACTS_H
+#ifndef CLUSTER_OBSERVER_PROCESS_INFO_H
+#define CLUSTER_OBSERVER_PROCESS_INFO_H
 
 #include <engset/build.h>
 #include <engset/process.h>

@@ -5,8 +5,8 @@
 #include <engset/node.h>
 #include <stdatomic.h>
 #include <time.h>
-#include "dist/tools/facts.h"
-#include "dist/wanted.h"
+#include "cluster/observer/process_info.h"
+#include "cluster/static_link.h"
 #include "platform/clock.h"
 
 ES_ATOMS(second, millisecond, microsecond, nanosecond, native, perf_counter);

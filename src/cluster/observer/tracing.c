@@ -10,10 +10,10 @@
 #include <engset/receive.h>
 #include <engset/send.h>
 #include <string.h>
-#include "dist/address.h"
-#include "dist/self.h"
-#include "dist/tools/facts.h"
-#include "dist/wanted.h"
+#include "cluster/node/address.h"
+#include "cluster/node/identity.h"
+#include "cluster/observer/process_info.h"
+#include "cluster/static_link.h"
 #include "platform/clock.h"
 
 ES_ATOMS(notsup);

@@ -1,11 +1,11 @@
 /* tree.c - see tree.h. */
-#include "dist/tools/tree.h"
+#include "cluster/observer/tree.h"
 
 #include <engset/application.h>
 #include <engset/match.h>
 #include <engset/memory.h>
 #include <stdlib.h>
-#include "dist/tools/facts.h"
+#include "cluster/observer/process_info.h"
 
 ES_ATOMS(engset);
 

@@ -1,9 +1,9 @@
-/* dist/tools/tree.h - the applications of this node, and the processes of one as a tree, for Erlang's tools.
+/* cluster/observer/tree.h - the applications of this node, and the processes of one as a tree, for Erlang's tools.
  *
  * The parent of a process is the one that has spawned it, so supervisors stand above their children. The
  * application `engset` has all processes. Call from: a process. */
-#ifndef DIST_TOOLS_TREE_H
-#define DIST_TOOLS_TREE_H
+#ifndef CLUSTER_OBSERVER_TREE_H
+#define CLUSTER_OBSERVER_TREE_H
 
 #include <engset/process.h>
 

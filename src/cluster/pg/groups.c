@@ -2,7 +2,7 @@
  *
  * The members of a group are a tree by node, then by id: those of this node, whose `node` is 0, come first.
  * */
-#include "dist/pg/groups.h"
+#include "cluster/pg/groups.h"
 
 #include <engset/match.h>
 #include <engset/memory.h>

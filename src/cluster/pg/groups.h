@@ -1,9 +1,9 @@
-/* dist/pg/groups.h - which processes are in which groups. All of it belongs to the calling process. */
-#ifndef DIST_PG_GROUPS_H
-#define DIST_PG_GROUPS_H
+/* cluster/pg/groups.h - which processes are in which groups. All of it belongs to the calling process. */
+#ifndef CLUSTER_PG_GROUPS_H
+#define CLUSTER_PG_GROUPS_H
 
 #include <engset/build.h>
-#include "dist/dictionary.h"
+#include "cluster/term_map.h"
 
 struct esi_groups {
     struct esi_map by_name; /* a group exists as long as it has members */

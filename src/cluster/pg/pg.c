@@ -13,8 +13,8 @@
 #include <engset/spawn.h>
 #include <stdio.h>
 #include "behaviour/retry.h"
-#include "dist/pg/groups.h"
-#include "dist/pg/scope.h"
+#include "cluster/pg/groups.h"
+#include "cluster/pg/scope.h"
 #include "proc/process/root.h"
 
 ES_ATOMS(join_local, leave_local, members, join, leave, ready, start_);

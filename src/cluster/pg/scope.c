@@ -1,5 +1,5 @@
 /* scope.c - the process of a scope. */
-#include "dist/pg/scope.h"
+#include "cluster/pg/scope.h"
 
 #include <engset/call.h>
 #include <engset/cluster.h>
@@ -11,9 +11,9 @@
 #include <engset/spawn.h>
 #include "base/list.h"
 #include "behaviour/retry.h"
-#include "dist/handshake.h"
-#include "dist/pg/groups.h"
-#include "dist/route.h"
+#include "cluster/conn/handshake.h"
+#include "cluster/pg/groups.h"
+#include "cluster/conn/connection_table.h"
 
 ES_ATOMS(join_local, leave_local, not_joined, members, discover, sync_, join, leave, ready, local_data,
          update);

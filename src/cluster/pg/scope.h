@@ -1,4 +1,4 @@
-/* dist/pg/scope.h - the process of a scope: it knows the members of all groups on all nodes.
+/* cluster/pg/scope.h - the process of a scope: it knows the members of all groups on all nodes.
  *
  * The processes with the same scope's name on different nodes tell each other of their members. This is the
  * protocol of OTP's module pg. A peer gets the version that it has sent; OTP 29 has brought version 1.
@@ -10,8 +10,8 @@
  *                     {leave, Scope, PidOrPids, [Group]}
  *
  * Source: lib/kernel/src/pg.erl, data_publisher.erl. */
-#ifndef DIST_PG_SCOPE_H
-#define DIST_PG_SCOPE_H
+#ifndef CLUSTER_PG_SCOPE_H
+#define CLUSTER_PG_SCOPE_H
 
 #include <engset/term.h>
 

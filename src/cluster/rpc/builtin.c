@@ -10,13 +10,13 @@
 #include <engset/spawn.h>
 #include <stdio.h>
 #include <unistd.h>
-#include "dist/export.h"
-#include "dist/quota.h"
-#include "dist/route.h"
-#include "dist/self.h"
-#include "dist/tools/facts.h"
-#include "dist/tools/tree.h"
-#include "dist/wanted.h"
+#include "cluster/rpc/export.h"
+#include "cluster/security/atom_quota.h"
+#include "cluster/conn/connection_table.h"
+#include "cluster/node/identity.h"
+#include "cluster/observer/process_info.h"
+#include "cluster/observer/tree.h"
+#include "cluster/static_link.h"
 #include "proc/process/process.h"
 #include "term/atom.h"
 

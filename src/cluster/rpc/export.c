@@ -1,5 +1,5 @@
 /* export.c - finds and runs the functions that other nodes may call. */
-#include "dist/export.h"
+#include "cluster/rpc/export.h"
 
 #include <engset/logger.h>
 #include <engset/match.h>

@@ -1,7 +1,7 @@
-/* dist/export.h - the functions that other nodes may call: those of the program, ES_EXPORT(), and the
+/* cluster/rpc/export.h - the functions that other nodes may call: those of the program, ES_EXPORT(), and the
  * runtime's own (builtin.c). */
-#ifndef DIST_EXPORT_H
-#define DIST_EXPORT_H
+#ifndef CLUSTER_RPC_EXPORT_H
+#define CLUSTER_RPC_EXPORT_H
 
 #include <engset/cluster.h>
 
@@ -13,7 +13,7 @@ bool esi_export_run(es_atom module, es_atom function, es_term arguments, es_term
 bool esi_export_exists(es_atom module, es_atom function, int64_t arity);
 
 /* {Module, Function, Arguments}, the argument of a process that runs one and exits with what Erlang's erpc
- * expects (spawn.c). */
+ * expects (spawn_request.c). */
 void esi_export_main(es_term what);
 
 #endif

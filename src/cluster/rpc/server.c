@@ -1,4 +1,4 @@
-/* rex.c - the server rex, by which older nodes and C programs call functions here, and es_rpc(), which uses
+/* server.c - the server rex, by which older nodes and C programs call functions here, and es_rpc(), which uses
  * that of the other node. */
 #include <engset/call.h>
 #include <engset/link.h>
@@ -7,10 +7,10 @@
 #include <engset/receive.h>
 #include <engset/spawn.h>
 #include "behaviour/retry.h"
-#include "dist/export.h"
-#include "dist/io/leader.h"
-#include "dist/rex.h"
-#include "dist/restricted.h"
+#include "cluster/rpc/export.h"
+#include "cluster/io/leader.h"
+#include "cluster/rpc/server.h"
+#include "cluster/security/messages_only.h"
 #include "proc/node/hooks.h"
 #include "proc/process/process.h"
 #include "term/atom.h"

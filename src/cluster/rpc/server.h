@@ -1,6 +1,6 @@
-/* dist/rex.h - the server rex, by which other nodes call functions here. */
-#ifndef DIST_REX_H
-#define DIST_REX_H
+/* cluster/rpc/server.h - the server rex, by which other nodes call functions here. */
+#ifndef CLUSTER_RPC_SERVER_H
+#define CLUSTER_RPC_SERVER_H
 
 #include <engset/term.h>
 

@@ -7,11 +7,11 @@
 #include <engset/process.h>
 #include <engset/receive.h>
 #include <engset/spawn.h>
-#include "dist/attach.h"
-#include "dist/connection.h"
-#include "dist/export.h"
-#include "dist/protocol.h"
-#include "dist/write.h"
+#include "cluster/signal/deliver.h"
+#include "cluster/conn/setup.h"
+#include "cluster/rpc/export.h"
+#include "cluster/conn/control.h"
+#include "cluster/conn/writer.h"
 #include "proc/process/process.h"
 #include "term/atom.h"
 #include "term/compare.h"

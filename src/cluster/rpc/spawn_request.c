@@ -1,16 +1,16 @@
-/* spawn.c - processes that another node starts here. */
-#include "dist/spawn.h"
+/* spawn_request.c - processes that another node starts here. */
+#include "cluster/rpc/spawn_request.h"
 
 #include <engset/match.h>
 #include <engset/process.h>
 #include <engset/receive.h>
 #include <engset/send.h>
 #include <engset/spawn.h>
-#include "dist/attach.h"
-#include "dist/export.h"
-#include "dist/io/leader.h"
-#include "dist/protocol.h"
-#include "dist/write.h"
+#include "cluster/signal/deliver.h"
+#include "cluster/rpc/export.h"
+#include "cluster/io/leader.h"
+#include "cluster/conn/control.h"
+#include "cluster/conn/writer.h"
 #include "proc/node/hooks.h"
 #include "proc/process/process.h"
 #include "term/atom.h"

@@ -1,8 +1,8 @@
-/* dist/spawn.h - processes that another node starts here. */
-#ifndef DIST_SPAWN_H
-#define DIST_SPAWN_H
+/* cluster/rpc/spawn_request.h - processes that another node starts here. */
+#ifndef CLUSTER_RPC_SPAWN_REQUEST_H
+#define CLUSTER_RPC_SPAWN_REQUEST_H
 
-#include "dist/receive.h"
+#include "cluster/conn/dispatch.h"
 
 /* Acts on {29, Ref, From, Leader, {Module, Function, Arity}, Options}: starts the process and answers.
  * Returns NULL, or what is wrong. Process only. */

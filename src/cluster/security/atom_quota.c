@@ -1,6 +1,6 @@
-/* quota.c - a list of the nodes that have made atoms, under a lock. It stays when a connection ends, and when this node
+/* atom_quota.c - a list of the nodes that have made atoms, under a lock. It stays when a connection ends, and when this node
  * leaves the cluster. */
-#include "dist/quota.h"
+#include "cluster/security/atom_quota.h"
 
 #include <engset/cluster.h>
 #include <engset/logger.h>

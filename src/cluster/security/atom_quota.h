@@ -1,10 +1,10 @@
-/* dist/quota.h - how many atoms other nodes may make, for atoms are never freed.
+/* cluster/security/atom_quota.h - how many atoms other nodes may make, for atoms are never freed.
  *
  * A node may make ESI_ATOMS_A_NODE of them, over all its connections, and all nodes together half of those
  * for which the table has room. A node that has made them all is refused until es_admit_node(). All
  * functions: any thread. */
-#ifndef DIST_QUOTA_H
-#define DIST_QUOTA_H
+#ifndef CLUSTER_SECURITY_ATOM_QUOTA_H
+#define CLUSTER_SECURITY_ATOM_QUOTA_H
 
 #include <engset/term.h>
 

@@ -1,12 +1,12 @@
 /* cleartext.c - see cleartext.h. */
-#include "dist/cleartext.h"
+#include "cluster/security/cleartext.h"
 
 #include <engset/logger.h>
 #include <engset/process.h>
 #include <stdatomic.h>
 #include <string.h>
-#include "dist/route.h"
-#include "dist/self.h"
+#include "cluster/conn/connection_table.h"
+#include "cluster/node/identity.h"
 
 enum { RESOLVE_MS = 7000, KEPT_MS = 5000, NS_PER_MS = 1000000 };
 

@@ -1,11 +1,11 @@
-/* dist/cleartext.h - keeps a loopback node from calling other hosts in clear text by itself.
+/* cluster/security/cleartext.h - keeps a loopback node from calling other hosts in clear text by itself.
  *
  * It concerns only a node that has joined without TLS and without .insecure_cleartext. Process only. */
-#ifndef DIST_CLEARTEXT_H
-#define DIST_CLEARTEXT_H
+#ifndef CLUSTER_SECURITY_CLEARTEXT_H
+#define CLUSTER_SECURITY_CLEARTEXT_H
 
 #include <engset/term.h>
-#include "dist/address.h"
+#include "cluster/node/address.h"
 
 enum { ESI_CLEARTEXT_NODES_MAX = 16 };
 

@@ -1,6 +1,6 @@
-/* dist/encryption.h - the hooks by which libengset-tls encrypts the connections of a node. Process only. */
-#ifndef DIST_ENCRYPTION_H
-#define DIST_ENCRYPTION_H
+/* cluster/security/encryption.h - the hooks by which libengset-tls encrypts the connections of a node. Process only. */
+#ifndef CLUSTER_SECURITY_ENCRYPTION_H
+#define CLUSTER_SECURITY_ENCRYPTION_H
 
 #include <engset/term.h>
 

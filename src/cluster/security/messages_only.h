@@ -1,6 +1,6 @@
-/* dist/restricted.h - which messages a node for messages only refuses: es_join_options.messages_only. */
-#ifndef DIST_RESTRICTED_H
-#define DIST_RESTRICTED_H
+/* cluster/security/messages_only.h - which messages a node for messages only refuses: es_join_options.messages_only. */
+#ifndef CLUSTER_SECURITY_MESSAGES_ONLY_H
+#define CLUSTER_SECURITY_MESSAGES_ONLY_H
 
 #include <engset/match.h>
 #include <stdatomic.h>

@@ -1,12 +1,12 @@
-/* attach.c - links, monitors and exit signals of another node's processes to local ones. */
-#include "dist/attach.h"
+/* deliver.c - links, monitors and exit signals of another node's processes to local ones. */
+#include "cluster/signal/deliver.h"
 
 #include <engset/link.h>
 #include <engset/match.h>
 #include <engset/process.h>
-#include "dist/tie.h"
-#include "dist/write.h"
-#include "link/far.h"
+#include "cluster/signal/link_table.h"
+#include "cluster/conn/writer.h"
+#include "link/remote.h"
 #include "proc/mailbox/signal.h"
 #include "proc/node/hooks.h"
 #include "proc/schedule/schedule.h"

@@ -1,9 +1,9 @@
-/* dist/attach.h - links, monitors and exit signals of another node's processes to local ones.
+/* cluster/signal/deliver.h - links, monitors and exit signals of another node's processes to local ones.
  *
  * `carrier` is that of the connection, `from` the other node's process, and `to` the id of the local one.
  * Each function returns ES_ENOMEM if the signal was lost: then the connection must end. Process only. */
-#ifndef DIST_ATTACH_H
-#define DIST_ATTACH_H
+#ifndef CLUSTER_SIGNAL_DELIVER_H
+#define CLUSTER_SIGNAL_DELIVER_H
 
 #include <engset/term.h>
 

@@ -1,14 +1,14 @@
-/* tie.c - what a carrier knows of the links that go through its connection.
+/* link_table.c - what a carrier knows of the links that go through its connection.
  *
  * A tie has the state that the local half of the link has (link/link.c), so that it goes when that half does.
  * */
-#include "dist/tie.h"
+#include "cluster/signal/link_table.h"
 
 #include <engset/match.h>
 #include "base/list.h"
-#include "dist/protocol.h"
-#include "dist/route.h"
-#include "link/far.h"
+#include "cluster/conn/control.h"
+#include "cluster/conn/connection_table.h"
+#include "link/remote.h"
 #include "proc/mailbox/deliver.h"
 #include "proc/mailbox/signal.h"
 #include "proc/process/attachment.h"

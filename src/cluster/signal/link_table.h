@@ -1,9 +1,9 @@
-/* dist/tie.h - what a carrier knows of the links that go through its connection.
+/* cluster/signal/link_table.h - what a carrier knows of the links that go through its connection.
  *
  * Each such link is an attachment of the carrier, a tie. When the carrier ends, the local process of each tie
  * gets an exit signal `noconnection` from the other node's process. */
-#ifndef DIST_TIE_H
-#define DIST_TIE_H
+#ifndef CLUSTER_SIGNAL_LINK_TABLE_H
+#define CLUSTER_SIGNAL_LINK_TABLE_H
 
 #include <engset/term.h>
 #include "proc/node/hooks.h"

@@ -1,5 +1,5 @@
-/* watch.c - monitors by which processes of another node watch local ones. */
-#include "dist/watch.h"
+/* monitor_table.c - monitors by which processes of another node watch local ones. */
+#include "cluster/signal/monitor_table.h"
 
 #include <engset/memory.h>
 #include "base/list.h"

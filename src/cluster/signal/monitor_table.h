@@ -1,8 +1,8 @@
-/* dist/watch.h - monitors by which processes of another node watch local ones.
+/* cluster/signal/monitor_table.h - monitors by which processes of another node watch local ones.
  *
  * The carrier has the monitor, and keeps here for whom. Only the carrier calls these functions. */
-#ifndef DIST_WATCH_H
-#define DIST_WATCH_H
+#ifndef CLUSTER_SIGNAL_MONITOR_TABLE_H
+#define CLUSTER_SIGNAL_MONITOR_TABLE_H
 
 #include <engset/term.h>
 #include "base/map.h"

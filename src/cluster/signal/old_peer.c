@@ -1,13 +1,13 @@
-/* older.c - what becomes of a signal that the other node has not offered to read. */
-#include "dist/older.h"
+/* old_peer.c - what becomes of a signal that the other node has not offered to read. */
+#include "cluster/signal/old_peer.h"
 
 #include <engset/match.h>
 #include <engset/process.h>
 #include <engset/send.h>
 #include "behaviour/retry.h"
-#include "dist/handshake.h"
-#include "dist/protocol.h"
-#include "dist/tie.h"
+#include "cluster/conn/handshake.h"
+#include "cluster/conn/control.h"
+#include "cluster/signal/link_table.h"
 
 ES_ATOMS(spawn_reply, notsup);
 

@@ -1,10 +1,10 @@
-/* dist/older.h - what becomes of a signal that the other node has not offered to read in the handshake.
+/* cluster/signal/old_peer.h - what becomes of a signal that the other node has not offered to read in the handshake.
  *
  * Such a node is one of erl_interface, or of another library. All functions: the connection process. */
-#ifndef DIST_OLDER_H
-#define DIST_OLDER_H
+#ifndef CLUSTER_SIGNAL_OLD_PEER_H
+#define CLUSTER_SIGNAL_OLD_PEER_H
 
-#include "dist/outgoing.h"
+#include "cluster/conn/encode.h"
 
 /* Returns the abilities that matter here and are missing in `flags`, those of the connection. */
 uint64_t esi_older_lacks(uint64_t flags);

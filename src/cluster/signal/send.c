@@ -1,4 +1,4 @@
-/* carry.c - gives the signals of the modules below to the carriers: each becomes a message (write.h). */
+/* send.c - gives the signals of the modules below to the carriers: each becomes a message (conn/writer.h). */
 #include <engset/call.h>
 #include <engset/link.h>
 #include <engset/match.h>
@@ -6,14 +6,14 @@
 #include <engset/process.h>
 #include <engset/receive.h>
 #include <engset/send.h>
-#include "dist/connection.h"
-#include "dist/protocol.h"
-#include "dist/rex.h"
-#include "dist/route.h"
-#include "dist/self.h"
-#include "dist/tie.h"
-#include "dist/wanted.h"
-#include "dist/write.h"
+#include "cluster/conn/setup.h"
+#include "cluster/conn/control.h"
+#include "cluster/rpc/server.h"
+#include "cluster/conn/connection_table.h"
+#include "cluster/node/identity.h"
+#include "cluster/signal/link_table.h"
+#include "cluster/static_link.h"
+#include "cluster/conn/writer.h"
 #include "link/monitor.h"
 #include "proc/mailbox/send.h"
 #include "proc/node/hooks.h"
@@ -115,7 +115,7 @@ static es_atom node_of(es_term to)
 }
 
 /* An answer, or a message with priority: it passes those that wait. Older releases get it without `flags`
- * (outgoing.c). */
+ * (conn/encode.c). */
 static es_err carry_to_alias(uint64_t carrier, es_ref to, es_term message, int64_t timeout_ms, int flags)
 {
     es_literal control = ES_TUPLE(ESI_CONTROL_ALTERNATIVE, flags | ESI_ALTERNATIVE_TO_ALIAS, es_self(), to);

@@ -1,8 +1,8 @@
-/* contract/memory.c - the memory of one run of the contract compiler: it is freed all at once. */
+/* contract/compiler/arena.c - the memory of one run of the contract compiler: it is freed all at once. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include "contract/memory.h"
+#include "contract/compiler/arena.h"
 
 struct esi_memory_block {
     struct esi_memory_block *next;

@@ -1,6 +1,6 @@
-/* contract/memory.h - the memory of one run of the contract compiler: it is freed all at once. */
-#ifndef CONTRACT_MEMORY_H
-#define CONTRACT_MEMORY_H
+/* contract/compiler/arena.h - the memory of one run of the contract compiler: it is freed all at once. */
+#ifndef CONTRACT_COMPILER_ARENA_H
+#define CONTRACT_COMPILER_ARENA_H
 
 #include <stddef.h>
 

@@ -1,11 +1,11 @@
-/* contract/c_names.c - the names that a contract has in C.
+/* contract/compiler/c_names.c - the names that a contract has in C.
  *
  * They are composed: state Ready_close and the function that closes state Ready are both tcp_server_Ready_close. */
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
-#include "contract/c_names.h"
-#include "contract/c_text.h"
+#include "contract/compiler/c_names.h"
+#include "contract/compiler/emit/c_text.h"
 
 struct c_name {
     const char *name;

@@ -1,10 +1,10 @@
-/* contract/check.c - the rules that a contract must keep, so that both sides always agree on its state.
+/* contract/compiler/check.c - the rules that a contract must keep, so that both sides always agree on its state.
  *
  * Sources: Fähndrich et al. 2006 (a cycle has a message in each direction); Villard, Lozes and Calcagno 2009
  * (deterministic, one direction a state). */
 #include <string.h>
-#include "contract/check.h"
-#include "contract/sides.h"
+#include "contract/compiler/check.h"
+#include "contract/compiler/sides.h"
 
 static const char *const sides[] = {"client", "server"};
 

@@ -1,8 +1,8 @@
-/* contract/check.h - the rules that a contract must keep, so that both sides always agree on its state. */
-#ifndef CONTRACT_CHECK_H
-#define CONTRACT_CHECK_H
+/* contract/compiler/check.h - the rules that a contract must keep, so that both sides always agree on its state. */
+#ifndef CONTRACT_COMPILER_CHECK_H
+#define CONTRACT_COMPILER_CHECK_H
 
-#include "contract/model.h"
+#include "contract/compiler/model.h"
 
 /* Reports what breaks a rule of `contract`, whose names are known:
  *

@@ -1,16 +1,16 @@
-/* contract/compile.c - from a file's name to checked contracts. */
+/* contract/compiler/compile.c - from a file's name to checked contracts. */
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
-#include "contract/c_names.h"
-#include "contract/check.h"
-#include "contract/compile.h"
-#include "contract/derived.h"
-#include "contract/hash.h"
-#include "contract/names.h"
-#include "contract/parser.h"
-#include "contract/sides.h"
-#include "contract/travel.h"
+#include "contract/compiler/c_names.h"
+#include "contract/compiler/check.h"
+#include "contract/compiler/compile.h"
+#include "contract/compiler/derived.h"
+#include "contract/compiler/hash.h"
+#include "contract/compiler/resolve.h"
+#include "contract/compiler/parser.h"
+#include "contract/compiler/sides.h"
+#include "contract/compiler/moved_endpoints.h"
 
 /* Reads a whole file. Returns NULL and the cause if that fails. */
 static char *read_text(struct esi_compiler *compiler, const char *path, size_t *length, const char **cause)

@@ -1,8 +1,8 @@
-/* contract/compile.h - from a file's name to checked contracts. */
-#ifndef CONTRACT_COMPILE_H
-#define CONTRACT_COMPILE_H
+/* contract/compiler/compile.h - from a file's name to checked contracts. */
+#ifndef CONTRACT_COMPILER_COMPILE_H
+#define CONTRACT_COMPILER_COMPILE_H
 
-#include "contract/model.h"
+#include "contract/compiler/model.h"
 
 enum { ESI_FILE_MOST = 1 << 20, ESI_IMPORTS_DEEP = 16 };
 

@@ -1,9 +1,9 @@
-/* contract/derived.c - finds where an endpoint of a contract can stand for one of its base.
+/* contract/compiler/derived.c - finds where an endpoint of a contract can stand for one of its base.
  *
  * Code that knows only the base takes only the steps of the base. It must never get a message or a timeout
  * for which it has no handler. This is the rule of occam's EXTENDS: a sender may know fewer messages, a
  * receiver may not. */
-#include "contract/derived.h"
+#include "contract/compiler/derived.h"
 
 static bool state_fits_base(const struct esi_contract *contract, int side, unsigned state)
 {

@@ -1,8 +1,8 @@
-/* contract/derived.h - where an endpoint of a contract can stand for one of its base. */
-#ifndef CONTRACT_DERIVED_H
-#define CONTRACT_DERIVED_H
+/* contract/compiler/derived.h - where an endpoint of a contract can stand for one of its base. */
+#ifndef CONTRACT_COMPILER_DERIVED_H
+#define CONTRACT_COMPILER_DERIVED_H
 
-#include "contract/model.h"
+#include "contract/compiler/model.h"
 
 /* Sets `fits_base` of the states of the file, and `derived` of its types. The sides of its contracts are
  * made. */

@@ -1,7 +1,7 @@
-/* contract/report.c - errors with their place in the text. */
+/* contract/compiler/diagnostic.c - errors with their place in the text. */
 #include <stdarg.h>
 #include <string.h>
-#include "contract/report.h"
+#include "contract/compiler/diagnostic.h"
 
 enum { BEFORE = 100, SHOWN = 160 }; /* of a long line: bytes before the word, and at all */
 

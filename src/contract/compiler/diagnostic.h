@@ -1,6 +1,6 @@
-/* contract/report.h - errors with their place in the text. */
-#ifndef CONTRACT_REPORT_H
-#define CONTRACT_REPORT_H
+/* contract/compiler/diagnostic.h - errors with their place in the text. */
+#ifndef CONTRACT_COMPILER_DIAGNOSTIC_H
+#define CONTRACT_COMPILER_DIAGNOSTIC_H
 
 #include <stdbool.h>
 #include <stddef.h>

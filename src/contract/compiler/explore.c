@@ -1,4 +1,4 @@
-/* contract/play.c - plays a contract: all orders in which the messages of both sides can arrive.
+/* contract/compiler/explore.c - plays a contract: all orders in which the messages of both sides can arrive.
  *
  * A world is the state of each side, and the messages on the way to it. From the first world on, each step
  * that a side can make leads to a world that is looked at later, unless it was there before. A contract
@@ -6,7 +6,7 @@
  *
  * A stream is played with a short queue. Its sender waits sooner then, so no deadlock is missed. */
 #include <string.h>
-#include "contract/play.h"
+#include "contract/compiler/explore.h"
 
 enum { WAITING_MOST = 30, STREAM_PLAYED_MAX = 3, WORLDS_MOST = 1 << 15, SLOTS = 1 << 16 };
 

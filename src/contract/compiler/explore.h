@@ -1,8 +1,8 @@
-/* contract/play.h - plays a contract: all orders in which the messages of both sides can arrive. */
-#ifndef CONTRACT_PLAY_H
-#define CONTRACT_PLAY_H
+/* contract/compiler/explore.h - plays a contract: all orders in which the messages of both sides can arrive. */
+#ifndef CONTRACT_COMPILER_EXPLORE_H
+#define CONTRACT_COMPILER_EXPLORE_H
 
-#include "contract/model.h"
+#include "contract/compiler/model.h"
 
 enum esi_play_fault {
     ESI_PLAY_RIGHT,

@@ -1,7 +1,7 @@
-/* contract/hash.c - whether two programs mean the same contract. */
+/* contract/compiler/hash.c - whether two programs mean the same contract. */
 #include <inttypes.h>
 #include <stdarg.h>
-#include "contract/hash.h"
+#include "contract/compiler/hash.h"
 
 static void __attribute__((format(printf, 2, 3))) hash_add(uint64_t *hash, const char *format, ...)
 {

@@ -1,8 +1,8 @@
-/* contract/hash.h - whether two programs mean the same contract. */
-#ifndef CONTRACT_HASH_H
-#define CONTRACT_HASH_H
+/* contract/compiler/hash.h - whether two programs mean the same contract. */
+#ifndef CONTRACT_COMPILER_HASH_H
+#define CONTRACT_COMPILER_HASH_H
 
-#include "contract/model.h"
+#include "contract/compiler/model.h"
 
 /* Returns a hash of all that the other side of a conversation can notice: messages, their types, and their
  * order. Names of arguments, time-outs and comments can change. */

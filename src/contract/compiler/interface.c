@@ -1,9 +1,9 @@
-/* contract/interface.c - the rules for the calls and casts of an interface.
+/* contract/compiler/interface.c - the rules for the calls and casts of an interface.
  *
  * A request is a term, which is written as a literal of the C program: a tuple and a list have at most 32
  * elements there. An object that moves is a message of its own, so nothing can be with it. */
 #include <string.h>
-#include "contract/interface.h"
+#include "contract/compiler/interface.h"
 
 enum { ARGUMENTS_MOST = 31, LIST_MOST = 32, VALUES_MOST = 256 };
 

@@ -1,8 +1,8 @@
-/* contract/interface.h - the rules for the calls and casts of an interface. */
-#ifndef CONTRACT_INTERFACE_H
-#define CONTRACT_INTERFACE_H
+/* contract/compiler/interface.h - the rules for the calls and casts of an interface. */
+#ifndef CONTRACT_COMPILER_INTERFACE_H
+#define CONTRACT_COMPILER_INTERFACE_H
 
-#include "contract/model.h"
+#include "contract/compiler/model.h"
 
 /* Reports arguments and results that cannot be sent. All names are known. */
 void esi_check_interface(const struct esi_contract *interface, struct esi_report *report);

@@ -1,6 +1,6 @@
-/* contract/lexer.c - a contract's text as words. */
+/* contract/compiler/lexer.c - a contract's text as words. */
 #include <string.h>
-#include "contract/lexer.h"
+#include "contract/compiler/lexer.h"
 
 static bool is_digit(char c)
 {

@@ -1,9 +1,9 @@
-/* contract/lexer.h - a contract's text as words. */
-#ifndef CONTRACT_LEXER_H
-#define CONTRACT_LEXER_H
+/* contract/compiler/lexer.h - a contract's text as words. */
+#ifndef CONTRACT_COMPILER_LEXER_H
+#define CONTRACT_COMPILER_LEXER_H
 
-#include "contract/memory.h"
-#include "contract/report.h"
+#include "contract/compiler/arena.h"
+#include "contract/compiler/diagnostic.h"
 
 enum { ESI_NAME_MOST = 63 };
 

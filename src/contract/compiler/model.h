@@ -1,13 +1,13 @@
-/* contract/model.h - what contracts say, after they were read.
+/* contract/compiler/model.h - what contracts say, after they were read.
  *
- * The parser fills in the words; names.c finds what they name and adds what a contract has from the one that
+ * The parser fills in the words; resolve.c finds what they name and adds what a contract has from the one that
  * it extends; sides.c makes the view of each side. A state and a message have their number as in
  * engset/contract.h. */
-#ifndef CONTRACT_MODEL_H
-#define CONTRACT_MODEL_H
+#ifndef CONTRACT_COMPILER_MODEL_H
+#define CONTRACT_COMPILER_MODEL_H
 
-#include "contract/memory.h"
-#include "contract/report.h"
+#include "contract/compiler/arena.h"
+#include "contract/compiler/diagnostic.h"
 
 enum { ESI_NAME_ROOM = 64 };
 enum { ESI_SIDE_CLIENT, ESI_SIDE_SERVER };

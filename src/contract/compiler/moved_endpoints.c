@@ -1,11 +1,11 @@
-/* contract/travel.c - which endpoints may be arguments of messages.
+/* contract/compiler/moved_endpoints.c - which endpoints may be arguments of messages.
  *
  * An endpoint whose owner receives next can be put into its own queue, if one of the messages that it can
  * receive has, directly or through other endpoints, an argument of its own type. An endpoint whose owner sends
  * next cannot: its queue is empty. So a place (contract, side, state) is safe if its owner does not receive
  * there, or if all that it can receive before it sends again is safe. Source: Bono and Padovani 2011, who
  * call the number of steps to a safe place the weight of a type. */
-#include "contract/travel.h"
+#include "contract/compiler/moved_endpoints.h"
 
 struct places {
     const struct esi_contract **contracts;

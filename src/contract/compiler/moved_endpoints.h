@@ -1,8 +1,8 @@
-/* contract/travel.h - which endpoints may be arguments of messages. */
-#ifndef CONTRACT_TRAVEL_H
-#define CONTRACT_TRAVEL_H
+/* contract/compiler/moved_endpoints.h - which endpoints may be arguments of messages. */
+#ifndef CONTRACT_COMPILER_MOVED_ENDPOINTS_H
+#define CONTRACT_COMPILER_MOVED_ENDPOINTS_H
 
-#include "contract/model.h"
+#include "contract/compiler/model.h"
 
 /* Reports arguments by which an endpoint could get into its own queue, where nobody could ever use or close
  * it. The sides of all contracts are made. */

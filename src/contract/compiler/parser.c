@@ -1,4 +1,4 @@
-/* contract/parser.c - reads the text of a file of contracts.
+/* contract/compiler/parser.c - reads the text of a file of contracts.
  *
  *   file     = { import | object | struct | enum | contract | interface }
  *   import   = "import" STRING ";"
@@ -21,9 +21,9 @@
  * No function calls itself. After an error the parser goes on behind the next ";". */
 #include <stdlib.h>
 #include <string.h>
-#include "contract/distance.h"
-#include "contract/lexer.h"
-#include "contract/parser.h"
+#include "contract/compiler/spelling.h"
+#include "contract/compiler/lexer.h"
+#include "contract/compiler/parser.h"
 
 struct parser {
     struct esi_lexer lexer;
@@ -385,7 +385,7 @@ static struct esi_state *chain_state(struct parser *p, struct esi_contract *cont
     state->name = step.name;
     state->name.text = esi_memory_text(p->memory, name, (size_t)length);
     step.next_name = state->name;
-    step.next = (uint16_t)contract->state_count; /* names.c gives it its final number */
+    step.next = (uint16_t)contract->state_count; /* resolve.c gives it its final number */
     step.is_chained = true;
     *ESI_ADD(p->memory, from->steps, from->step_count) = step;
     *ESI_ADD(p->memory, contract->states, contract->state_count) = state;

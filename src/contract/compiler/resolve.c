@@ -1,9 +1,9 @@
-/* contract/names.c - finds what the words of a file of contracts name. */
+/* contract/compiler/resolve.c - finds what the words of a file of contracts name. */
 #include <string.h>
-#include "contract/distance.h"
-#include "contract/hash.h"
-#include "contract/interface.h"
-#include "contract/names.h"
+#include "contract/compiler/spelling.h"
+#include "contract/compiler/hash.h"
+#include "contract/compiler/interface.h"
+#include "contract/compiler/resolve.h"
 
 enum { FIELDS_MOST = 32, DECLARED_MOST = 1000, MESSAGE_MOST = 16384 };
 

@@ -1,8 +1,8 @@
-/* contract/names.h - finds what the words of a file of contracts name. */
-#ifndef CONTRACT_NAMES_H
-#define CONTRACT_NAMES_H
+/* contract/compiler/resolve.h - finds what the words of a file of contracts name. */
+#ifndef CONTRACT_COMPILER_RESOLVE_H
+#define CONTRACT_COMPILER_RESOLVE_H
 
-#include "contract/model.h"
+#include "contract/compiler/model.h"
 
 /* Adds to each contract what it has from the one that it extends, fills in all numbers and pointers, and
  * reports names that are unknown, double, unused or not possible in C. The imports are complete. */

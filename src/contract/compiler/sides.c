@@ -1,4 +1,4 @@
-/* contract/sides.c - each state as the client and as the server see it, and the room for messages.
+/* contract/compiler/sides.c - each state as the client and as the server see it, and the room for messages.
  *
  * Without a race both sides have the same steps, and what one sends the other one receives. In a race
  *
@@ -17,8 +17,8 @@
  *   R2  the winner is not possible there otherwise, or leads to the same state;
  *   R3  the loser is not possible where it is ignored;
  *   R4  the loser ends the conversation only if the winner does so, too. */
-#include "contract/play.h"
-#include "contract/sides.h"
+#include "contract/compiler/explore.h"
+#include "contract/compiler/sides.h"
 
 static const char *const side_names[] = {"client", "server"};
 

@@ -1,8 +1,8 @@
-/* contract/sides.h - each state as the client and as the server see it, and the room for messages. */
-#ifndef CONTRACT_SIDES_H
-#define CONTRACT_SIDES_H
+/* contract/compiler/sides.h - each state as the client and as the server see it, and the room for messages. */
+#ifndef CONTRACT_COMPILER_SIDES_H
+#define CONTRACT_COMPILER_SIDES_H
 
-#include "contract/model.h"
+#include "contract/compiler/model.h"
 
 /* Makes contract->sides and contract->room. Reports a race after which the two sides could not agree. The
  * contract keeps the rules of check.h. */

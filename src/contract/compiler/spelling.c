@@ -1,9 +1,9 @@
-/* contract/distance.c - how far a misspelt word is from a known one. */
+/* contract/compiler/spelling.c - how far a misspelt word is from a known one. */
 #include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
-#include "contract/distance.h"
+#include "contract/compiler/spelling.h"
 
 enum { LONGEST = 63, TOO_FAR = 99 };
 

@@ -1,6 +1,6 @@
-/* contract/distance.h - how far a misspelt word is from a known one. */
-#ifndef CONTRACT_DISTANCE_H
-#define CONTRACT_DISTANCE_H
+/* contract/compiler/spelling.h - how far a misspelt word is from a known one. */
+#ifndef CONTRACT_COMPILER_SPELLING_H
+#define CONTRACT_COMPILER_SPELLING_H
 
 /* Returns how many letters must be changed, removed, added or exchanged to turn `a` into `b`; 99 if one of them has more
  * than 63. */

@@ -1,5 +1,5 @@
 /* compatible.c - compares two tables of a contract by their hashes, and by what the hashes leave out. */
-#include "chan/compatible.h"
+#include "contract/runtime/compatible.h"
 
 #include <string.h>
 

@@ -1,6 +1,6 @@
-/* chan/compatible.h - compares two tables of a contract, as two versions of a module have them. */
-#ifndef CHAN_COMPATIBLE_H
-#define CHAN_COMPATIBLE_H
+/* contract/runtime/compatible.h - compares two tables of a contract, as two versions of a module have them. */
+#ifndef CONTRACT_RUNTIME_COMPATIBLE_H
+#define CONTRACT_RUNTIME_COMPATIBLE_H
 
 #include <engset/contract.h>
 

@@ -1,5 +1,5 @@
-/* talk.c - conversations: two channels whose messages follow a contract. */
-#include "chan/talk.h"
+/* conversation.c - conversations: two channels whose messages follow a contract. */
+#include "contract/runtime/conversation.h"
 
 #include <engset/build.h>
 #include <engset/memory.h>
@@ -7,11 +7,11 @@
 #include <stdlib.h>
 #include <string.h>
 #include "base/assert.h"
-#include "chan/compatible.h"
+#include "contract/runtime/compatible.h"
 #include "chan/exchange.h"
 #include "chan/transfer.h"
-#include "chan/usual.h"
-#include "chan/value.h"
+#include "chan/fast_path.h"
+#include "chan/boxed_value.h"
 #include "platform/clock.h"
 #include "proc/fault/error_trace.h"
 #include "proc/node/hooks.h"
@@ -74,7 +74,7 @@ static __attribute__((noinline)) ES_NORETURN void breach(const struct es_contrac
     esi_talk_breach(place, breach_atom(got));
 }
 
-void esi_talk_stale(void)
+static ES_NORETURN void talk_stale(void)
 {
     leave_to_crash();
     es_exit(ES_TUPLE(es_am_protocol, es_am_stale_state));
@@ -473,7 +473,7 @@ static struct esi_chan *enter_with(const void *endpoint)
     struct esi_process *self = enter();
     struct esi_chan *in = esi_chan_of(endpoint);
     if (!esi_endpoint_is_current(in, endpoint))
-        esi_talk_stale();
+        talk_stale();
     esi_endpoint_use(self, endpoint);
     return in;
 }
@@ -507,15 +507,15 @@ bool esi_talk_is_peer_gone(const void *endpoint)
 
 /* ---- for es_alt ---- */
 
-uint64_t esi_talk_deadline(const void *endpoint)
+static void *talk_guard(const void *endpoint, uint64_t *deadline_ns)
 {
     const struct esi_chan *in = enter_with(endpoint);
-    const uint64_t deadline_ns = talk_deadline(in, talk_state(in));
+    *deadline_ns = talk_deadline(in, talk_state(in));
     esi_leave_here();
-    return deadline_ns;
+    return esi_chan_handle(in, ESI_CHAN_IN);
 }
 
-bool esi_talk_drop_ignored(struct esi_process *self, struct esi_chan *in)
+static bool talk_drop_ignored(struct esi_process *self, struct esi_chan *in)
 {
     struct esi_chooser *chooser = self->extra->chooser;
     const struct es_contract_state *state = talk_state(in);
@@ -537,6 +537,13 @@ bool esi_talk_drop_ignored(struct esi_process *self, struct esi_chan *in)
             esi_wake_sleeper(woken);
         esi_cargo_free(in->cargo, chooser->values);
     }
+}
+
+__attribute__((constructor(150))) static void talk_register(void)
+{
+    static const struct esi_endpoint_hooks hooks = {esi_endpoint_load, esi_endpoint_take, esi_endpoint_free,
+                                                    talk_guard, talk_drop_ignored};
+    esi_endpoint_hooks = &hooks;
 }
 
 /* ---- for conversations that begin by a call (relay.c) ---- */

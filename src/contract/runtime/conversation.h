@@ -1,26 +1,12 @@
-/* chan/talk.h - endpoints of conversations, for the other files of this module. The public half is in
+/* contract/runtime/conversation.h - endpoints of conversations, for the other files of this module. The public half is in
  * engset/contract.h. */
-#ifndef CHAN_TALK_H
-#define CHAN_TALK_H
+#ifndef CONTRACT_RUNTIME_CONVERSATION_H
+#define CONTRACT_RUNTIME_CONVERSATION_H
 
 #include <engset/contract.h>
-#include "chan/endpoint.h"
-
-/* Ends the caller, which has used an old state, with {protocol, stale_state}. In the runtime, or outside. */
-ES_NORETURN void esi_talk_stale(void);
-
-/* ---- for es_alt ---- */
-
-/* As the `size` of a guard: it is ready for each message, whatever the state, and has no timeout. */
-enum { ESI_TALK_ANY_MESSAGE = 1 };
-
-/* Returns when the time of the endpoint's state is over, or ESI_NO_DEADLINE. The caller has the endpoint from
- * now on. Outside the runtime. */
-uint64_t esi_talk_deadline(const void *endpoint);
-
-/* Drops the messages at the front of `in` that have lost a race. False: a receive would wait now. The process
- * that has the endpoint, in the runtime. */
-bool esi_talk_drop_ignored(struct esi_process *self, struct esi_chan *in);
+#include "chan/endpoint_hooks.h"
+#include "contract/runtime/endpoint.h"
+#include "contract/runtime/message.h"
 
 /* ---- for relay.c: outside the runtime ---- */
 

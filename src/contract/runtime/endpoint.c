@@ -1,5 +1,5 @@
 /* endpoint.c - see endpoint.h. */
-#include "chan/endpoint.h"
+#include "contract/runtime/endpoint.h"
 
 #include "chan/exchange.h"
 #include "proc/process/memory.h"
@@ -46,13 +46,14 @@ void esi_endpoint_take_over(struct esi_process *self, const void *endpoint)
         esi_end_with(self, es_from_atom(error == ES_ENOMEM ? es_am_system_limit : es_am_not_owner));
 }
 
-void esi_endpoint_load(struct esi_process *self, const void *endpoint, struct esi_chooser *chooser)
+void *esi_endpoint_load(struct esi_process *self, const void *endpoint, struct esi_chooser *chooser)
 {
     struct esi_chan *in = esi_chan_of(endpoint);
     if (esi_endpoint_try(endpoint, chooser) != ES_OK)
         esi_end_with(self, es_from_atom(es_am_not_owner));
     atomic_store_explicit(&in->owner[ESI_CHAN_IN], 0, memory_order_relaxed);
     atomic_store_explicit(&in->back->owner[ESI_CHAN_OUT], 0, memory_order_relaxed);
+    return esi_endpoint_enter(in, (uint16_t)esi_endpoint_stage(in));
 }
 
 /* Closes an end. `reason`, of esi_keep_outside(), is for the other side. */
@@ -80,10 +81,4 @@ void esi_endpoint_free(const void *endpoint)
     struct esi_chan *in = esi_chan_of(endpoint);
     if (esi_endpoint_is_current(in, endpoint))
         esi_endpoint_close(in, es_from_atom(es_am_normal));
-}
-
-void *esi_endpoint_receives(const void *endpoint)
-{
-    struct esi_chan *in = esi_chan_of(endpoint);
-    return esi_endpoint_is_current(in, endpoint) ? esi_chan_handle(in, ESI_CHAN_IN) : NULL;
 }

@@ -1,13 +1,13 @@
-/* chan/endpoint.h - the ends of conversations: who has them, and in which state they are.
+/* contract/runtime/endpoint.h - the ends of conversations: who has them, and in which state they are.
  *
  * A conversation has two channels, one for each direction. The handle of an endpoint has the address of the
  * channel from which its side receives, and the number of the step in its high bits. That number
  * grows with each step and stays when the memory is used again: an old handle does not match. */
-#ifndef CHAN_ENDPOINT_H
-#define CHAN_ENDPOINT_H
+#ifndef CONTRACT_RUNTIME_ENDPOINT_H
+#define CONTRACT_RUNTIME_ENDPOINT_H
 
 #include <engset/contract.h>
-#include "chan/chooser.h"
+#include "chan/waiter.h"
 
 /* ---- stages: the number of a step, and a state ---- */
 
@@ -63,17 +63,13 @@ static inline void esi_endpoint_use(struct esi_process *self, const void *endpoi
 void esi_endpoint_lock(struct esi_chan *a, struct esi_chan *b);
 
 /* `self` gives the endpoint away; until esi_endpoint_take() it has no owner. Ends `self` if it does not have
- * it. */
-void esi_endpoint_load(struct esi_process *self, const void *endpoint, struct esi_chooser *chooser);
+ * it. Returns a new handle in the same state, so that the old one is stale. */
+void *esi_endpoint_load(struct esi_process *self, const void *endpoint, struct esi_chooser *chooser);
 
 /* Closes what the side of `in` has. The other side gets `reason`, which is of esi_keep_outside(). */
 void esi_endpoint_close(struct esi_chan *in, es_term reason);
 
 /* Closes an endpoint without owner. */
 void esi_endpoint_free(const void *endpoint);
-
-/* Returns the end from which the endpoint receives, for es_alt; NULL: the endpoint is over. Outside the
- * runtime. */
-void *esi_endpoint_receives(const void *endpoint);
 
 #endif

@@ -1,9 +1,9 @@
 /* range.c - ends a sender whose argument is outside the range that its contract gives, and logs which one. */
-#include "chan/range.h"
+#include "contract/runtime/range.h"
 
 #include <engset/logger.h>
 #include <string.h>
-#include "chan/talk.h"
+#include "contract/runtime/conversation.h"
 
 uint32_t esi_range_number(const struct es_contract_field *field, const void *at)
 {

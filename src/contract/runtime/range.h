@@ -1,6 +1,6 @@
-/* chan/range.h - the parts of a field whose type is a struct es_contract_type. */
-#ifndef CHAN_RANGE_H
-#define CHAN_RANGE_H
+/* contract/runtime/range.h - the parts of a field whose type is a struct es_contract_type. */
+#ifndef CONTRACT_RUNTIME_RANGE_H
+#define CONTRACT_RUNTIME_RANGE_H
 
 #include <engset/contract.h>
 

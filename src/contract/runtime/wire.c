@@ -1,13 +1,13 @@
 /* wire.c - see wire.h. */
-#include "chan/wire.h"
+#include "contract/runtime/wire.h"
 
 #include <ctype.h>
 #include <engset/build.h>
 #include <engset/memory.h>
 #include <string.h>
 #include "base/uninterrupted.h"
-#include "chan/range.h"
-#include "chan/talk.h"
+#include "contract/runtime/range.h"
+#include "contract/runtime/conversation.h"
 #include "proc/schedule/enter.h"
 #include "proc/schedule/schedule.h"
 #include "term/struct.h"

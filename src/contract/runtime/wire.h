@@ -1,10 +1,10 @@
-/* chan/wire.h - messages of a contract as terms, for conversations with other nodes and with Erlang
+/* contract/runtime/wire.h - messages of a contract as terms, for conversations with other nodes and with Erlang
  * processes.
  *
  * Connect(u32 ip, u16 port) of the contract tcp is {tcp, Ref, connect, Ip, Port}; Ref is the reference of
  * the conversation. CouldNot becomes could_not. */
-#ifndef CHAN_WIRE_H
-#define CHAN_WIRE_H
+#ifndef CONTRACT_RUNTIME_WIRE_H
+#define CONTRACT_RUNTIME_WIRE_H
 
 #include <engset/build.h>
 #include <engset/contract.h>

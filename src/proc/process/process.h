@@ -60,7 +60,7 @@ enum { ESI_FLAG_TIMERS_BITS = 15 };
 
 /* The bits of esi_process.origin. es_spawn() in the library's code sets both. */
 enum {
-    ESI_ORIGIN_MARKED = 1, /* the library has started it for its own work: dist/isolated/guard.c */
+    ESI_ORIGIN_MARKED = 1, /* the library has started it for its own work: isolate/message_policy.c */
     ESI_ORIGIN_MARKS = 2,  /* a process that it starts with es_start() gets both bits */
 };
 

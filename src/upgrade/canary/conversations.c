@@ -9,7 +9,7 @@
  * I4  While a caller `may_skip`, the proxy has none of its messages. The proxy works in order, so that holds when
  *     it has answered a call of the caller, and until the caller sends it something again.
  * I5  `unanswered` of a side counts the calls that the proxy has passed on, and the clients that are `calling`. */
-#include "code/conversations.h"
+#include "upgrade/canary/conversations.h"
 
 #include <engset/link.h>
 #include <string.h>

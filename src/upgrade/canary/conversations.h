@@ -1,15 +1,15 @@
-/* code/conversations.h - which process of a service gets a conversation, and how each of the two has answered.
+/* upgrade/canary/conversations.h - which process of a service gets a conversation, and how each of the two has answered.
  *
  * Each proxy has one table. The table of the proxy that divides is *open*: a caller of this node looks its
  * conversation up there, and calls the service's process itself (proc/call/shortcut.h). A call goes through the
  * proxy's process if it begins a conversation, or if the proxy may still have an earlier message of the caller.
  *
  * The functions with a table are for its proxy alone, outside the runtime. */
-#ifndef CODE_CONVERSATIONS_H
-#define CODE_CONVERSATIONS_H
+#ifndef UPGRADE_CANARY_CONVERSATIONS_H
+#define UPGRADE_CANARY_CONVERSATIONS_H
 
 #include <engset/release.h>
-#include "code/trial.h"
+#include "upgrade/trial/verdict.h"
 
 enum esi_side { ESI_OLD, ESI_NEW, ESI_SIDES };
 enum { ESI_CONVERSATIONS_TICK_MS = 100 };

@@ -1,5 +1,5 @@
 /* proxy.c - see proxy.h. */
-#include "code/proxy.h"
+#include "upgrade/canary/proxy.h"
 
 #include <engset/link.h>
 #include <engset/receive.h>

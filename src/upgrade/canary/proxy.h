@@ -1,13 +1,13 @@
-/* code/proxy.h - a process that stands for a service, and gives each conversation to its old or its new process.
+/* upgrade/canary/proxy.h - a process that stands for a service, and gives each conversation to its old or its new process.
  *
  * A call that comes to the process goes on with the caller's pid and an alias of the proxy, so the answer comes back
  * this way. While the proxy divides, most calls of this node go past it: see conversations.h.
  *
  *   it divides --ESI_PROXY_ONLY--> all goes to one side --ESI_PROXY_LAST--> it ends with its last client */
-#ifndef CODE_PROXY_H
-#define CODE_PROXY_H
+#ifndef UPGRADE_CANARY_PROXY_H
+#define UPGRADE_CANARY_PROXY_H
 
-#include "code/conversations.h"
+#include "upgrade/canary/conversations.h"
 
 /* Starts a proxy for the service `name`. ES_NO_PID: see es_last_error(). Process only. */
 es_pid esi_proxy_spawn(es_atom name, const es_release_proxy *how);

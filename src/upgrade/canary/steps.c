@@ -1,9 +1,9 @@
-/* proxy_trial.c - leads a proxy through its steps, and compares the two versions. */
+/* steps.c - leads a proxy through its steps, and compares the two versions. */
 #include <engset/link.h>
 #include <stdio.h>
 #include <string.h>
-#include "code/commands.h"
-#include "code/proxy.h"
+#include "upgrade/command/commands.h"
+#include "upgrade/canary/proxy.h"
 #include "link/name.h"
 #include "supervise/proxied.h"
 

@@ -1,12 +1,12 @@
-/* command.c - es_release_do(): gives a command to a node, and waits for its lines and its result. */
+/* client.c - es_release_do(): gives a command to a node, and waits for its lines and its result. */
 #include <engset/release.h>
 
 #include <engset/link.h>
 #include <engset/receive.h>
 #include <stdio.h>
 #include <string.h>
-#include "code/order.h"
-#include "dist/self.h"
+#include "upgrade/command/request.h"
+#include "cluster/node/identity.h"
 
 ES_ATOMS(engset_release, command, confirm, line, done, moves, engset_successor, awaits);
 

@@ -1,10 +1,10 @@
-/* code/commands.h - what the release handler does, by command or by itself. After an error es_last_detail() gives
+/* upgrade/command/commands.h - what the release handler does, by command or by itself. After an error es_last_detail() gives
  * the cause. */
-#ifndef CODE_COMMANDS_H
-#define CODE_COMMANDS_H
+#ifndef UPGRADE_COMMAND_COMMANDS_H
+#define UPGRADE_COMMAND_COMMANDS_H
 
-#include "code/order.h"
-#include "code/state.h"
+#include "upgrade/command/request.h"
+#include "upgrade/release/state.h"
 
 /* ---- upgrade.c ---- */
 
@@ -30,7 +30,7 @@ bool esi_purge_spent(void);
 
 es_err esi_command_status(const struct esi_order *order);
 
-/* ---- restart.c ---- */
+/* ---- restart/restart.c ---- */
 
 /* Call it when the options are set. It replaces their .node by the name of ENGSET_NODE. */
 void esi_restart_init(void);
@@ -42,7 +42,7 @@ es_err esi_restart(const struct esi_order *order);
  * replaced here, which waits for the start of the replacement. */
 bool esi_restart_drains(void);
 
-/* ---- proxy_trial.c ---- */
+/* ---- canary/steps.c ---- */
 
 /* Lets a proxy try `version` until all conversations of the service are with it. After ES_OK
  * esi_proxy_trial_end() must follow. ES_EPROTO: the version is worse. */

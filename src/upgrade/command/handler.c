@@ -1,17 +1,17 @@
 /* handler.c - the release handler. See handler.h. */
-#include "code/handler.h"
+#include "upgrade/command/handler.h"
 
 #include <engset/logger.h>
 #include <engset/receive.h>
 #include <stdio.h>
 #include <string.h>
 #include "behaviour/retry.h"
-#include "code/changeover.h"
-#include "code/commands.h"
-#include "code/health.h"
-#include "code/promotion.h"
-#include "code/starts.h"
-#include "code/successor.h"
+#include "upgrade/switch/changeover.h"
+#include "upgrade/command/commands.h"
+#include "upgrade/trial/health.h"
+#include "upgrade/trial/promotion.h"
+#include "upgrade/release/starts.h"
+#include "upgrade/restart/successor.h"
 #include "proc/process/process.h"
 #include "supervise/application.h"
 

@@ -1,10 +1,10 @@
-/* code/handler.h - the two processes of an open release.
+/* upgrade/command/handler.h - the two processes of an open release.
  *
  * The *server* has the name engset_release. It starts a process for each command, which checks who gives it. The
  * *release handler* carries out the commands, one at a time. In between it goes back from a bad version, promotes a
  * good one, and unloads old ones. The server starts it again if it ends. */
-#ifndef CODE_HANDLER_H
-#define CODE_HANDLER_H
+#ifndef UPGRADE_COMMAND_HANDLER_H
+#define UPGRADE_COMMAND_HANDLER_H
 
 #include <engset/proc.h>
 

@@ -1,9 +1,9 @@
 /* purge.c - retires and unloads versions that nothing holds. */
 #include <engset/link.h>
 #include <string.h>
-#include "code/changeover.h"
-#include "code/commands.h"
-#include "code/holders.h"
+#include "upgrade/switch/changeover.h"
+#include "upgrade/command/commands.h"
+#include "upgrade/load/holders.h"
 #include "proc/call/call.h"
 
 enum { LISTED_MOST = 20, ROUNDS = 5, ROUND_MS = 20, ANSWER_MS = 1000 };

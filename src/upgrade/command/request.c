@@ -1,9 +1,9 @@
-/* order.c - see order.h. */
-#include "code/order.h"
+/* request.c - see request.h. */
+#include "upgrade/command/request.h"
 
 #include <engset/build.h>
 #include <string.h>
-#include "code/version.h"
+#include "upgrade/load/version.h"
 
 ES_ATOMS(verb, version, extra, dry_run, again, kill_, restart, timeout_ms, service, steps, step_ms,
          step_calls, key, at_random, idle_ms, skip_busy, unchecked);

@@ -1,9 +1,9 @@
-/* code/order.h - a command on its way to a node, as a map. docs/reference/release-folder.md has the messages. */
-#ifndef CODE_ORDER_H
-#define CODE_ORDER_H
+/* upgrade/command/request.h - a command on its way to a node, as a map. docs/reference/release-folder.md has the messages. */
+#ifndef UPGRADE_COMMAND_REQUEST_H
+#define UPGRADE_COMMAND_REQUEST_H
 
 #include <engset/release.h>
-#include "code/folder.h"
+#include "upgrade/load/folder.h"
 
 enum { ESI_STEPS_MOST = 16 };
 

@@ -5,10 +5,10 @@
 #include <stdio.h>
 #include <string.h>
 #include "behaviour/retry.h"
-#include "code/handler.h"
-#include "code/order.h"
-#include "code/state.h"
-#include "dist/self.h"
+#include "upgrade/command/handler.h"
+#include "upgrade/command/request.h"
+#include "upgrade/release/state.h"
+#include "cluster/node/identity.h"
 #include "proc/node/hooks.h"
 #include "proc/process/process.h"
 #include "proc/process/table.h"

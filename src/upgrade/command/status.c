@@ -1,8 +1,8 @@
 /* status.c - says which versions the node has, and what they do. */
 #include <engset/link.h>
 #include <string.h>
-#include "code/commands.h"
-#include "code/proxy.h"
+#include "upgrade/command/commands.h"
+#include "upgrade/canary/proxy.h"
 
 enum { PROXIES_MOST = 64, RETIRED_LISTED_MAX = 10 };
 

@@ -2,13 +2,13 @@
 #include <engset/logger.h>
 #include <stdio.h>
 #include <string.h>
-#include "code/changeover.h"
-#include "code/commands.h"
-#include "code/describe.h"
-#include "code/hang.h"
-#include "code/health.h"
-#include "code/notes.h"
-#include "code/promotion.h"
+#include "upgrade/switch/changeover.h"
+#include "upgrade/command/commands.h"
+#include "upgrade/switch/describe.h"
+#include "upgrade/trial/hang.h"
+#include "upgrade/trial/health.h"
+#include "upgrade/convert/notes.h"
+#include "upgrade/trial/promotion.h"
 #include "proc/process/process.h"
 #include "supervise/application.h"
 

@@ -1,5 +1,5 @@
 /* catalog.c - reads the section engset_conversions of each module in the release folder. */
-#include "code/catalog.h"
+#include "upgrade/convert/catalog.h"
 
 #include <dirent.h>
 #include <elf.h>
@@ -10,7 +10,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "base/alloc.h"
-#include "code/version.h"
+#include "upgrade/load/version.h"
 
 enum { CONVERSIONS_MAX = 65536, SUMS_BYTES = 8192 };
 

@@ -1,12 +1,12 @@
-/* code/catalog.h - lists the conversions of all versions, without loading any. Only the release handler.
+/* upgrade/convert/catalog.h - lists the conversions of all versions, without loading any. Only the release handler.
  *
  * The files of a version that is not loaded are not checked. So an entry only says which version is worth
  * loading. */
-#ifndef CODE_CATALOG_H
-#define CODE_CATALOG_H
+#ifndef UPGRADE_CONVERT_CATALOG_H
+#define UPGRADE_CONVERT_CATALOG_H
 
 #include <engset/code.h>
-#include "code/folder.h"
+#include "upgrade/load/folder.h"
 
 struct esi_catalog {
     struct esi_catalog_entry {

@@ -4,13 +4,13 @@
  *   2  no conversion, if the type is that of the oldest version;
  *   3  each other conversion of the version: the version that it names may have the type of the oldest one;
  *   4  each other version that has this type and a conversion. */
-#include "code/chain.h"
+#include "upgrade/convert/chain.h"
 
 #include <stdio.h>
 #include <string.h>
 #include "base/assert.h"
-#include "code/state.h"
-#include "code/types.h"
+#include "upgrade/release/state.h"
+#include "upgrade/convert/layout_check.h"
 #include "term/struct.h"
 
 /* A result of the functions here: this way leads nowhere, but another one may. */

@@ -1,12 +1,12 @@
-/* code/chain.h - finds the versions and conversions over which one state goes. Only the release handler.
+/* upgrade/convert/chain.h - finds the versions and conversions over which one state goes. Only the release handler.
  *
  * The newer of two versions declares both directions, so a chain leads from the newer one to the older one. The
  * declarations and the types decide, never the order of the names. */
-#ifndef CODE_CHAIN_H
-#define CODE_CHAIN_H
+#ifndef UPGRADE_CONVERT_CHAIN_H
+#define UPGRADE_CONVERT_CHAIN_H
 
-#include "code/catalog.h"
-#include "code/version.h"
+#include "upgrade/convert/catalog.h"
+#include "upgrade/load/version.h"
 
 struct esi_chain {
     const es_release_options *release;

@@ -1,6 +1,6 @@
 /* deferred_free.c - replaces free() and realloc() in the global offset table of a module. The program keeps its
  * allocator, and a module needs no flag for it. */
-#include "code/deferred_free.h"
+#include "upgrade/convert/deferred_free.h"
 
 #include <dlfcn.h>
 #include <link.h>

@@ -1,11 +1,11 @@
 /* fields.c - pairs the fields of two states by the debug information, or else by their .state. */
-#include "code/fields.h"
+#include "upgrade/convert/fields.h"
 
 #include <engset/struct.h>
 #include <stdio.h>
 #include <string.h>
 #include "base/alloc.h"
-#include "code/types.h"
+#include "upgrade/convert/layout_check.h"
 #include "term/struct.h"
 
 struct plan {

@@ -1,9 +1,9 @@
-/* code/fields.h - lists what ES_CONVERT_FIELDS() copies. Only the release handler. */
-#ifndef CODE_FIELDS_H
-#define CODE_FIELDS_H
+/* upgrade/convert/fields.h - lists what ES_CONVERT_FIELDS() copies. Only the release handler. */
+#ifndef UPGRADE_CONVERT_FIELDS_H
+#define UPGRADE_CONVERT_FIELDS_H
 
 #include "behaviour/move.h"
-#include "code/chain.h"
+#include "upgrade/convert/chain.h"
 
 /* Sets the copies of `step`, which the caller frees by esi_free(). `older` and `newer` are the behaviour in the
  * versions of `link`. ES_EINVAL: a field has another type, or nothing describes the fields. ES_ENOMEM. */

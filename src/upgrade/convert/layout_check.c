@@ -1,5 +1,5 @@
-/* types.c - runs engset-types, and keeps its reports. */
-#include "code/types.h"
+/* layout_check.c - runs engset-types, and keeps its reports. */
+#include "upgrade/convert/layout_check.h"
 
 #include <dlfcn.h>
 #include <engset/child.h>

@@ -1,4 +1,4 @@
-/* code/types.h - what the debug information of two versions says about their types. Only the release handler.
+/* upgrade/convert/layout_check.h - what the debug information of two versions says about their types. Only the release handler.
  *
  * The library's macros define a pointer esi_type_KEY for each type that an upgrade must compare. The program
  * engset-types (cli/types/) finds these, and prints a report with lines "KEY KIND TEXT":
@@ -14,10 +14,10 @@
  * A key without `same` or `differs` is not checked. Other lines: "both static NAME" for a variable, and
  * "both absent CAUSE" if the program cannot run here. The key copyable_NAME says whether ES_CONVERT_FIELDS()
  * would do for a state. */
-#ifndef CODE_TYPES_H
-#define CODE_TYPES_H
+#ifndef UPGRADE_CONVERT_LAYOUT_CHECK_H
+#define UPGRADE_CONVERT_LAYOUT_CHECK_H
 
-#include "code/version.h"
+#include "upgrade/load/version.h"
 
 enum { ESI_TYPES_TEXT_BYTES = 256 };
 

@@ -1,12 +1,12 @@
 /* notes.c - the lines "warning", "not checked", "stays old" and "begins anew" of a command. */
-#include "code/notes.h"
+#include "upgrade/convert/notes.h"
 
 #include <stdio.h>
 #include <string.h>
-#include "code/describe.h"
-#include "code/persistent.h"
-#include "code/state.h"
-#include "code/types.h"
+#include "upgrade/switch/describe.h"
+#include "upgrade/load/persistent.h"
+#include "upgrade/release/state.h"
+#include "upgrade/convert/layout_check.h"
 #include "proc/process/kin.h"
 
 enum { LINES_MAX = 20, NAMES_BYTES = 400 };

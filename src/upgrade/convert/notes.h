@@ -1,9 +1,9 @@
-/* code/notes.h - shows the operator what a change of version has not checked, and what it leaves old. Only the
+/* upgrade/convert/notes.h - shows the operator what a change of version has not checked, and what it leaves old. Only the
  * release handler. */
-#ifndef CODE_NOTES_H
-#define CODE_NOTES_H
+#ifndef UPGRADE_CONVERT_NOTES_H
+#define UPGRADE_CONVERT_NOTES_H
 
-#include "code/chain.h"
+#include "upgrade/convert/chain.h"
 
 /* About the state of the behaviour `name` on one link of its chain. */
 void esi_notes_on_state(const char *name, const struct esi_chain_link *link);

@@ -1,16 +1,16 @@
 /* route.c - checks the chain of each state, and makes the steps that its processes will run. */
-#include "code/route.h"
+#include "upgrade/convert/route.h"
 
 #include <engset/statem.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include "base/alloc.h"
-#include "code/age.h"
-#include "code/fields.h"
-#include "code/notes.h"
-#include "code/persistent.h"
-#include "code/types.h"
+#include "upgrade/convert/version_order.h"
+#include "upgrade/convert/fields.h"
+#include "upgrade/convert/notes.h"
+#include "upgrade/load/persistent.h"
+#include "upgrade/convert/layout_check.h"
 #include "proc/process/memory.h"
 
 ES_ATOMS(down);

@@ -1,9 +1,9 @@
-/* code/route.h - finds the conversions that lead from one version to another. Only the release handler. */
-#ifndef CODE_ROUTE_H
-#define CODE_ROUTE_H
+/* upgrade/convert/route.h - finds the conversions that lead from one version to another. Only the release handler. */
+#ifndef UPGRADE_CONVERT_ROUTE_H
+#define UPGRADE_CONVERT_ROUTE_H
 
 #include "behaviour/move.h"
-#include "code/version.h"
+#include "upgrade/load/version.h"
 
 struct esi_route_options {
     es_term extra;     /* is copied */
@@ -11,7 +11,7 @@ struct esi_route_options {
     /* The check refuses nothing. Unless `is_unchecked`, a state that does not fit gets a conversion that fails. */
     bool is_fall_back;
     bool is_loaded;   /* an earlier search has loaded the versions in between: the folder is not read */
-    bool shows_notes; /* code/notes.h */
+    bool shows_notes; /* upgrade/convert/notes.h */
 };
 
 /* Finds a route for each behaviour and event handler that both versions have. Loads the versions in between that

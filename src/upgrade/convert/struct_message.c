@@ -1,5 +1,5 @@
-/* layout.c - see layout.h. Both machines are little-endian. */
-#include "code/layout.h"
+/* struct_message.c - see struct_message.h. Both machines are little-endian. */
+#include "upgrade/convert/struct_message.h"
 
 #include <stdatomic.h>
 #include <string.h>

@@ -1,6 +1,6 @@
-/* code/layout.h - converts a struct message of one version to the struct of that name in another. */
-#ifndef CODE_LAYOUT_H
-#define CODE_LAYOUT_H
+/* upgrade/convert/struct_message.h - converts a struct message of one version to the struct of that name in another. */
+#ifndef UPGRADE_CONVERT_STRUCT_MESSAGE_H
+#define UPGRADE_CONVERT_STRUCT_MESSAGE_H
 
 #include <engset/struct.h>
 

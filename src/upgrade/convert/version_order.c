@@ -1,10 +1,10 @@
-/* age.c - a version that converts from another one is the newer. Without a conversion between them, numbers
+/* version_order.c - a version that converts from another one is the newer. Without a conversion between them, numbers
  * such as 1.9 and 1.10 are compared. Of other names, the version that has run first is the older. */
-#include "code/age.h"
+#include "upgrade/convert/version_order.h"
 
 #include <stdio.h>
 #include <string.h>
-#include "code/state.h"
+#include "upgrade/release/state.h"
 
 enum { HISTORY_MAX = 64, SHORT_HASH_DIGITS = 7 };
 

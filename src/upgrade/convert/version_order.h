@@ -1,8 +1,8 @@
-/* code/age.h - decides which of two versions is the older one. Only the release handler. */
-#ifndef CODE_AGE_H
-#define CODE_AGE_H
+/* upgrade/convert/version_order.h - decides which of two versions is the older one. Only the release handler. */
+#ifndef UPGRADE_CONVERT_VERSION_ORDER_H
+#define UPGRADE_CONVERT_VERSION_ORDER_H
 
-#include "code/catalog.h"
+#include "upgrade/convert/catalog.h"
 
 /* True: `to` is older than `from`. Call it before each change, since it notes which version runs. */
 bool esi_age_is_older(struct esi_catalog *catalog, const char *to, const char *from);

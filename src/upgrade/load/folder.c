@@ -1,5 +1,5 @@
 /* folder.c - see folder.h. */
-#include "code/folder.h"
+#include "upgrade/load/folder.h"
 
 #include <ctype.h>
 #include <dirent.h>

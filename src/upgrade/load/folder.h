@@ -1,13 +1,13 @@
-/* code/folder.h - reads the versions in a release folder.
+/* upgrade/load/folder.h - reads the versions in a release folder.
  *
  * The functions wait for the disk, and use the real file system also in a simulated world: call them through
  * es_blocking(). After an error es_last_detail() gives the path, the cause and what to do. */
-#ifndef CODE_FOLDER_H
-#define CODE_FOLDER_H
+#ifndef UPGRADE_LOAD_FOLDER_H
+#define UPGRADE_LOAD_FOLDER_H
 
 #include <engset/base.h>
 #include <stdbool.h>
-#include "code/sha256.h"
+#include "upgrade/load/sha256.h"
 
 enum { ESI_VERSION_BYTES = 48, ESI_FILE_NAME_BYTES = 96, ESI_FILES_MOST = 16 };
 

@@ -1,5 +1,5 @@
 /* holders.c - see holders.h. Each process gets a signal, and looks at itself when that arrives. */
-#include "code/holders.h"
+#include "upgrade/load/holders.h"
 
 #include <engset/contract.h>
 #include <string.h>

@@ -1,13 +1,13 @@
-/* code/holders.h - finds what refers to the code or the static data of a version. Only the release handler.
+/* upgrade/load/holders.h - finds what refers to the code or the static data of a version. Only the release handler.
  *
  * Timers and messages hold only terms, and the runtime copies types of struct messages and texts for the log. So
  * the holders are processes, conversations and threads of es_blocking(). The search does not find a pointer in
  * memory of malloc() or es_persistent(), in a local variable of other code, or in a thread of the program. */
-#ifndef CODE_HOLDERS_H
-#define CODE_HOLDERS_H
+#ifndef UPGRADE_LOAD_HOLDERS_H
+#define UPGRADE_LOAD_HOLDERS_H
 
 #include <engset/proc.h>
-#include "code/module.h"
+#include "upgrade/load/module.h"
 
 enum esi_hold {
     ESI_HOLD_NONE,

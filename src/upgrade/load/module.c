@@ -1,5 +1,5 @@
 /* module.c - loads, retires and unloads the module and the libraries of a version. */
-#include "code/module.h"
+#include "upgrade/load/module.h"
 
 #include <dlfcn.h>
 #include <limits.h>

@@ -1,12 +1,12 @@
-/* code/module.h - gives the files of a version to the dynamic loader, and takes them back.
+/* upgrade/load/module.h - gives the files of a version to the dynamic loader, and takes them back.
  *
  * Constructors and destructors run in the calling thread, which is not a process. After an error
  * es_last_detail() gives the cause. */
-#ifndef CODE_MODULE_H
-#define CODE_MODULE_H
+#ifndef UPGRADE_LOAD_MODULE_H
+#define UPGRADE_LOAD_MODULE_H
 
 #include <stdint.h>
-#include "code/folder.h"
+#include "upgrade/load/folder.h"
 
 struct esi_span {
     uintptr_t start, end;

@@ -5,7 +5,7 @@
 #include <string.h>
 #include "base/alloc.h"
 #include "base/uninterrupted.h"
-#include "code/persistent.h"
+#include "upgrade/load/persistent.h"
 
 struct persistent {
     struct persistent *next;

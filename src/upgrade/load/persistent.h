@@ -1,6 +1,6 @@
-/* code/persistent.h - lists the memory of es_persistent(). */
-#ifndef CODE_PERSISTENT_H
-#define CODE_PERSISTENT_H
+/* upgrade/load/persistent.h - lists the memory of es_persistent(). */
+#ifndef UPGRADE_LOAD_PERSISTENT_H
+#define UPGRADE_LOAD_PERSISTENT_H
 
 #include <stdint.h>
 

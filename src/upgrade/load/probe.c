@@ -1,6 +1,6 @@
 /* probe.c - see probe.h. The variable ES_PROBE, "HASH/VERSION/FOLDER", tells the new OS process what to do. That
  * writes the cause of a failure to its standard output, behind a mark. */
-#include "code/probe.h"
+#include "upgrade/load/probe.h"
 
 #include <engset/child.h>
 #include <engset/stream.h>

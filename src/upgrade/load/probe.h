@@ -1,9 +1,9 @@
-/* code/probe.h - tries a version in an OS process of its own, before the node loads it. */
-#ifndef CODE_PROBE_H
-#define CODE_PROBE_H
+/* upgrade/load/probe.h - tries a version in an OS process of its own, before the node loads it. */
+#ifndef UPGRADE_LOAD_PROBE_H
+#define UPGRADE_LOAD_PROBE_H
 
 #include <engset/release.h>
-#include "code/module.h"
+#include "upgrade/load/module.h"
 
 /* Starts this program again, which loads `version` in place of main(), and unloads it unless it has started a
  * thread. Its files must have `hash`.

@@ -1,5 +1,5 @@
 /* retired.c - the versions that the runtime no longer uses, and whose code stays in memory. */
-#include "code/retired.h"
+#include "upgrade/load/retired.h"
 
 #include <pthread.h>
 #include "backtrace/origin.h"

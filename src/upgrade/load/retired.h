@@ -1,11 +1,11 @@
-/* code/retired.h - the versions that the runtime no longer uses, and whose code stays in memory.
+/* upgrade/load/retired.h - the versions that the runtime no longer uses, and whose code stays in memory.
  *
  * Only the release handler and its thread of es_blocking(), unless noted. */
-#ifndef CODE_RETIRED_H
-#define CODE_RETIRED_H
+#ifndef UPGRADE_LOAD_RETIRED_H
+#define UPGRADE_LOAD_RETIRED_H
 
 #include <engset/behaviour.h>
-#include "code/module.h"
+#include "upgrade/load/module.h"
 
 /* Several may have the same name. */
 struct esi_retired {

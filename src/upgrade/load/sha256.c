@@ -1,5 +1,5 @@
 /* sha256.c - see sha256.h. */
-#include "code/sha256.h"
+#include "upgrade/load/sha256.h"
 
 #include <stdint.h>
 #include <stdio.h>

@@ -1,6 +1,6 @@
-/* code/sha256.h - the digest SHA-256, as sha256sum writes it. The library links only libc. Source: FIPS 180-4. */
-#ifndef CODE_SHA256_H
-#define CODE_SHA256_H
+/* upgrade/load/sha256.h - the digest SHA-256, as sha256sum writes it. The library links only libc. Source: FIPS 180-4. */
+#ifndef UPGRADE_LOAD_SHA256_H
+#define UPGRADE_LOAD_SHA256_H
 
 #include <stddef.h>
 

@@ -1,6 +1,6 @@
 /* version.c - see version.h. The disk and the loader are used in a thread of es_blocking(): no scheduler waits for
  * them, and a fault in a constructor ends the node. */
-#include "code/version.h"
+#include "upgrade/load/version.h"
 
 #include <engset/blocking.h>
 #include <engset/logger.h>
@@ -10,8 +10,8 @@
 #include "base/alloc.h"
 #include "behaviour/part.h"
 #include "behaviour/retry.h"
-#include "code/deferred_free.h"
-#include "code/probe.h"
+#include "upgrade/convert/deferred_free.h"
+#include "upgrade/load/probe.h"
 #include "proc/process/process.h"
 #include "proc/schedule/worker.h"
 

@@ -1,13 +1,13 @@
-/* code/version.h - the versions that are loaded, and which of them is the current one.
+/* upgrade/load/version.h - the versions that are loaded, and which of them is the current one.
  *
- * One process at a time changes them: the release handler (handler.h). Any thread may call the functions that say
+ * One process at a time changes them: the release handler (command/handler.h). Any thread may call the functions that say
  * so, for an address of a version that it holds. The atomics are seq_cst. */
-#ifndef CODE_VERSION_H
-#define CODE_VERSION_H
+#ifndef UPGRADE_LOAD_VERSION_H
+#define UPGRADE_LOAD_VERSION_H
 
 #include <engset/release.h>
 #include <stdatomic.h>
-#include "code/retired.h"
+#include "upgrade/load/retired.h"
 
 enum { ESI_VERSIONS = 8 };
 

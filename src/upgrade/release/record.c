@@ -1,5 +1,5 @@
 /* record.c - see record.h. */
-#include "code/record.h"
+#include "upgrade/release/record.h"
 
 #include <ctype.h>
 #include <stdio.h>

@@ -1,10 +1,10 @@
-/* code/record.h - what a node remembers of its versions, and the text of that. docs/reference/release-folder.md
+/* upgrade/release/record.h - what a node remembers of its versions, and the text of that. docs/reference/release-folder.md
  * has the format. No function here uses a file. */
-#ifndef CODE_RECORD_H
-#define CODE_RECORD_H
+#ifndef UPGRADE_RELEASE_RECORD_H
+#define UPGRADE_RELEASE_RECORD_H
 
 #include <stdint.h>
-#include "code/folder.h"
+#include "upgrade/load/folder.h"
 
 enum { ESI_GOOD_MOST = 8, ESI_REFUSED_MOST = 64, ESI_WHY_BYTES = 200 };
 enum {

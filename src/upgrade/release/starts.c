@@ -1,12 +1,12 @@
 /* starts.c - reads and writes the file `starts`. Behind its first line it has a line "VERSION HASH" for each
  * version, the newest first. A simulated world has no such file. */
-#include "code/starts.h"
+#include "upgrade/release/starts.h"
 
 #include <engset/file.h>
 #include <engset/logger.h>
 #include <stdio.h>
 #include <string.h>
-#include "code/state.h"
+#include "upgrade/release/state.h"
 #include "proc/schedule/worker.h"
 
 enum { LINES_BYTES = 4096, LINE_BYTES = ESI_VERSION_BYTES + ESI_HASH_DIGITS + 4 };

@@ -1,8 +1,8 @@
-/* code/starts.h - which versions have completed a start in the release folder. Process only. */
-#ifndef CODE_STARTS_H
-#define CODE_STARTS_H
+/* upgrade/release/starts.h - which versions have completed a start in the release folder. Process only. */
+#ifndef UPGRADE_RELEASE_STARTS_H
+#define UPGRADE_RELEASE_STARTS_H
 
-#include "code/version.h"
+#include "upgrade/load/version.h"
 
 /* False also if the file is missing, cannot be read or has another format. */
 bool esi_starts_has(const struct esi_version *version);

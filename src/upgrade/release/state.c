@@ -1,5 +1,5 @@
 /* state.c - see state.h. */
-#include "code/state.h"
+#include "upgrade/release/state.h"
 
 #include <engset/event.h>
 #include <engset/file.h>

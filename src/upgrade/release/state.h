@@ -1,14 +1,14 @@
-/* code/state.h - the release that this node has opened: its record on disk, the crashes of its versions, and the
+/* upgrade/release/state.h - the release that this node has opened: its record on disk, the crashes of its versions, and the
  * client that gets the lines of progress.
  *
  * It belongs to the release handler. The atomics (seq_cst) and the options are for any thread. */
-#ifndef CODE_STATE_H
-#define CODE_STATE_H
+#ifndef UPGRADE_RELEASE_STATE_H
+#define UPGRADE_RELEASE_STATE_H
 
 #include <limits.h>
-#include "code/record.h"
-#include "code/trial.h"
-#include "code/version.h"
+#include "upgrade/release/record.h"
+#include "upgrade/trial/verdict.h"
+#include "upgrade/load/version.h"
 
 /* Why the node goes back. */
 enum esi_trouble {

@@ -12,9 +12,9 @@
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
-#include "code/commands.h"
-#include "code/successor.h"
-#include "dist/ready.h"
+#include "upgrade/command/commands.h"
+#include "upgrade/restart/successor.h"
+#include "cluster/node/readiness.h"
 #include "platform/program.h"
 #include "proc/process/process.h"
 #include "proc/schedule/worker.h"

@@ -1,5 +1,5 @@
 /* successor.c - see successor.h. */
-#include "code/successor.h"
+#include "upgrade/restart/successor.h"
 
 #include <engset/call.h>
 #include <engset/link.h>
@@ -16,8 +16,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include "base/uninterrupted.h"
-#include "code/folder.h"
-#include "dist/join.h"
+#include "upgrade/load/folder.h"
+#include "cluster/node/join.h"
 #include "port/inherit.h"
 #include "proc/schedule/schedule.h"
 

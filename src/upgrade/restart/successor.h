@@ -1,4 +1,4 @@
-/* code/successor.h - what one OS process passes to the next at a restart.
+/* upgrade/restart/successor.h - what one OS process passes to the next at a restart.
  *
  * The variable ES_SUCCESSOR has "VERSION SOCKET NODE NAME=FD ...". NODE is the name under which the old OS process
  * drains. The two talk over SOCKET, a byte at a time:
@@ -13,8 +13,8 @@
  *
  * Without a port mapper the old one may be unable to call the client of the command. That client sends
  * {awaits, Pid} to the process engset_successor of the new one, which then passes the result on. */
-#ifndef CODE_SUCCESSOR_H
-#define CODE_SUCCESSOR_H
+#ifndef UPGRADE_RESTART_SUCCESSOR_H
+#define UPGRADE_RESTART_SUCCESSOR_H
 
 #include <engset/release.h>
 #include <spawn.h>

@@ -4,15 +4,15 @@
  * a signal that follows its calls, and releases the held member at the end of them. A wait of another kind cannot
  * be followed: when the pause gets too long, the leader releases all members. In both cases it asks them again
  * when the late ones are held. */
-#include "code/changeover.h"
+#include "upgrade/switch/changeover.h"
 
 #include <engset/link.h>
 #include <stdio.h>
 #include <string.h>
 #include "base/alloc.h"
-#include "code/describe.h"
-#include "code/member.h"
-#include "code/state.h"
+#include "upgrade/switch/describe.h"
+#include "upgrade/switch/member.h"
+#include "upgrade/release/state.h"
 #include "platform/clock.h"
 #include "proc/call/call.h"
 #include "proc/schedule/schedule.h"

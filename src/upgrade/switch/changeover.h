@@ -1,9 +1,9 @@
-/* code/changeover.h - takes the behaviours of the current version to another one: all of them, or none.
+/* upgrade/switch/changeover.h - takes the behaviours of the current version to another one: all of them, or none.
  * Only the release handler. */
-#ifndef CODE_CHANGEOVER_H
-#define CODE_CHANGEOVER_H
+#ifndef UPGRADE_SWITCH_CHANGEOVER_H
+#define UPGRADE_SWITCH_CHANGEOVER_H
 
-#include "code/route.h"
+#include "upgrade/convert/route.h"
 
 struct esi_changeover {
     enum {

@@ -1,11 +1,11 @@
 /* describe.c - names a process by its registered name, its label, and its behaviour or function. */
-#include "code/describe.h"
+#include "upgrade/switch/describe.h"
 
 #include <engset/event.h>
 #include <stdio.h>
 #include <string.h>
 #include "backtrace/symbol.h"
-#include "code/version.h"
+#include "upgrade/load/version.h"
 #include "proc/call/call.h"
 #include "proc/schedule/schedule.h"
 

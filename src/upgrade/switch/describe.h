@@ -1,6 +1,6 @@
-/* code/describe.h - names a process for an operator. */
-#ifndef CODE_DESCRIBE_H
-#define CODE_DESCRIBE_H
+/* upgrade/switch/describe.h - names a process for an operator. */
+#ifndef UPGRADE_SWITCH_DESCRIBE_H
+#define UPGRADE_SWITCH_DESCRIBE_H
 
 #include <engset/proc.h>
 

@@ -1,12 +1,12 @@
 /* member.c - see member.h. */
-#include "code/member.h"
+#include "upgrade/switch/member.h"
 
 #include <engset/event.h>
 #include <stdio.h>
 #include <string.h>
 #include "base/alloc.h"
 #include "base/assert.h"
-#include "code/route.h"
+#include "upgrade/convert/route.h"
 #include "platform/clock.h"
 #include "proc/call/call.h"
 #include "proc/schedule/schedule.h"

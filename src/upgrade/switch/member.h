@@ -1,4 +1,4 @@
-/* code/member.h - the processes that take part in a change of version, and what each of them does.
+/* upgrade/switch/member.h - the processes that take part in a change of version, and what each of them does.
  *
  * A member acts in an *interlude*: between two messages, when ESI_FLAG_INTERLUDE is set. changeover.c leads.
  *
@@ -18,8 +18,8 @@
  * I4  A process that becomes a behaviour during a change is a member, or takes the new version.
  *
  * The model is models/changeover.pml. */
-#ifndef CODE_MEMBER_H
-#define CODE_MEMBER_H
+#ifndef UPGRADE_SWITCH_MEMBER_H
+#define UPGRADE_SWITCH_MEMBER_H
 
 #include <pthread.h>
 #include "base/map.h"

@@ -2,12 +2,12 @@
  *
  * A behaviour has a stack only while it works, and it clears ESI_FLAG_INTERLUDE between two messages. So a
  * scan sets that flag in each one with a stack. One that has both at a later scan is in the same callback. */
-#include "code/hang.h"
+#include "upgrade/trial/hang.h"
 
 #include <stdio.h>
-#include "code/describe.h"
-#include "code/member.h"
-#include "code/state.h"
+#include "upgrade/switch/describe.h"
+#include "upgrade/switch/member.h"
+#include "upgrade/release/state.h"
 #include "proc/call/call.h"
 #include "proc/process/kin.h"
 #include "proc/schedule/schedule.h"

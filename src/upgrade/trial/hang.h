@@ -1,7 +1,7 @@
-/* code/hang.h - finds the behaviours of the current version that stay in one callback. Only the release
+/* upgrade/trial/hang.h - finds the behaviours of the current version that stay in one callback. Only the release
  * handler. */
-#ifndef CODE_HANG_H
-#define CODE_HANG_H
+#ifndef UPGRADE_TRIAL_HANG_H
+#define UPGRADE_TRIAL_HANG_H
 
 #include <engset/proc.h>
 

@@ -1,11 +1,11 @@
 /* health.c - runs es_application.health in a process of its own, and counts its failures. */
-#include "code/health.h"
+#include "upgrade/trial/health.h"
 
 #include <engset/link.h>
 #include <engset/logger.h>
 #include <stdio.h>
 #include <string.h>
-#include "code/state.h"
+#include "upgrade/release/state.h"
 #include "proc/process/process.h"
 #include "proc/schedule/schedule.h"
 

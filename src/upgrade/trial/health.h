@@ -1,6 +1,6 @@
-/* code/health.h - runs the health check of the version on trial. Only the release handler. */
-#ifndef CODE_HEALTH_H
-#define CODE_HEALTH_H
+/* upgrade/trial/health.h - runs the health check of the version on trial. Only the release handler. */
+#ifndef UPGRADE_TRIAL_HEALTH_H
+#define UPGRADE_TRIAL_HEALTH_H
 
 #include <engset/proc.h>
 

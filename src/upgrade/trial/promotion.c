@@ -2,14 +2,14 @@
  *
  * The version needs its time and its work, a health check that passes, and no recent timeout beyond the rate
  * of the known good version. Only finished work counts: the callbacks that run at that moment must return. */
-#include "code/promotion.h"
+#include "upgrade/trial/promotion.h"
 
 #include <engset/logger.h>
 #include <string.h>
-#include "code/describe.h"
-#include "code/hang.h"
-#include "code/health.h"
-#include "code/state.h"
+#include "upgrade/switch/describe.h"
+#include "upgrade/trial/hang.h"
+#include "upgrade/trial/health.h"
+#include "upgrade/release/state.h"
 #include "proc/process/process.h"
 
 enum { NS_PER_MS = 1000000, START_REDUCTIONS = 10 };

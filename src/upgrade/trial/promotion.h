@@ -1,7 +1,7 @@
-/* code/promotion.h - watches the version on trial, and decides when it is known good. Only the release
+/* upgrade/trial/promotion.h - watches the version on trial, and decides when it is known good. Only the release
  * handler. */
-#ifndef CODE_PROMOTION_H
-#define CODE_PROMOTION_H
+#ifndef UPGRADE_TRIAL_PROMOTION_H
+#define UPGRADE_TRIAL_PROMOTION_H
 
 #include <stdbool.h>
 #include <stdint.h>

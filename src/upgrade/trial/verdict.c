@@ -1,5 +1,5 @@
-/* trial.c - see trial.h. */
-#include "code/trial.h"
+/* verdict.c - see verdict.h. */
+#include "upgrade/trial/verdict.h"
 
 #include <stdio.h>
 

@@ -1,6 +1,6 @@
-/* code/trial.h - decides whether a new version is worse than the old one. No clock, no memory, no messages. */
-#ifndef CODE_TRIAL_H
-#define CODE_TRIAL_H
+/* upgrade/trial/verdict.h - decides whether a new version is worse than the old one. No clock, no memory, no messages. */
+#ifndef UPGRADE_TRIAL_VERDICT_H
+#define UPGRADE_TRIAL_VERDICT_H
 
 #include <stdbool.h>
 #include <stddef.h>

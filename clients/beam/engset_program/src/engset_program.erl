@@ -6,7 +6,7 @@
 %% The program is written with Engset. When start_link/1 returns, its servers can be called at the node that
 %% node_name/1 returns. This process ends with {exit_status, N} if the program ends, and with {nodedown, Node} if
 %% its node is lost; without `private` it first tries to connect again. The program ends when this process ends,
-%% also when the whole VM is killed. What it prints goes to the logger. Engset's src/dist/join.c describes what the
+%% also when the whole VM is killed. What it prints goes to the logger. Engset's src/cluster/node/join.c describes what the
 %% two tell each other.
 -module(engset_program).
 -behaviour(gen_server).

@@ -1,7 +1,7 @@
-/* contract/beam_text.c - parts of Erlang and Elixir that the writers for both share. */
+/* contract/compiler/emit/beam_text.c - parts of Erlang and Elixir that the writers for both share. */
 #include <ctype.h>
 #include <string.h>
-#include "contract/beam_text.h"
+#include "contract/compiler/emit/beam_text.h"
 
 static const char erlang_words[] = " after and andalso band begin bnot bor bsl bsr bxor case catch cond div "
                                    "else end fun if let maybe not of or orelse "

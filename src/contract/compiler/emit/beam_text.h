@@ -1,8 +1,8 @@
-/* contract/beam_text.h - parts of Erlang and Elixir that the writers for both share. */
-#ifndef CONTRACT_BEAM_TEXT_H
-#define CONTRACT_BEAM_TEXT_H
+/* contract/compiler/emit/beam_text.h - parts of Erlang and Elixir that the writers for both share. */
+#ifndef CONTRACT_COMPILER_EMIT_BEAM_TEXT_H
+#define CONTRACT_COMPILER_EMIT_BEAM_TEXT_H
 
-#include "contract/c_text.h"
+#include "contract/compiler/emit/c_text.h"
 
 /* Prints a value's type, as Erlang writes it. Elixir writes the same with `::` and %{}, so only tuples of structs are
  * just tuple() there. */

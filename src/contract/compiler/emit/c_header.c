@@ -1,11 +1,11 @@
-/* contract/write_header.c - writes the header of a file of contracts: first what a program uses, then what
+/* contract/compiler/emit/c_header.c - writes the header of a file of contracts: first what a program uses, then what
  * the macros and the compilers need. */
 #include <ctype.h>
 #include <inttypes.h>
 #include <string.h>
-#include "contract/c_text.h"
-#include "contract/macro.h"
-#include "contract/write.h"
+#include "contract/compiler/emit/c_text.h"
+#include "contract/compiler/emit/macro.h"
+#include "contract/compiler/emit/emit.h"
 
 static const char *message_name(const struct esi_contract *contract, const struct esi_side_step *step)
 {

@@ -1,8 +1,8 @@
-/* contract/write_source.c - writes the source of a file of contracts: its tables, and the functions, which
+/* contract/compiler/emit/c_source.c - writes the source of a file of contracts: its tables, and the functions, which
  * pass a place in the tables to the library. */
 #include <inttypes.h>
-#include "contract/c_text.h"
-#include "contract/write.h"
+#include "contract/compiler/emit/c_text.h"
+#include "contract/compiler/emit/emit.h"
 
 /* ------------------------ tables */
 

@@ -1,7 +1,7 @@
-/* contract/c_text.c - parts of C that the header and the source of a contract share. */
+/* contract/compiler/emit/c_text.c - parts of C that the header and the source of a contract share. */
 #include <ctype.h>
 #include <string.h>
-#include "contract/c_text.h"
+#include "contract/compiler/emit/c_text.h"
 
 enum { LINE = 110 };
 

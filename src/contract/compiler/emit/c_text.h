@@ -1,8 +1,8 @@
-/* contract/c_text.h - parts of C that the header and the source of a contract share. */
-#ifndef CONTRACT_C_TEXT_H
-#define CONTRACT_C_TEXT_H
+/* contract/compiler/emit/c_text.h - parts of C that the header and the source of a contract share. */
+#ifndef CONTRACT_COMPILER_EMIT_C_TEXT_H
+#define CONTRACT_COMPILER_EMIT_C_TEXT_H
 
-#include "contract/model.h"
+#include "contract/compiler/model.h"
 
 extern const char *const esi_side_names[2]; /* client, server */
 
@@ -20,7 +20,7 @@ struct esi_c_name esi_c_type(const struct esi_type *type);
 /* Is the value a pointer that its sender gives away? */
 bool esi_is_moved_pointer(const struct esi_type *type);
 
-/* The name of a message in terms: that of CouldNot is could_not. src/chan/wire.c has the same rule. */
+/* The name of a message in terms: that of CouldNot is could_not. src/contract/runtime/wire.c has the same rule. */
 struct esi_c_name esi_term_name(const char *name);
 
 /* Prints the declaration of a field, a line. */

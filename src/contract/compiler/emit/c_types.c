@@ -1,9 +1,9 @@
-/* contract/write_types.c - writes the enums, structs and bounded arrays of a file into its header.
+/* contract/compiler/emit/c_types.c - writes the enums, structs and bounded arrays of a file into its header.
  *
  * Their tables stand in the header, too: a contract of another file needs them if it extends one of this
  * file. */
-#include "contract/c_text.h"
-#include "contract/write.h"
+#include "contract/compiler/emit/c_text.h"
+#include "contract/compiler/emit/emit.h"
 
 void esi_write_field_type(FILE *to, const char *name, const struct esi_type *type)
 {

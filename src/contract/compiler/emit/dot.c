@@ -1,6 +1,6 @@
-/* contract/write_dot.c - writes a picture of the states, for Graphviz. */
+/* contract/compiler/emit/dot.c - writes a picture of the states, for Graphviz. */
 #include <inttypes.h>
-#include "contract/write.h"
+#include "contract/compiler/emit/emit.h"
 
 static void put_contract(FILE *to, const struct esi_contract *contract, unsigned number)
 {

@@ -1,8 +1,8 @@
-/* contract/write_elixir.c - writes a module of Elixir for an interface. */
+/* contract/compiler/emit/elixir.c - writes a module of Elixir for an interface. */
 #include <ctype.h>
 #include <string.h>
-#include "contract/beam_text.h"
-#include "contract/write.h"
+#include "contract/compiler/emit/beam_text.h"
+#include "contract/compiler/emit/emit.h"
 
 /* The name of the module: LargeScreen for large_screen. */
 static struct esi_c_name module_of(const struct esi_contract *interface)

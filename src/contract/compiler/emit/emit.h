@@ -1,8 +1,8 @@
-/* contract/write.h - writes the C files and the picture of a file of contracts, and modules of Erlang and Elixir. */
-#ifndef CONTRACT_WRITE_H
-#define CONTRACT_WRITE_H
+/* contract/compiler/emit/emit.h - writes the C files and the picture of a file of contracts, and modules of Erlang and Elixir. */
+#ifndef CONTRACT_COMPILER_EMIT_EMIT_H
+#define CONTRACT_COMPILER_EMIT_EMIT_H
 
-#include "contract/model.h"
+#include "contract/compiler/model.h"
 
 /* `stem` is the name of the file without its folder and without ".contract". */
 void esi_write_header(FILE *to, const struct esi_file *file, const char *stem);

@@ -1,11 +1,11 @@
-/* contract/write_erlang.c - writes a module of Erlang for an interface, and one for a contract.
+/* contract/compiler/emit/erlang.c - writes a module of Erlang for an interface, and one for a contract.
  *
- * The module of a contract does for an Erlang process what src/chan/relay.c does for a process of C: it begins a
+ * The module of a contract does for an Erlang process what src/contract/runtime/relay.c does for a process of C: it begins a
  * conversation by a call, knows the state, and ends the process if a message is not allowed in it. */
 #include <inttypes.h>
 #include <string.h>
-#include "contract/beam_text.h"
-#include "contract/write.h"
+#include "contract/compiler/emit/beam_text.h"
+#include "contract/compiler/emit/emit.h"
 
 static void put_opening(FILE *to, const struct esi_contract *contract, const char *stem, const char *what)
 {

@@ -1,12 +1,12 @@
-/* contract/write_interface_header.c - writes the part of the header for an interface: the functions that send each request,
+/* contract/compiler/emit/interface_header.c - writes the part of the header for an interface: the functions that send each request,
  * and the macros that find the handler of one that has come. */
 #include <inttypes.h>
 #include <string.h>
-#include "contract/c_text.h"
-#include "contract/interface.h"
-#include "contract/macro.h"
-#include "contract/request_text.h"
-#include "contract/write.h"
+#include "contract/compiler/emit/c_text.h"
+#include "contract/compiler/interface.h"
+#include "contract/compiler/emit/macro.h"
+#include "contract/compiler/emit/request_text.h"
+#include "contract/compiler/emit/emit.h"
 
 static void put_arguments(FILE *to, const struct esi_contract *interface)
 {

@@ -1,10 +1,10 @@
-/* contract/write_interface_source.c - writes the part of the source for interfaces. Requests and answers are literals, as a
+/* contract/compiler/emit/interface_source.c - writes the part of the source for interfaces. Requests and answers are literals, as a
  * program would write them; tables tell the library how to read them. */
 #include <string.h>
-#include "contract/c_text.h"
-#include "contract/interface.h"
-#include "contract/request_text.h"
-#include "contract/write.h"
+#include "contract/compiler/emit/c_text.h"
+#include "contract/compiler/interface.h"
+#include "contract/compiler/emit/request_text.h"
+#include "contract/compiler/emit/emit.h"
 
 /* ------------------------ literals */
 

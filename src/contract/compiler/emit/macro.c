@@ -1,7 +1,7 @@
-/* contract/macro.c - writes C macros of many lines. */
+/* contract/compiler/emit/macro.c - writes C macros of many lines. */
 #include <stdarg.h>
 #include <string.h>
-#include "contract/macro.h"
+#include "contract/compiler/emit/macro.h"
 
 void esi_macro_put(struct esi_macro *macro, const char *format, ...)
 {

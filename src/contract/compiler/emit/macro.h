@@ -1,6 +1,6 @@
-/* contract/macro.h - writes C macros of many lines. */
-#ifndef CONTRACT_MACRO_H
-#define CONTRACT_MACRO_H
+/* contract/compiler/emit/macro.h - writes C macros of many lines. */
+#ifndef CONTRACT_COMPILER_EMIT_MACRO_H
+#define CONTRACT_COMPILER_EMIT_MACRO_H
 
 #include <stdbool.h>
 #include <stdio.h>

@@ -1,7 +1,7 @@
-/* contract/request_text.c - the heads of the functions that interfaces have in C. */
+/* contract/compiler/emit/request_text.c - the heads of the functions that interfaces have in C. */
 #include <string.h>
-#include "contract/c_text.h"
-#include "contract/request_text.h"
+#include "contract/compiler/emit/c_text.h"
+#include "contract/compiler/emit/request_text.h"
 
 enum { LINE = 110 };
 

@@ -1,8 +1,8 @@
-/* contract/request_text.h - the heads of the functions that interfaces have in C. */
-#ifndef CONTRACT_REQUEST_TEXT_H
-#define CONTRACT_REQUEST_TEXT_H
+/* contract/compiler/emit/request_text.h - the heads of the functions that interfaces have in C. */
+#ifndef CONTRACT_COMPILER_EMIT_REQUEST_TEXT_H
+#define CONTRACT_COMPILER_EMIT_REQUEST_TEXT_H
 
-#include "contract/model.h"
+#include "contract/compiler/model.h"
 
 /* Prints the head of the function that sends a request. Its name is in brackets, because a macro has the same one. */
 void esi_request_head(FILE *to, const struct esi_contract *interface, const struct esi_message *request);

@@ -1,0 +1,196 @@
+/* message.c - moves the terms, objects and endpoints of a message from its sender to its receiver. */
+#include "contract/runtime/message.h"
+
+#include <string.h>
+#include "chan/boxed_value.h"
+#include "proc/mailbox/message.h"
+#include "proc/node/hooks.h"
+#include "proc/process/memory.h"
+#include "term/copy.h"
+#include "term/tag.h"
+
+/* ---- terms ---- */
+
+static es_term *term_at(void *place)
+{
+    return place;
+}
+
+static bool has_block(es_term term)
+{
+    return !es_is_none(term) && !esi_term_is_word(term);
+}
+
+static struct esi_message *block_of(es_term term)
+{
+    return esi_message_of((const void *)(uintptr_t)(term.w & ~(uint64_t)7));
+}
+
+static bool is_term(const struct es_contract_field *field)
+{
+    return field->kind == ESI_FIELD_TERM || field->kind == ESI_FIELD_BYTES;
+}
+
+static void *place_of(const struct es_contract_field *field, void *value)
+{
+    return (uint8_t *)value + ESI_TALK_FIELDS_AT + field->offset;
+}
+
+/* Replaces the terms by copies, each the first thing in its block. After an error the first `*count` fields are
+ * copies. */
+static es_err copy_terms(const struct es_contract_message *message, void *value, int *count)
+{
+    for (*count = 0; *count < message->field_count; ++*count) {
+        es_term *place = place_of(&message->fields[*count], value);
+        struct esi_message *block;
+        if (!is_term(&message->fields[*count]) || !has_block(*place))
+            continue;
+        es_err error = esi_message_copy(*place, &block);
+        if (error != ES_OK)
+            return error;
+        *place = block->term;
+    }
+    return ES_OK;
+}
+
+/* ---- messages of a contract ---- */
+
+enum { FIELDS_MOST = 32 }; /* `engset contract` refuses more */
+
+static void *pointer_at(const void *place)
+{
+    void *pointer;
+    memcpy(&pointer, place, sizeof pointer);
+    return pointer;
+}
+
+void *esi_cargo_pointer(const struct es_contract_field *field, void *message)
+{
+    return pointer_at(place_of(field, message));
+}
+
+void esi_cargo_look_at_message(const struct es_contract_message *type, void *message)
+{
+    for (int i = 0; i < type->field_count; i++)
+        if (type->fields[i].kind == ESI_FIELD_OBJECT || type->fields[i].kind == ESI_FIELD_ENDPOINT) {
+            const void *object = esi_cargo_pointer(&type->fields[i], message);
+            if (object)
+                esi_cargo_look_at(object);
+        }
+}
+
+void esi_cargo_load_message(struct esi_process *self, const struct es_contract_message *message, void *value,
+                            uintptr_t caller)
+{
+    es_term moved[FIELDS_MOST];
+    int copied;
+    for (int i = 0; i < message->field_count; i++) {
+        void *place = place_of(&message->fields[i], value);
+        moved[i] = message->fields[i].kind == ESI_FIELD_BYTES ? *term_at(place) : es_none();
+        if (message->fields[i].kind == ESI_FIELD_OBJECT) {
+            void *object = esi_cargo_load_object(self, pointer_at(place), caller);
+            memcpy(place, &object, sizeof object);
+        }
+    }
+    es_err error = copy_terms(message, value, &copied);
+    for (int i = 0; error == ES_OK && i < message->field_count; i++)
+        esi_memory_drop(self, moved[i]); /* its long binaries are shared: only their header was copied */
+    /* Last: if the process ends before, its ends close with it. */
+    for (int i = 0; error == ES_OK && i < message->field_count; i++)
+        if (message->fields[i].kind == ESI_FIELD_ENDPOINT) {
+            void *endpoint =
+                esi_cargo_load_object(self, esi_cargo_pointer(&message->fields[i], value), caller);
+            memcpy(place_of(&message->fields[i], value), &endpoint, sizeof endpoint);
+        }
+    if (error == ES_OK)
+        return;
+    for (int i = 0; i < message->field_count; i++) {
+        void *place = place_of(&message->fields[i], value);
+        if (is_term(&message->fields[i]) && i < copied && has_block(*term_at(place)))
+            esi_message_free(block_of(*term_at(place)));
+        else if (message->fields[i].kind == ESI_FIELD_OBJECT)
+            esi_cargo_free_object(pointer_at(place));
+    }
+    if (error == ES_EINVAL)
+        esi_badarg(self, "contract");
+    esi_end_with(self, es_from_atom(es_am_system_limit));
+}
+
+void esi_cargo_drop_message(struct esi_process *self, const struct es_contract_message *message, void *value)
+{
+    for (int i = 0; i < message->field_count; i++) {
+        const struct es_contract_field *field = &message->fields[i];
+        void *place = (uint8_t *)value + ESI_TALK_FIELDS_AT + field->offset;
+        if (field->kind == ESI_FIELD_TERM || field->kind == ESI_FIELD_BYTES) {
+            esi_memory_drop(self, *term_at(place));
+        } else if (field->kind == ESI_FIELD_OBJECT || field->kind == ESI_FIELD_ENDPOINT) {
+            esi_cargo_free_object(esi_cargo_load_object(self, pointer_at(place), 0));
+        }
+    }
+}
+
+static const struct es_contract_message *message_of(struct esi_cargo cargo, const void *value)
+{
+    return &cargo.contract->messages[*(const uint32_t *)value];
+}
+
+/* Calls one of the two functions for each thing that the value has. */
+static void each(struct esi_cargo cargo, void *value, void *context, void (*object)(void *, void *),
+                 void (*term)(void *, es_term))
+{
+    const struct es_contract_message *message = message_of(cargo, value);
+    for (int i = 0; message->has_moved && i < message->field_count; i++) {
+        const struct es_contract_field *field = &message->fields[i];
+        void *place = (uint8_t *)value + ESI_TALK_FIELDS_AT + field->offset;
+        if (field->kind == ESI_FIELD_TERM || field->kind == ESI_FIELD_BYTES)
+            term(context, *term_at(place));
+        else if (field->kind == ESI_FIELD_OBJECT || field->kind == ESI_FIELD_ENDPOINT)
+            object(context, pointer_at(place));
+    }
+}
+
+static void take_object(void *self, void *object)
+{
+    esi_cargo_unload_object(self, object);
+}
+
+static void take_term(void *self, es_term term)
+{
+    if (has_block(term))
+        esi_memory_hang(self, block_of(term));
+}
+
+static void cargo_unload(struct esi_process *self, struct esi_cargo cargo, void *value)
+{
+    each(cargo, value, self, take_object, take_term);
+}
+
+static void drop_object(void *context, void *object)
+{
+    (void)context;
+    esi_cargo_free_object(object);
+}
+
+static void drop_term(void *context, es_term term)
+{
+    (void)context;
+    if (has_block(term))
+        esi_message_free(block_of(term));
+}
+
+static void cargo_free(struct esi_cargo cargo, void *value)
+{
+    each(cargo, value, NULL, drop_object, drop_term);
+}
+
+const struct esi_cargo_kind esi_cargo_message = {cargo_free, cargo_unload};
+
+void esi_value_convert_message(struct esi_process *self, const struct es_contract_message *type,
+                               void *message)
+{
+    for (int i = 0; esi_code_hooks.has_versions && i < type->field_count; i++) {
+        const struct es_contract_field *field = &type->fields[i];
+        if (field->kind == ESI_FIELD_OBJECT && esi_cargo_pointer(field, message))
+            esi_value_convert(self, field->type, (uint8_t *)message + ESI_TALK_FIELDS_AT + field->offset);
+    }
+}
