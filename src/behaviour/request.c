@@ -35,8 +35,8 @@ es_request esi_send_request(es_term to, es_term request)
         return (es_request){0};
     es_ref ref = request_watch(to);
     es_literal message = ES_TUPLE(es_am_gen_call, ES_TUPLE(es_self(), ES_CONS(es_am_alias, ref)), request);
-    es_err error = esi_is_far(to) && esi_far_hooks.send_request
-                       ? esi_far_hooks.send_request(ref, to, es_lend(message))
+    es_err error = esi_is_remote(to) && esi_remote_hooks.send_request
+                       ? esi_remote_hooks.send_request(ref, to, es_lend(message))
                        : esi_send_term(to, es_lend(message));
     if (error == ES_ENOMEM)
         es_exit(es_am_system_limit);

@@ -42,8 +42,8 @@ static void get_state(struct esi_gen *gen, es_from from)
     es_term state = gen->kind->state(gen, es_am_normal);
     if (es_is_none(state))
         state = es_from_atom(es_am_undefined);
-    if (es_match(from, ES_TUPLE(&caller, ES_ANY)) && caller.node && esi_far_hooks.tell_state)
-        esi_far_hooks.tell_state(from, state);
+    if (es_match(from, ES_TUPLE(&caller, ES_ANY)) && caller.node && esi_remote_hooks.tell_state)
+        esi_remote_hooks.tell_state(from, state);
     else
         TELL(from, state);
     es_drop(state);

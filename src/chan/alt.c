@@ -99,25 +99,25 @@ static es_err try_time(const struct esi_guard *guard)
     return guard->ready_ns != ESI_NO_DEADLINE && esi_clock_now_ns() >= guard->ready_ns ? ES_OK : ES_EBUSY;
 }
 
-/* Under the lock of its channel. `*cargo`: what the received value has. */
-ESI_USUAL es_err try_exchange(struct esi_chan *chan, const struct esi_guard *guard,
-                              struct esi_process **woken, struct esi_cargo *cargo)
+/* Under the lock of its channel. `*payload`: what the received value has. */
+ESI_FAST_PATH es_err try_exchange(struct esi_chan *chan, const struct esi_guard *guard,
+                                  struct esi_process **woken, struct esi_payload *payload)
 {
-    *cargo = chan->cargo;
+    *payload = chan->payload;
     if (guard->kind == ESI_GUARD_RECV)
-        return esi_usual_exchange(chan, ESI_CHAN_IN, guard->value, woken);
+        return esi_fast_path_exchange(chan, ESI_CHAN_IN, guard->value, woken);
     if (guard->kind == ESI_GUARD_TALK)
         return chan->count > 0 || chan->is_closed[ESI_CHAN_OUT] || chan->is_closed[ESI_CHAN_IN]
                    ? ES_OK
                    : try_time(guard);
-    return cargo->kind && !cargo->type ? ES_EINVAL : esi_exchange_send(chan, guard->value, woken);
+    return payload->kind && !payload->type ? ES_EINVAL : esi_exchange_send(chan, guard->value, woken);
 }
 
 /* The caller uses the end. Leaves the process if another one waits there. */
 static inline es_err take_end(struct esi_process *self, struct esi_chan *chan, const struct esi_guard *guard,
-                              struct esi_chooser *chooser)
+                              struct esi_chan_waiter *waiter)
 {
-    es_err error = esi_chooser_take_end(chan, end_of_guard(guard), chooser);
+    es_err error = esi_chan_waiter_take_end(chan, end_of_guard(guard), waiter);
     if (error == ES_EBUSY) {
         esi_chan_unlock(chan);
         esi_end_with(self, es_from_atom(es_am_not_owner));
@@ -126,28 +126,28 @@ static inline es_err take_end(struct esi_process *self, struct esi_chan *chan, c
 }
 
 /* The caller uses the end also if another guard is chosen. relaxed: a hint without the lock. */
-static void use_end(struct esi_process *self, const struct esi_guard *guard, struct esi_chooser *chooser)
+static void use_end(struct esi_process *self, const struct esi_guard *guard, struct esi_chan_waiter *waiter)
 {
     struct esi_chan *chan = esi_chan_of(guard->chan);
     uint64_t owner = atomic_load_explicit(&chan->owner[end_of_guard(guard)], memory_order_relaxed);
     if (__builtin_expect(owner == self->id, 1) || !esi_chan_lock(chan, guard->chan))
         return;
-    (void)!take_end(self, chan, guard, chooser); /* without memory it stays where it is */
+    (void)!take_end(self, chan, guard, waiter); /* without memory it stays where it is */
     esi_chan_unlock(chan);
 }
 
 /* ES_EBUSY: the guard is not ready. `*bytes` grows by the room for a value of the channel. */
-static inline es_err try_channel(struct esi_process *self, struct esi_chooser *chooser,
-                                 const struct esi_guard *guard, struct esi_cargo *cargo, size_t *bytes)
+static inline es_err try_channel(struct esi_process *self, struct esi_chan_waiter *waiter,
+                                 const struct esi_guard *guard, struct esi_payload *payload, size_t *bytes)
 {
     struct esi_process *woken = NULL;
     struct esi_chan *chan = esi_chan_of(guard->chan);
     if (!esi_chan_lock(chan, guard->chan))
         return ES_ECLOSED;
     *bytes += (chan->size + 15) / 16 * 16;
-    es_err error = take_end(self, chan, guard, chooser);
+    es_err error = take_end(self, chan, guard, waiter);
     if (error == ES_OK)
-        error = try_exchange(chan, guard, &woken, cargo);
+        error = try_exchange(chan, guard, &woken, payload);
     esi_chan_unlock_or_free(chan);
     if (woken)
         esi_wake_sleeper(woken);
@@ -165,15 +165,15 @@ static es_err try_descriptor(struct esi_process *self, const struct esi_guard *g
 
 struct round {
     struct esi_process *self;
-    struct esi_chooser *chooser;
+    struct esi_chan_waiter *waiter;
     struct esi_alt *alt;
     uint64_t random; /* odd. 0: the order of the guards is settled */
     int channels;
     uint8_t nothing; /* the value of an empty struct */
     bool has_descriptor, sees_messages;
-    size_t bytes;           /* of all values */
-    struct esi_cargo cargo; /* of the value that was received */
-    uintptr_t place;        /* in the program */
+    size_t bytes;               /* of all values */
+    struct esi_payload payload; /* of the value that was received */
+    uintptr_t place;            /* in the program */
 };
 
 static int guard_number(const struct round *r, int i)
@@ -215,7 +215,7 @@ static bool try_all(struct round *r)
         const struct esi_guard *guard = &r->alt->guards[number];
         es_err error = ES_EBUSY;
         if (is_channel(guard))
-            error = try_channel(r->self, r->chooser, guard, &r->cargo, &r->bytes);
+            error = try_channel(r->self, r->waiter, guard, &r->payload, &r->bytes);
         else if (guard->kind == ESI_GUARD_MESSAGE)
             error = has_message(r->self) ? ES_OK : ES_EBUSY;
         else if (is_descriptor(guard))
@@ -279,7 +279,7 @@ static bool try_or_enter(struct round *r, struct esi_process **woken)
             continue;
         struct esi_chan *chan = esi_chan_of(guard->chan);
         bool is_there = chan->generation == esi_chan_generation(guard->chan);
-        es_err error = is_there ? try_exchange(chan, guard, woken, &r->cargo) : ES_ECLOSED;
+        es_err error = is_there ? try_exchange(chan, guard, woken, &r->payload) : ES_ECLOSED;
         if (error != ES_EBUSY) {
             choose(r, number, error);
             return true;
@@ -287,16 +287,16 @@ static bool try_or_enter(struct round *r, struct esi_process **woken)
     }
     if (r->alt->deadline_ns == 0) /* no guard is ready at this one moment, so the skip stays chosen */
         return true;
-    atomic_store_explicit(&r->chooser->state, ESI_CHOICE_OPEN, memory_order_relaxed);
+    atomic_store_explicit(&r->waiter->state, ESI_CHOICE_OPEN, memory_order_relaxed);
     for (int i = 0; i < r->alt->count; i++) {
         const struct esi_guard *guard = &r->alt->guards[i];
         if (!is_channel(guard))
             continue;
-        esi_chooser_add(r->chooser, esi_chan_of(guard->chan), end_of_guard(guard), i,
-                        guard->kind == ESI_GUARD_SEND ? guard->value : NULL);
-        r->chooser->clauses[r->chooser->count - 1].only_looks = guard->kind == ESI_GUARD_TALK;
+        esi_chan_waiter_add(r->waiter, esi_chan_of(guard->chan), end_of_guard(guard), i,
+                            guard->kind == ESI_GUARD_SEND ? guard->value : NULL);
+        r->waiter->clauses[r->waiter->count - 1].only_looks = guard->kind == ESI_GUARD_TALK;
     }
-    r->chooser->cargo.kind = NULL; /* boxes that are not sent belong to chooser->boxed */
+    r->waiter->payload.kind = NULL; /* boxes that are not sent belong to waiter->boxed */
     return false;
 }
 
@@ -304,13 +304,13 @@ static bool try_or_enter(struct round *r, struct esi_process **woken)
 static void take_value(struct round *r)
 {
     const struct esi_guard *guard = &r->alt->guards[r->alt->chosen];
-    const struct esi_clause *clause = r->chooser->clauses;
+    const struct esi_clause *clause = r->waiter->clauses;
     if (guard->kind != ESI_GUARD_RECV || r->alt->error != ES_OK)
         return;
     while (clause->index != r->alt->chosen)
         clause++;
     memcpy(guard->value, clause->value, clause->size);
-    r->cargo = r->chooser->cargo;
+    r->payload = r->waiter->payload;
 }
 
 /* The process waits already. A descriptor that cannot be watched is ready: its statement finds the error. */
@@ -319,9 +319,9 @@ static void watch_descriptors(struct round *r)
     for (int i = 0; i < r->alt->count; i++) {
         const struct esi_guard *guard = &r->alt->guards[i];
         uint32_t wanted = guard->kind == ESI_GUARD_READABLE ? ESI_POLL_IN : ESI_POLL_OUT;
-        if (is_descriptor(guard) && esi_ready_add(r->chooser, guard->fd, wanted, i) != ES_OK &&
-            esi_chooser_claim(r->chooser))
-            esi_chooser_finish(r->chooser, i, ES_OK);
+        if (is_descriptor(guard) && esi_ready_add(r->waiter, guard->fd, wanted, i) != ES_OK &&
+            esi_chan_waiter_claim(r->waiter))
+            esi_chan_waiter_finish(r->waiter, i, ES_OK);
     }
 }
 
@@ -346,14 +346,13 @@ static void wait_for_one(struct round *r)
     struct esi_chan *few[ESI_ALT_FEW], **chans = few;
     if (r->alt->count > ESI_ALT_FEW && !(chans = esi_alloc((size_t)r->alt->count * sizeof *chans)))
         esi_end_with(r->self, es_from_atom(es_am_system_limit));
-    if (esi_chooser_reserve(r->chooser, r->alt->count, r->bytes) != ES_OK) {
+    if (esi_chan_waiter_reserve(r->waiter, r->alt->count, r->bytes) != ES_OK) {
         if (chans != few)
             esi_free(chans);
         esi_end_with(r->self, es_from_atom(es_am_system_limit));
     }
-    r->chooser->place = r->place;
-    r->chooser->is_patient =
-        !r->has_descriptor && !r->sees_messages && r->alt->deadline_ns == ESI_NO_DEADLINE;
+    r->waiter->place = r->place;
+    r->waiter->is_patient = !r->has_descriptor && !r->sees_messages && r->alt->deadline_ns == ESI_NO_DEADLINE;
     int count = lock_all(r->alt, chans);
     bool is_chosen = try_or_enter(r, &woken);
     unlock_all(chans, count);
@@ -365,10 +364,10 @@ static void wait_for_one(struct round *r)
         return;
     if (r->has_descriptor)
         watch_descriptors(r);
-    es_err error = esi_chooser_wait(r->self, r->chooser, r->alt->deadline_ns, r->sees_messages);
-    esi_ready_end(r->chooser);
+    es_err error = esi_chan_waiter_wait(r->self, r->waiter, r->alt->deadline_ns, r->sees_messages);
+    esi_ready_end(r->waiter);
     if (error == ES_OK) {
-        choose(r, r->chooser->chosen, r->chooser->error);
+        choose(r, r->waiter->chosen, r->waiter->error);
         take_value(r);
     } else if (error == ES_EEXIST) {
         int first = 0;
@@ -382,7 +381,7 @@ static void wait_for_one(struct round *r)
 static __attribute__((noinline)) void alt_box_guard(struct esi_process *self, struct esi_alt *alt,
                                                     const struct esi_guard *guard, uint8_t *nothing)
 {
-    struct esi_chooser *chooser = self->extra->chooser;
+    struct esi_chan_waiter *waiter = self->extra->chan_waiter;
     const ptrdiff_t number = guard - alt->guards;
     if (guard->size == 0 && esi_value_is_plain(guard->chan, 1)) {
         alt->guards[number].value = nothing;
@@ -391,10 +390,10 @@ static __attribute__((noinline)) void alt_box_guard(struct esi_process *self, st
     const struct es_struct_descriptor *type = esi_value_type(self, guard->chan, guard->size, alt->scope);
     if (!type)
         return;
-    if (!chooser->boxed && !(chooser->boxed = esi_alloc_zeroed((size_t)alt->count, sizeof *chooser->boxed)))
+    if (!waiter->boxed && !(waiter->boxed = esi_alloc_zeroed((size_t)alt->count, sizeof *waiter->boxed)))
         esi_end_with(self, es_from_atom(es_am_system_limit));
-    chooser->boxed_count = alt->count;
-    struct esi_boxed_guard *boxed = &chooser->boxed[number];
+    waiter->boxed_count = alt->count;
+    struct esi_boxed_guard *boxed = &waiter->boxed[number];
     *boxed = (struct esi_boxed_guard){NULL, guard->value, type};
     if (guard->kind == ESI_GUARD_SEND && !(boxed->box = esi_value_box(self, type, guard->value)))
         esi_end_with(self, es_from_atom(es_am_system_limit));
@@ -404,11 +403,11 @@ static __attribute__((noinline)) void alt_box_guard(struct esi_process *self, st
 /* Frees the boxes that were not sent. Returns whether the chosen guard is a boxed one, which is then done. */
 static __attribute__((noinline)) bool alt_unbox(struct esi_process *self, const struct esi_alt *alt)
 {
-    struct esi_chooser *chooser = self->extra->chooser;
-    const struct esi_boxed_guard chosen = chooser->boxed[alt->chosen];
+    struct esi_chan_waiter *waiter = self->extra->chan_waiter;
+    const struct esi_boxed_guard chosen = waiter->boxed[alt->chosen];
     if (alt->error == ES_OK)
-        chooser->boxed[alt->chosen].box = NULL;
-    esi_chooser_free_boxed(chooser);
+        waiter->boxed[alt->chosen].box = NULL;
+    esi_chan_waiter_free_boxed(waiter);
     if (chosen.type && alt->error == ES_OK && alt->guards[alt->chosen].kind == ESI_GUARD_RECV)
         esi_value_unbox(self, chosen.type, chosen.box, chosen.value);
     return chosen.type != NULL;
@@ -430,8 +429,8 @@ static __attribute__((noinline)) bool alt_undo_choice(struct esi_process *self, 
 static void alt_choose(struct esi_alt *alt, uintptr_t place)
 {
     struct esi_process *self = enter();
-    struct round r = {.self = self, .alt = alt, .chooser = esi_chooser_of(self), .place = place};
-    if (!r.chooser)
+    struct round r = {.self = self, .alt = alt, .waiter = esi_chan_waiter_of(self), .place = place};
+    if (!r.waiter)
         esi_end_with(self, es_from_atom(es_am_system_limit));
     for (int i = 0; i < alt->count; i++) {
         const struct esi_guard *guard = &alt->guards[i];
@@ -440,7 +439,7 @@ static void alt_choose(struct esi_alt *alt, uintptr_t place)
             if (__builtin_expect(!esi_value_is_plain(guard->chan, guard->size), 0) &&
                 guard->kind != ESI_GUARD_TALK)
                 alt_box_guard(self, alt, guard, &r.nothing);
-            use_end(self, guard, r.chooser);
+            use_end(self, guard, r.waiter);
         } else {
             r.has_descriptor |= is_descriptor(guard);
             r.sees_messages |= guard->kind == ESI_GUARD_MESSAGE;
@@ -462,9 +461,9 @@ static void alt_choose(struct esi_alt *alt, uintptr_t place)
         esi_badarg(self, "alt");
     if (alt->error == ES_ECLOSED && chosen->kind == ESI_GUARD_SEND)
         esi_exchange_explain_closed(esi_chan_of(chosen->chan), esi_chan_generation(chosen->chan), self);
-    const bool is_done = __builtin_expect(r.chooser->boxed != NULL, 0) && alt_unbox(self, alt);
-    if (!is_done && chosen->kind == ESI_GUARD_RECV && alt->error == ES_OK && r.cargo.kind)
-        esi_value_unload(self, r.cargo, chosen->value, alt->scope);
+    const bool is_done = __builtin_expect(r.waiter->boxed != NULL, 0) && alt_unbox(self, alt);
+    if (!is_done && chosen->kind == ESI_GUARD_RECV && alt->error == ES_OK && r.payload.kind)
+        esi_value_unload(self, r.payload, chosen->value, alt->scope);
     esi_charge(self, 1);
     esi_leave_here();
 }

@@ -8,7 +8,7 @@
 
 struct esi_watch {
     struct esi_watch *next;
-    struct esi_chooser *chooser;
+    struct esi_chan_waiter *waiter;
     struct esi_fd_watch *watch;
     int index;
 };
@@ -17,33 +17,33 @@ struct esi_watch {
 static bool descriptor_is_ready(void *tag)
 {
     struct esi_watch *watch = tag;
-    struct esi_chooser *chooser = watch->chooser;
-    if (!esi_chooser_claim(chooser))
+    struct esi_chan_waiter *waiter = watch->waiter;
+    if (!esi_chan_waiter_claim(waiter))
         return true;
-    esi_chooser_finish(chooser, watch->index, ES_OK);
-    esi_wake(chooser->process);
+    esi_chan_waiter_finish(waiter, watch->index, ES_OK);
+    esi_wake(waiter->process);
     return true;
 }
 
-es_err esi_ready_add(struct esi_chooser *chooser, int fd, uint32_t wanted, int index)
+es_err esi_ready_add(struct esi_chan_waiter *waiter, int fd, uint32_t wanted, int index)
 {
     struct esi_watch *watch = esi_block_alloc(sizeof *watch);
     if (!watch)
         return ES_ENOMEM;
-    *watch = (struct esi_watch){.next = chooser->watches, .chooser = chooser, .index = index};
+    *watch = (struct esi_watch){.next = waiter->watches, .waiter = waiter, .index = index};
     es_err error = esi_fd_watch_begin(fd, wanted, descriptor_is_ready, watch, &watch->watch);
     if (error != ES_OK) {
         esi_block_free(watch, sizeof *watch);
         return error;
     }
-    chooser->watches = watch;
+    waiter->watches = watch;
     return ES_OK;
 }
 
-void esi_ready_end(struct esi_chooser *chooser)
+void esi_ready_end(struct esi_chan_waiter *waiter)
 {
-    for (struct esi_watch *watch; (watch = chooser->watches);) {
-        chooser->watches = watch->next;
+    for (struct esi_watch *watch; (watch = waiter->watches);) {
+        waiter->watches = watch->next;
         esi_fd_watch_end(watch->watch);
         esi_block_free(watch, sizeof *watch);
     }

@@ -9,14 +9,14 @@
 #include "proc/process/process.h"
 #include "proc/schedule/schedule.h"
 
-es_err esi_barrier_enrol_as(void *handle, struct esi_chooser *process)
+es_err esi_barrier_enrol_as(void *handle, struct esi_chan_waiter *process)
 {
     struct esi_chan *barrier = esi_chan_of(handle);
     if (!esi_chan_lock(barrier, handle))
         return ES_ECLOSED;
     es_err error = ES_OK;
-    if (!esi_chooser_has_barrier(process, barrier)) {
-        error = esi_chooser_add_barrier(process, barrier);
+    if (!esi_chan_waiter_has_barrier(process, barrier)) {
+        error = esi_chan_waiter_add_barrier(process, barrier);
         barrier->capacity += error == ES_OK;
     }
     esi_chan_unlock(barrier);
@@ -25,11 +25,11 @@ es_err esi_barrier_enrol_as(void *handle, struct esi_chooser *process)
 
 bool esi_barrier_has(struct esi_process *self, void *handle)
 {
-    struct esi_chooser *chooser = self->extra ? self->extra->chooser : NULL;
+    struct esi_chan_waiter *waiter = self->extra ? self->extra->chan_waiter : NULL;
     struct esi_chan *barrier = esi_chan_of(handle);
-    if (!chooser || !esi_chan_lock(barrier, handle))
+    if (!waiter || !esi_chan_lock(barrier, handle))
         return false;
-    bool has = esi_chooser_has_barrier(chooser, barrier);
+    bool has = esi_chan_waiter_has_barrier(waiter, barrier);
     esi_chan_unlock(barrier);
     return has;
 }
@@ -49,12 +49,12 @@ es_barrier es_barrier_new(void)
     struct esi_process *self = esi_enter();
     if (!self)
         esi_needs_process("es_barrier_new");
-    struct esi_chooser *chooser = esi_chooser_of(self);
-    struct esi_chan *barrier = chooser ? esi_chan_make(1, 0) : NULL;
+    struct esi_chan_waiter *waiter = esi_chan_waiter_of(self);
+    struct esi_chan *barrier = waiter ? esi_chan_make(1, 0) : NULL;
     void *handle = barrier ? esi_handle_make(barrier, barrier->generation, ESI_HANDLE_WHOLE) : NULL;
     if (barrier)
         barrier->is_barrier = true;
-    if (!barrier || esi_barrier_enrol_as(handle, chooser) != ES_OK)
+    if (!barrier || esi_barrier_enrol_as(handle, waiter) != ES_OK)
         esi_end_with(self, es_from_atom(es_am_system_limit));
     esi_charge(self, 1);
     esi_leave();
@@ -67,8 +67,8 @@ es_err es_barrier_enrol(es_barrier barrier)
     struct esi_process *self = esi_enter();
     if (!self)
         return ES_ENOPROC;
-    struct esi_chooser *chooser = esi_chooser_of(self);
-    es_err error = chooser ? esi_barrier_enrol_as(barrier, chooser) : ES_ENOMEM;
+    struct esi_chan_waiter *waiter = esi_chan_waiter_of(self);
+    es_err error = waiter ? esi_barrier_enrol_as(barrier, waiter) : ES_ENOMEM;
     esi_leave();
     return error;
 }
@@ -79,12 +79,12 @@ es_err es_barrier_resign(es_barrier handle)
     struct esi_process *self = esi_enter();
     if (!self)
         return ES_ENOPROC;
-    struct esi_chooser *chooser = self->extra ? self->extra->chooser : NULL;
+    struct esi_chan_waiter *waiter = self->extra ? self->extra->chan_waiter : NULL;
     struct esi_chan *barrier = esi_chan_of(handle);
     es_err error = ES_ENOTFOUND;
-    if (chooser && esi_chan_lock(barrier, handle)) {
-        if (esi_chooser_has_barrier(chooser, barrier)) {
-            esi_chooser_remove_barrier(chooser, barrier);
+    if (waiter && esi_chan_lock(barrier, handle)) {
+        if (esi_chan_waiter_has_barrier(waiter, barrier)) {
+            esi_chan_waiter_remove_barrier(waiter, barrier);
             esi_members_leave(barrier);
             error = ES_OK;
         }
@@ -103,20 +103,20 @@ void es_barrier_sync(es_barrier handle)
     struct esi_chan *barrier = esi_chan_of(handle);
     if (!esi_barrier_has(self, handle)) /* only the caller can change this */
         esi_badarg(self, "barrier_sync");
-    struct esi_chooser *chooser = self->extra->chooser;
+    struct esi_chan_waiter *waiter = self->extra->chan_waiter;
     esi_spin_lock(&barrier->lock);
     barrier->first++;
     bool is_last = barrier->first == barrier->capacity - barrier->count;
     if (is_last) {
         esi_members_check(barrier);
     } else {
-        atomic_store_explicit(&chooser->state, ESI_CHOICE_OPEN, memory_order_relaxed);
-        chooser->count = 0;
-        esi_chooser_add(chooser, barrier, ESI_CHAN_IN, 0, NULL);
+        atomic_store_explicit(&waiter->state, ESI_CHOICE_OPEN, memory_order_relaxed);
+        waiter->count = 0;
+        esi_chan_waiter_add(waiter, barrier, ESI_CHAN_IN, 0, NULL);
     }
     esi_chan_unlock(barrier);
     if (!is_last)
-        (void)esi_chooser_wait(self, chooser, ESI_NO_DEADLINE, false);
+        (void)esi_chan_waiter_wait(self, waiter, ESI_NO_DEADLINE, false);
     esi_charge(self, 1);
     esi_leave();
 }

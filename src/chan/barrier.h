@@ -6,7 +6,7 @@
 
 /* Enrols `process`, which has not started yet or is the caller. ES_ECLOSED: the barrier is gone.
  * ES_ENOMEM. */
-ES_CHECKED es_err esi_barrier_enrol_as(void *handle, struct esi_chooser *process);
+ES_CHECKED es_err esi_barrier_enrol_as(void *handle, struct esi_chan_waiter *process);
 
 /* Is `self` enrolled? */
 bool esi_barrier_has(struct esi_process *self, void *handle);

@@ -84,7 +84,7 @@ const struct es_struct_descriptor *esi_value_type(struct esi_process *self, cons
     if (!esi_chan_lock(chan, handle))
         return NULL;
     const uint32_t plain_size = chan->plain_size;
-    const struct es_struct_descriptor *type = plain_size ? NULL : chan->cargo.type;
+    const struct es_struct_descriptor *type = plain_size ? NULL : chan->payload.type;
     esi_chan_unlock(chan);
     if (!type)
         value_refuse(self, es_lend(ES_TUPLE(size_, plain_size, size)));
@@ -139,7 +139,7 @@ static es_err value_keep_term(es_term *term, void *self)
 void esi_value_unbox(struct esi_process *self, const struct es_struct_descriptor *type, void *box,
                      void *value)
 {
-    esi_cargo_unload(self, (struct esi_cargo){.kind = &esi_cargo_object}, &box);
+    esi_payload_unload(self, (struct esi_payload){.kind = &esi_payload_object}, &box);
     value_convert(self, type, &box);
     if (esi_struct_each_term(type, box, value_keep_term, self) != ES_OK)
         esi_end_with(self, es_from_atom(es_am_system_limit));
@@ -147,11 +147,11 @@ void esi_value_unbox(struct esi_process *self, const struct es_struct_descriptor
     value_free(self, box);
 }
 
-void esi_value_unload(struct esi_process *self, struct esi_cargo cargo, void *value,
+void esi_value_unload(struct esi_process *self, struct esi_payload payload, void *value,
                       struct esi_struct_scope *scope)
 {
     void *object;
-    esi_cargo_unload(self, cargo, value);
+    esi_payload_unload(self, payload, value);
     if (!scope || !esi_code_hooks.has_versions)
         return;
     memcpy(&object, value, sizeof object);

@@ -20,17 +20,17 @@ void *esi_chan_new_as(size_t size, int64_t capacity, const char *type_name, stru
         esi_badarg(self, "chan_new");
     const struct es_struct_descriptor *boxed =
         scope ? esi_value_boxed_type(self, scope, type_name, size) : NULL;
-    struct esi_chooser *chooser = esi_chooser_of(self);
-    struct esi_chan *chan = chooser ? esi_chan_make(boxed ? sizeof(void *) : size, (size_t)capacity) : NULL;
+    struct esi_chan_waiter *waiter = esi_chan_waiter_of(self);
+    struct esi_chan *chan = waiter ? esi_chan_make(boxed ? sizeof(void *) : size, (size_t)capacity) : NULL;
     if (!chan)
         esi_end_with(self, es_from_atom(es_am_system_limit));
     if (boxed) {
         esi_spin_lock(&chan->lock);
-        chan->cargo = (struct esi_cargo){.kind = &esi_cargo_object, .type = boxed};
+        chan->payload = (struct esi_payload){.kind = &esi_payload_object, .type = boxed};
         chan->plain_size = 0;
         esi_chan_unlock(chan);
     }
-    if (esi_chooser_take_both(chan, chooser) != ES_OK)
+    if (esi_chan_waiter_take_both(chan, waiter) != ES_OK)
         esi_end_with(self, es_from_atom(es_am_system_limit));
     void *handle = esi_handle_make(chan, chan->generation, ESI_HANDLE_WHOLE);
     esi_charge(self, 1);
@@ -139,8 +139,8 @@ es_err esi_chan_close_after_senders(void *handle)
         error = !chan->is_shared[ESI_CHAN_OUT]  ? ES_EINVAL
                 : chan->is_closed[ESI_CHAN_OUT] ? ES_ECLOSED
                                                 : ES_OK;
-        if (error == ES_OK && self->extra && self->extra->chooser)
-            esi_chooser_remove_sender(self->extra->chooser, chan);
+        if (error == ES_OK && self->extra && self->extra->chan_waiter)
+            esi_chan_waiter_remove_sender(self->extra->chan_waiter, chan);
         if (error == ES_OK)
             atomic_store_explicit(&chan->owner[ESI_CHAN_OUT], ESI_OWNED_BY_SENDERS, memory_order_relaxed);
         if (error == ES_OK && chan->senders == 0) {

@@ -36,7 +36,7 @@ struct esi_chan {
     _Atomic(uint64_t)
         owner[2];   /* the id of the process that has used the end last. relaxed: a hint without the lock */
     es_term reason; /* why it was closed, in memory of esi_keep_outside(); es_none(): it is open */
-    struct esi_cargo cargo;
+    struct esi_payload payload;
 
     /* One direction of a conversation, for the side that receives: contract/runtime/conversation.c. */
     struct esi_chan *back;   /* the other direction */

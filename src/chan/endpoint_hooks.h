@@ -11,8 +11,8 @@ enum { ESI_TALK_ANY_MESSAGE = 1 };
 
 struct esi_endpoint_hooks {
     /* contract/runtime/endpoint.h describes these three. */
-    void *(*load)(struct esi_process *self, const void *endpoint, struct esi_chooser *chooser);
-    es_err (*take)(const void *endpoint, struct esi_chooser *chooser);
+    void *(*load)(struct esi_process *self, const void *endpoint, struct esi_chan_waiter *waiter);
+    es_err (*take)(const void *endpoint, struct esi_chan_waiter *waiter);
     void (*free)(const void *endpoint);
     /* Returns the end from which the endpoint receives, and writes when the time of its state is over. The caller
      * has the endpoint from now on, and ends if it is stale. Outside the runtime. */

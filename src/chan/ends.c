@@ -5,16 +5,16 @@
 
 enum { REMOVED = 1 };
 
-static uint32_t place_of_end(const struct esi_chooser *chooser, uint64_t handle)
+static uint32_t place_of_end(const struct esi_chan_waiter *waiter, uint64_t handle)
 {
-    uint32_t at = (uint32_t)((handle * UINT64_C(0x9e3779b97f4a7c15)) >> 32) & (chooser->end_room - 1);
-    while (chooser->ends[at] && chooser->ends[at] != handle)
-        at = (at + 1) & (chooser->end_room - 1);
+    uint32_t at = (uint32_t)((handle * UINT64_C(0x9e3779b97f4a7c15)) >> 32) & (waiter->end_room - 1);
+    while (waiter->ends[at] && waiter->ends[at] != handle)
+        at = (at + 1) & (waiter->end_room - 1);
     return at;
 }
 
 /* relaxed: if the end has moved on, this process may have it again later, and notes it then. */
-static bool is_still_owned(const struct esi_chooser *chooser, uint64_t handle)
+static bool is_still_owned(const struct esi_chan_waiter *waiter, uint64_t handle)
 {
     if (handle <= REMOVED)
         return false;
@@ -22,97 +22,97 @@ static bool is_still_owned(const struct esi_chooser *chooser, uint64_t handle)
     struct esi_chan *chan = esi_chan_of(pointer);
     return chan->generation == esi_chan_generation(pointer) &&
            (esi_handle_kind(pointer) == ESI_HANDLE_OTHER || esi_handle_kind(pointer) == ESI_HANDLE_WHOLE ||
-            esi_chan_owner(chan, esi_end_of(pointer)) == chooser->process->id);
+            esi_chan_owner(chan, esi_end_of(pointer)) == waiter->process->id);
 }
 
-static es_err make_room_for_ends(struct esi_chooser *chooser)
+static es_err make_room_for_ends(struct esi_chan_waiter *waiter)
 {
     uint32_t owned = 0;
-    for (uint32_t i = 0; i < chooser->end_room; i++)
-        owned += is_still_owned(chooser, chooser->ends[i]);
-    uint64_t *old = chooser->ends;
-    uint32_t old_room = chooser->end_room, room = 4;
+    for (uint32_t i = 0; i < waiter->end_room; i++)
+        owned += is_still_owned(waiter, waiter->ends[i]);
+    uint64_t *old = waiter->ends;
+    uint32_t old_room = waiter->end_room, room = 4;
     while (room < 3 * (owned + 1))
         room *= 2;
     uint64_t *ends = esi_alloc_zeroed(room, sizeof *ends);
     if (!ends)
         return ES_ENOMEM;
-    chooser->ends = ends;
-    chooser->end_room = room;
-    chooser->end_count = 0;
+    waiter->ends = ends;
+    waiter->end_room = room;
+    waiter->end_count = 0;
     for (uint32_t i = 0; i < old_room; i++)
-        if (is_still_owned(chooser, old[i])) {
-            ends[place_of_end(chooser, old[i])] = old[i];
-            chooser->end_count++;
+        if (is_still_owned(waiter, old[i])) {
+            ends[place_of_end(waiter, old[i])] = old[i];
+            waiter->end_count++;
         }
     esi_free(old);
     return ES_OK;
 }
 
-static es_err note_end(struct esi_chooser *chooser, const void *pointer)
+static es_err note_end(struct esi_chan_waiter *waiter, const void *pointer)
 {
     uint64_t handle = (uint64_t)(uintptr_t)pointer;
-    if (3 * (chooser->end_count + 1) > 2 * chooser->end_room && make_room_for_ends(chooser) != ES_OK)
+    if (3 * (waiter->end_count + 1) > 2 * waiter->end_room && make_room_for_ends(waiter) != ES_OK)
         return ES_ENOMEM;
-    uint32_t at = place_of_end(chooser, handle);
-    chooser->end_count += chooser->ends[at] == 0;
-    chooser->ends[at] = handle;
+    uint32_t at = place_of_end(waiter, handle);
+    waiter->end_count += waiter->ends[at] == 0;
+    waiter->ends[at] = handle;
     return ES_OK;
 }
 
 /* Returns the entry by which the process is a sender of `chan`; NULL: it is none. */
-static uint64_t *sender_find(const struct esi_chooser *chooser, const struct esi_chan *chan)
+static uint64_t *sender_find(const struct esi_chan_waiter *waiter, const struct esi_chan *chan)
 {
     const uint64_t handle = (uintptr_t)esi_handle_make(chan, chan->generation, ESI_HANDLE_WHOLE);
-    uint64_t *entry = chooser->end_room ? &chooser->ends[place_of_end(chooser, handle)] : NULL;
+    uint64_t *entry = waiter->end_room ? &waiter->ends[place_of_end(waiter, handle)] : NULL;
     return entry && *entry ? entry : NULL;
 }
 
-static es_err sender_add(struct esi_chooser *chooser, struct esi_chan *chan)
+static es_err sender_add(struct esi_chan_waiter *waiter, struct esi_chan *chan)
 {
-    if (sender_find(chooser, chan))
+    if (sender_find(waiter, chan))
         return ES_OK;
-    const es_err error = note_end(chooser, esi_handle_make(chan, chan->generation, ESI_HANDLE_WHOLE));
+    const es_err error = note_end(waiter, esi_handle_make(chan, chan->generation, ESI_HANDLE_WHOLE));
     chan->senders += error == ES_OK;
     return error;
 }
 
-void esi_chooser_remove_sender(struct esi_chooser *chooser, struct esi_chan *chan)
+void esi_chan_waiter_remove_sender(struct esi_chan_waiter *waiter, struct esi_chan *chan)
 {
-    uint64_t *entry = sender_find(chooser, chan);
+    uint64_t *entry = sender_find(waiter, chan);
     if (entry) {
         *entry = REMOVED;
         chan->senders--;
     }
 }
 
-es_err esi_chooser_take_other_end(struct esi_chan *chan, int end, struct esi_chooser *chooser)
+es_err esi_chan_waiter_take_other_end(struct esi_chan *chan, int end, struct esi_chan_waiter *waiter)
 {
-    uint64_t id = chooser->process->id;
+    uint64_t id = waiter->process->id;
     if (esi_chan_owner(chan, end) == id) { /* the first use by its maker */
         atomic_store_explicit(&chan->owner[end], id, memory_order_relaxed);
         return ES_OK;
     }
     if (chan->is_shared[end]) {
-        chooser->last_shared[end] = chan;
-        return end == ESI_CHAN_OUT ? sender_add(chooser, chan) : ES_OK;
+        waiter->last_shared[end] = chan;
+        return end == ESI_CHAN_OUT ? sender_add(waiter, chan) : ES_OK;
     }
     if (!esi_list_is_empty(&chan->waiting[end]))
         return ES_EBUSY;
-    es_err error = note_end(chooser, esi_chan_handle(chan, end));
+    es_err error = note_end(waiter, esi_chan_handle(chan, end));
     if (error == ES_OK)
         atomic_store_explicit(&chan->owner[end], id, memory_order_relaxed);
     return error;
 }
 
-es_err esi_chooser_take_both(struct esi_chan *chan, struct esi_chooser *chooser)
+es_err esi_chan_waiter_take_both(struct esi_chan *chan, struct esi_chan_waiter *waiter)
 {
     esi_spin_lock(&chan->lock);
-    es_err error = esi_chooser_take_end(chan, ESI_CHAN_IN, chooser);
+    es_err error = esi_chan_waiter_take_end(chan, ESI_CHAN_IN, waiter);
     if (error == ES_OK)
-        error = esi_chooser_take_end(chan, ESI_CHAN_OUT, chooser);
+        error = esi_chan_waiter_take_end(chan, ESI_CHAN_OUT, waiter);
     for (int end = 0; end < 2 && error == ES_OK; end++)
-        atomic_store_explicit(&chan->owner[end], chooser->process->id | ESI_END_UNUSED, memory_order_relaxed);
+        atomic_store_explicit(&chan->owner[end], waiter->process->id | ESI_END_UNUSED, memory_order_relaxed);
     chan->is_closed[ESI_CHAN_IN] = chan->is_closed[ESI_CHAN_OUT] = error != ES_OK;
     esi_chan_unlock_or_free(chan);
     return error;
@@ -123,17 +123,17 @@ static uint64_t barrier_handle(const struct esi_chan *barrier)
     return (uint64_t)(uintptr_t)esi_handle_make(barrier, barrier->generation, ESI_HANDLE_OTHER);
 }
 
-bool esi_chooser_has_barrier(const struct esi_chooser *chooser, const struct esi_chan *barrier)
+bool esi_chan_waiter_has_barrier(const struct esi_chan_waiter *waiter, const struct esi_chan *barrier)
 {
-    return chooser->end_room && chooser->ends[place_of_end(chooser, barrier_handle(barrier))];
+    return waiter->end_room && waiter->ends[place_of_end(waiter, barrier_handle(barrier))];
 }
 
-es_err esi_chooser_add_barrier(struct esi_chooser *chooser, const struct esi_chan *barrier)
+es_err esi_chan_waiter_add_barrier(struct esi_chan_waiter *waiter, const struct esi_chan *barrier)
 {
-    return note_end(chooser, (const void *)(uintptr_t)barrier_handle(barrier));
+    return note_end(waiter, (const void *)(uintptr_t)barrier_handle(barrier));
 }
 
-void esi_chooser_remove_barrier(struct esi_chooser *chooser, const struct esi_chan *barrier)
+void esi_chan_waiter_remove_barrier(struct esi_chan_waiter *waiter, const struct esi_chan *barrier)
 {
-    chooser->ends[place_of_end(chooser, barrier_handle(barrier))] = REMOVED;
+    waiter->ends[place_of_end(waiter, barrier_handle(barrier))] = REMOVED;
 }

@@ -16,7 +16,7 @@ static struct esi_clause *claim_first(struct esi_chan *chan, int end)
     ESI_LIST_EACH(it, &chan->waiting[end])
     {
         struct esi_clause *clause = ESI_CONTAINER_OF(it, struct esi_clause, in_waiting);
-        if (esi_chooser_claim(clause->chooser))
+        if (esi_chan_waiter_claim(clause->waiter))
             return clause;
     }
     return NULL;

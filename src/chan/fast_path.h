@@ -11,10 +11,10 @@
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/wait.h"
 
-#define ESI_USUAL static inline __attribute__((always_inline))
+#define ESI_FAST_PATH static inline __attribute__((always_inline))
 
 /* Most values are one or two words, for which a call of memcpy() takes longer than the copy. */
-ESI_USUAL void esi_usual_copy(void *to, const void *from, uint32_t size)
+ESI_FAST_PATH void esi_fast_path_copy(void *to, const void *from, uint32_t size)
 {
     if (__builtin_expect(size == 8, 1)) {
         memcpy(to, from, 8);
@@ -30,15 +30,16 @@ ESI_USUAL void esi_usual_copy(void *to, const void *from, uint32_t size)
 
 /* As esi_exchange_send() or esi_exchange_recv(), by `end`. A clause is in the list only while both ends are
  * open. The process of a usual clause needs no claim: all that can end its wait hold this channel's lock. */
-ESI_USUAL es_err esi_usual_exchange(struct esi_chan *chan, int end, void *value, struct esi_process **woken)
+ESI_FAST_PATH es_err esi_fast_path_exchange(struct esi_chan *chan, int end, void *value,
+                                            struct esi_process **woken)
 {
     struct esi_list *first = esi_list_first(&chan->waiting[!end]);
     struct esi_clause *clause = first ? ESI_CONTAINER_OF(first, struct esi_clause, in_waiting) : NULL;
     if (clause && clause->is_usual && chan->count == 0) {
         if (end == ESI_CHAN_OUT)
-            esi_usual_copy(clause->value, value, chan->size);
+            esi_fast_path_copy(clause->value, value, chan->size);
         else
-            esi_usual_copy(value, clause->value, chan->size);
+            esi_fast_path_copy(value, clause->value, chan->size);
         *woken = esi_clause_finish(clause, ES_OK);
         return ES_OK;
     }
@@ -49,18 +50,19 @@ ESI_USUAL es_err esi_usual_exchange(struct esi_chan *chan, int end, void *value,
                                : esi_exchange_recv(chan, value, woken);
 }
 
-/* As esi_chooser_add(), for the only clause of a wait. With the lock of the channel. */
-ESI_USUAL void esi_usual_enter(struct esi_chooser *chooser, struct esi_chan *chan, int end, const void *value)
+/* As esi_chan_waiter_add(), for the only clause of a wait. With the lock of the channel. */
+ESI_FAST_PATH void esi_fast_path_enter(struct esi_chan_waiter *waiter, struct esi_chan *chan, int end,
+                                       const void *value)
 {
-    struct esi_clause *clause = chooser->clauses;
+    struct esi_clause *clause = waiter->clauses;
     /* relaxed: the lock of the channel publishes it. */
-    atomic_store_explicit(&chooser->state, ESI_CHOICE_OPEN, memory_order_relaxed);
-    chooser->is_patient = true;
-    chooser->count = 1;
-    chooser->cargo.kind = NULL;
-    clause->chooser = chooser;
+    atomic_store_explicit(&waiter->state, ESI_CHOICE_OPEN, memory_order_relaxed);
+    waiter->is_patient = true;
+    waiter->count = 1;
+    waiter->payload.kind = NULL;
+    clause->waiter = waiter;
     clause->chan = chan;
-    clause->value = chooser->values;
+    clause->value = waiter->values;
     clause->size = chan->size;
     clause->index = 0;
     clause->end = end;
@@ -68,46 +70,47 @@ ESI_USUAL void esi_usual_enter(struct esi_chooser *chooser, struct esi_chan *cha
     clause->only_looks = false;
     esi_list_push_back(&chan->waiting[end], &clause->in_waiting);
     if (end == ESI_CHAN_OUT)
-        esi_usual_copy(clause->value, value, chan->size);
+        esi_fast_path_copy(clause->value, value, chan->size);
 }
 
-/* As esi_transfer() without a deadline; what is sent has no cargo. `*cargo`: what the received value has.
+/* As esi_transfer() without a deadline; what is sent has no payload. `*payload`: what the received value has.
  * ES_EBUSY: the case is not the usual one, and nothing was done. */
-ESI_USUAL es_err esi_usual_transfer(struct esi_process *self, struct esi_chan *chan, uint16_t generation,
-                                    int end, void *value, uintptr_t place, struct esi_cargo *cargo)
+ESI_FAST_PATH es_err esi_fast_path_transfer(struct esi_process *self, struct esi_chan *chan,
+                                            uint16_t generation, int end, void *value, uintptr_t place,
+                                            struct esi_payload *payload)
 {
-    struct esi_chooser *chooser = self->extra ? self->extra->chooser : NULL;
+    struct esi_chan_waiter *waiter = self->extra ? self->extra->chan_waiter : NULL;
     struct esi_process *woken = NULL;
     esi_spin_lock(&chan->lock);
     /* relaxed: the lock is held. */
     if (__builtin_expect(
-            !chooser || atomic_load_explicit(&chan->generation, memory_order_relaxed) != generation ||
+            !waiter || atomic_load_explicit(&chan->generation, memory_order_relaxed) != generation ||
                 atomic_load_explicit(&chan->owner[end], memory_order_relaxed) != esi_process_pid(self).id ||
-                chan->size > chooser->value_room || (end == ESI_CHAN_OUT && chan->cargo.kind),
+                chan->size > waiter->value_room || (end == ESI_CHAN_OUT && chan->payload.kind),
             0)) {
         esi_chan_unlock(chan);
         return ES_EBUSY;
     }
-    es_err error = esi_usual_exchange(chan, end, value, &woken);
+    es_err error = esi_fast_path_exchange(chan, end, value, &woken);
     if (error != ES_EBUSY) {
-        *cargo = chan->cargo;
+        *payload = chan->payload;
         esi_chan_unlock_or_free(chan);
         if (woken)
             esi_wake_sleeper(woken);
         return error;
     }
-    chooser->place = place;
-    esi_usual_enter(chooser, chan, end, value);
+    waiter->place = place;
+    esi_fast_path_enter(waiter, chan, end, value);
     esi_chan_unlock(chan);
-    /* acquire: pairs with the release in esi_chooser_finish(). */
-    while (atomic_load_explicit(&chooser->state, memory_order_acquire) != ESI_CHOICE_DONE)
+    /* acquire: pairs with the release in esi_chan_waiter_finish(). */
+    while (atomic_load_explicit(&waiter->state, memory_order_acquire) != ESI_CHOICE_DONE)
         esi_wait_here(self, ESI_NO_DEADLINE);
-    chooser->count = 0;
-    if (end == ESI_CHAN_IN && chooser->error == ES_OK) {
-        esi_usual_copy(value, chooser->values, chooser->clauses->size);
-        *cargo = chooser->cargo;
+    waiter->count = 0;
+    if (end == ESI_CHAN_IN && waiter->error == ES_OK) {
+        esi_fast_path_copy(value, waiter->values, waiter->clauses->size);
+        *payload = waiter->payload;
     }
-    return chooser->error;
+    return waiter->error;
 }
 
 #endif

@@ -174,10 +174,10 @@ static es_err branch_born(struct esi_process *self, void *context)
 {
     struct branch *branch = context;
     struct esi_par *par = branch->par;
-    struct esi_chooser *chooser = par->barrier ? esi_chooser_of(self) : NULL;
+    struct esi_chan_waiter *waiter = par->barrier ? esi_chan_waiter_of(self) : NULL;
     es_err error = ES_OK;
     if (par->barrier)
-        error = chooser ? esi_barrier_enrol_as(par->barrier, chooser) : ES_ENOMEM;
+        error = waiter ? esi_barrier_enrol_as(par->barrier, waiter) : ES_ENOMEM;
     if (error != ES_OK)
         return error;
     pthread_spin_lock(&par->lock);

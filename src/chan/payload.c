@@ -21,14 +21,14 @@ static bool is_end(const void *object)
 static void *load_end(struct esi_process *self, void *handle)
 {
     struct esi_chan *chan = esi_chan_of(handle);
-    struct esi_chooser *chooser = esi_chooser_of(self);
-    if (esi_handle_kind(handle) == ESI_HANDLE_WHOLE || !chooser)
+    struct esi_chan_waiter *waiter = esi_chan_waiter_of(self);
+    if (esi_handle_kind(handle) == ESI_HANDLE_WHOLE || !waiter)
         esi_badarg(self, "chan_give");
     if (esi_handle_kind(handle) == ESI_HANDLE_OTHER)
-        return esi_endpoint_hooks->load(self, handle, chooser);
+        return esi_endpoint_hooks->load(self, handle, waiter);
     if (!esi_chan_lock(chan, handle))
         return handle; /* it is closed, which its receiver will find out */
-    es_err error = esi_chooser_take_end(chan, esi_end_of(handle), chooser);
+    es_err error = esi_chan_waiter_take_end(chan, esi_end_of(handle), waiter);
     if (error == ES_OK && !chan->is_shared[esi_end_of(handle)])
         atomic_store_explicit(&chan->owner[esi_end_of(handle)], 0, memory_order_relaxed);
     esi_chan_unlock(chan);
@@ -56,12 +56,12 @@ static void free_end(void *handle)
 static void unload_end(struct esi_process *self, void *handle)
 {
     struct esi_chan *chan = esi_chan_of(handle);
-    struct esi_chooser *chooser = esi_chooser_of(self);
-    es_err error = chooser ? ES_OK : ES_ENOMEM;
-    if (chooser && esi_handle_kind(handle) == ESI_HANDLE_OTHER) {
-        error = esi_endpoint_hooks->take(handle, chooser);
-    } else if (chooser && esi_chan_lock(chan, handle)) {
-        error = esi_chooser_take_end(chan, esi_end_of(handle), chooser);
+    struct esi_chan_waiter *waiter = esi_chan_waiter_of(self);
+    es_err error = waiter ? ES_OK : ES_ENOMEM;
+    if (waiter && esi_handle_kind(handle) == ESI_HANDLE_OTHER) {
+        error = esi_endpoint_hooks->take(handle, waiter);
+    } else if (waiter && esi_chan_lock(chan, handle)) {
+        error = esi_chan_waiter_take_end(chan, esi_end_of(handle), waiter);
         esi_chan_unlock(chan);
     }
     if (error == ES_OK)
@@ -72,20 +72,20 @@ static void unload_end(struct esi_process *self, void *handle)
 
 /* ---- objects ---- */
 
-void esi_cargo_look_at(const void *object)
+void esi_payload_look_at(const void *object)
 {
     const void *header = is_end(object) ? (const void *)esi_chan_of(object) : esi_message_of(object);
     (void)*(const volatile uint8_t *)header;
 }
 
-void *esi_cargo_load_object(struct esi_process *self, void *object, uintptr_t place)
+void *esi_payload_load_object(struct esi_process *self, void *object, uintptr_t place)
 {
     if (object && !is_end(object))
         return esi_memory_take(self, object, "chan_give", place)->words;
     return object ? load_end(self, object) : NULL;
 }
 
-void esi_cargo_unload_object(struct esi_process *self, void *object)
+void esi_payload_unload_object(struct esi_process *self, void *object)
 {
     if (is_end(object))
         unload_end(self, object);
@@ -93,7 +93,7 @@ void esi_cargo_unload_object(struct esi_process *self, void *object)
         esi_memory_hang(self, esi_message_of(object));
 }
 
-void esi_cargo_free_object(void *object)
+void esi_payload_free_object(void *object)
 {
     if (is_end(object))
         free_end(object);
@@ -108,25 +108,25 @@ static void *object_in(const void *value)
     return object;
 }
 
-static void object_unload(struct esi_process *self, struct esi_cargo cargo, void *value)
+static void object_unload(struct esi_process *self, struct esi_payload payload, void *value)
 {
-    (void)cargo;
-    esi_cargo_unload_object(self, object_in(value));
+    (void)payload;
+    esi_payload_unload_object(self, object_in(value));
 }
 
-static void object_free(struct esi_cargo cargo, void *value)
+static void object_free(struct esi_payload payload, void *value)
 {
-    (void)cargo;
-    esi_cargo_free_object(object_in(value));
+    (void)payload;
+    esi_payload_free_object(object_in(value));
 }
 
-const struct esi_cargo_kind esi_cargo_object = {object_free, object_unload};
+const struct esi_payload_kind esi_payload_object = {object_free, object_unload};
 
-void esi_cargo_unload(struct esi_process *self, struct esi_cargo cargo, void *value)
+void esi_payload_unload(struct esi_process *self, struct esi_payload payload, void *value)
 {
-    if (!cargo.kind)
+    if (!payload.kind)
         return;
-    cargo.kind->unload(self, cargo, value);
+    payload.kind->unload(self, payload, value);
     if (self->is_doomed)
         esi_end_now(self);
 }

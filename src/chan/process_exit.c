@@ -13,34 +13,34 @@
 
 /* The process ended while it waited. Frees what belongs to nobody now: the value that it did not send, or
  * that it did not take any more. */
-static void free_value(struct esi_chooser *chooser, bool has_no_partner)
+static void free_value(struct esi_chan_waiter *waiter, bool has_no_partner)
 {
-    const struct esi_clause *clause = chooser->clauses;
-    if (!chooser->cargo.kind)
+    const struct esi_clause *clause = waiter->clauses;
+    if (!waiter->payload.kind)
         return;
-    while (!has_no_partner && clause->index != chooser->chosen)
+    while (!has_no_partner && clause->index != waiter->chosen)
         clause++;
-    bool was_exchanged = !has_no_partner && chooser->error == ES_OK && !clause->only_looks;
+    bool was_exchanged = !has_no_partner && waiter->error == ES_OK && !clause->only_looks;
     if (was_exchanged == (clause->end == ESI_CHAN_IN))
-        esi_cargo_free(chooser->cargo, clause->value);
+        esi_payload_free(waiter->payload, clause->value);
 }
 
 /* The process ends, perhaps while it waits. */
-static void stop_waiting(struct esi_chooser *chooser)
+static void stop_waiting(struct esi_chan_waiter *waiter)
 {
-    bool was_waiting = chooser->count > 0;
-    esi_ready_end(chooser);
-    bool has_no_partner = esi_chooser_abandon(chooser);
+    bool was_waiting = waiter->count > 0;
+    esi_ready_end(waiter);
+    bool has_no_partner = esi_chan_waiter_abandon(waiter);
     if (was_waiting)
-        free_value(chooser, has_no_partner);
-    if (was_waiting && !has_no_partner && chooser->boxed)
-        chooser->boxed[chooser->chosen].box = NULL; /* it is sent, or freed above */
-    esi_chooser_free_boxed(chooser);
+        free_value(waiter, has_no_partner);
+    if (was_waiting && !has_no_partner && waiter->boxed)
+        waiter->boxed[waiter->chosen].box = NULL; /* it is sent, or freed above */
+    esi_chan_waiter_free_boxed(waiter);
 }
 
 static void wait_left(struct esi_process *self)
 {
-    stop_waiting(self->extra->chooser);
+    stop_waiting(self->extra->chan_waiter);
 }
 
 static es_term keep_why(es_term reason)
@@ -49,15 +49,16 @@ static es_term keep_why(es_term reason)
     return esi_keep_outside(reason, &kept) == ES_OK ? kept : es_from_atom(es_am_system_limit);
 }
 
-static bool end_loses_last_owner(const struct esi_chooser *chooser, struct esi_chan *chan, const void *handle)
+static bool end_loses_last_owner(const struct esi_chan_waiter *waiter, struct esi_chan *chan,
+                                 const void *handle)
 {
     if (esi_handle_kind(handle) != ESI_HANDLE_WHOLE)
-        return esi_chan_owner(chan, esi_end_of(handle)) == chooser->process->id;
+        return esi_chan_owner(chan, esi_end_of(handle)) == waiter->process->id;
     esi_assert(chan->senders > 0);
     return --chan->senders == 0 && chan->owner[ESI_CHAN_OUT] == ESI_OWNED_BY_SENDERS;
 }
 
-static void leave_end(struct esi_chooser *chooser, const void *handle, es_term reason)
+static void leave_end(struct esi_chan_waiter *waiter, const void *handle, es_term reason)
 {
     struct esi_chan *chan = esi_chan_of(handle);
     if (!chan)
@@ -69,7 +70,7 @@ static void leave_end(struct esi_chooser *chooser, const void *handle, es_term r
     }
     if (esi_handle_kind(handle) == ESI_HANDLE_OTHER) {
         esi_members_leave(chan);
-    } else if (end_loses_last_owner(chooser, chan, handle)) {
+    } else if (end_loses_last_owner(waiter, chan, handle)) {
         if (es_is_none(chan->reason)) {
             chan->reason = why;
             why = es_none();
@@ -80,41 +81,41 @@ static void leave_end(struct esi_chooser *chooser, const void *handle, es_term r
     esi_drop_outside(why);
 }
 
-static void chooser_ended(struct esi_process *self, struct esi_attachment *attachment, es_term reason)
+static void waiter_ended(struct esi_process *self, struct esi_attachment *attachment, es_term reason)
 {
-    struct esi_chooser *chooser = (struct esi_chooser *)(void *)attachment;
+    struct esi_chan_waiter *waiter = (struct esi_chan_waiter *)(void *)attachment;
     (void)self;
-    stop_waiting(chooser); /* one that ends without a stack did not do so before */
-    for (uint32_t i = 0; i < chooser->end_room; i++)
-        leave_end(chooser, (const void *)(uintptr_t)chooser->ends[i], reason);
-    esi_drop_outside(chooser->gone);
-    esi_free(chooser->ends);
-    if (chooser->clauses != &chooser->one)
-        esi_free(chooser->clauses);
-    if (chooser->values != (uint8_t *)chooser->small)
-        esi_free(chooser->values);
-    esi_attachment_free(chooser, sizeof *chooser);
+    stop_waiting(waiter); /* one that ends without a stack did not do so before */
+    for (uint32_t i = 0; i < waiter->end_room; i++)
+        leave_end(waiter, (const void *)(uintptr_t)waiter->ends[i], reason);
+    esi_drop_outside(waiter->gone);
+    esi_free(waiter->ends);
+    if (waiter->clauses != &waiter->one)
+        esi_free(waiter->clauses);
+    if (waiter->values != (uint8_t *)waiter->small)
+        esi_free(waiter->values);
+    esi_attachment_free(waiter, sizeof *waiter);
 }
 
-static const struct esi_attachment_kind chooser_kind = {
-    .name = "chooser", .order = ESI_ATTACHMENT_CHOOSER, .ended = chooser_ended};
+static const struct esi_attachment_kind waiter_kind = {
+    .name = "waiter", .order = ESI_ATTACHMENT_CHAN_WAITER, .ended = waiter_ended};
 
-struct esi_chooser *esi_chooser_make(struct esi_process *self)
+struct esi_chan_waiter *esi_chan_waiter_make(struct esi_process *self)
 {
     struct esi_process_extra *extra = esi_process_extra(self);
-    if (!extra || extra->chooser)
-        return extra ? extra->chooser : NULL;
-    struct esi_chooser *chooser = esi_attachment_new(sizeof *chooser);
-    if (!chooser)
+    if (!extra || extra->chan_waiter)
+        return extra ? extra->chan_waiter : NULL;
+    struct esi_chan_waiter *waiter = esi_attachment_new(sizeof *waiter);
+    if (!waiter)
         return NULL;
-    chooser->process = self;
-    chooser->clauses = &chooser->one;
-    chooser->room = 1;
-    chooser->values = (uint8_t *)chooser->small;
-    chooser->value_room = sizeof chooser->small;
-    atomic_init(&chooser->state, ESI_CHOICE_OVER);
-    esi_attachment_insert(self, &chooser->attachment, &chooser_kind, 0);
-    return extra->chooser = chooser;
+    waiter->process = self;
+    waiter->clauses = &waiter->one;
+    waiter->room = 1;
+    waiter->values = (uint8_t *)waiter->small;
+    waiter->value_room = sizeof waiter->small;
+    atomic_init(&waiter->state, ESI_CHOICE_OVER);
+    esi_attachment_insert(self, &waiter->attachment, &waiter_kind, 0);
+    return extra->chan_waiter = waiter;
 }
 
 __attribute__((constructor(150))) static void leave_register(void)

@@ -80,7 +80,7 @@ struct esi_chan *esi_chan_make(size_t size, size_t capacity)
         atomic_store_explicit(&chan->owner[end], 0, memory_order_relaxed);
     }
     chan->reason = es_none();
-    chan->cargo = (struct esi_cargo){0};
+    chan->payload = (struct esi_payload){0};
     chan->back = NULL;
     chan->senders = 0; /* and the fields of a conversation */
     chan->is_barrier = chan->is_abandoned = false;
@@ -90,7 +90,7 @@ struct esi_chan *esi_chan_make(size_t size, size_t capacity)
 
 /* What is freed without the lock: a value may have an end of another channel. */
 struct remains {
-    struct esi_cargo cargo;
+    struct esi_payload payload;
     uint8_t *values;
     uint32_t size, capacity, count, first;
     es_term reason;
@@ -98,8 +98,8 @@ struct remains {
 
 static void free_remains(const struct remains *r)
 {
-    for (uint32_t i = 0; r->cargo.kind && i < r->count; i++)
-        esi_cargo_free(r->cargo, r->values + (size_t)((r->first + i) % r->capacity) * r->size);
+    for (uint32_t i = 0; r->payload.kind && i < r->count; i++)
+        esi_payload_free(r->payload, r->values + (size_t)((r->first + i) % r->capacity) * r->size);
     esi_free(r->values);
     esi_drop_outside(r->reason);
 }
@@ -132,7 +132,7 @@ void esi_chan_unlock_and_free(struct esi_chan *chan)
         esi_spin_unlock(&chan->lock);
         return;
     }
-    struct remains r = {.cargo = chan->cargo,
+    struct remains r = {.payload = chan->payload,
                         .values = chan->values,
                         .size = chan->size,
                         .capacity = chan->capacity,

@@ -11,10 +11,11 @@ ES_ATOMS(not_an_end);
 #define ENDS_MARK (UINT64_C(1) << ESI_CHAN_GENERATION_AT | 4)
 
 /* An end that is shared, that another process has, or on which somebody waits stays where it is. */
-static es_err give_end(const struct esi_process *self, struct esi_chooser *to, struct esi_chan *chan, int end)
+static es_err give_end(const struct esi_process *self, struct esi_chan_waiter *to, struct esi_chan *chan,
+                       int end)
 {
     bool is_own = esi_list_is_empty(&chan->waiting[end]) && esi_chan_owner(chan, end) == self->id;
-    return is_own || chan->is_shared[end] ? esi_chooser_take_end(chan, end, to) : ES_OK;
+    return is_own || chan->is_shared[end] ? esi_chan_waiter_take_end(chan, end, to) : ES_OK;
 }
 
 static es_err end_given(struct esi_process *self, struct esi_process *child, uint64_t word)
@@ -24,7 +25,7 @@ static es_err end_given(struct esi_process *self, struct esi_process *child, uin
     unsigned kind = esi_handle_kind(handle);
     if (kind == ESI_HANDLE_WHOLE)
         return ES_OK;
-    struct esi_chooser *to = esi_chooser_of(child);
+    struct esi_chan_waiter *to = esi_chan_waiter_of(child);
     if (!to)
         return ES_ENOMEM;
     if (kind == ESI_HANDLE_OTHER)

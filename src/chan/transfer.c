@@ -14,44 +14,44 @@
 #include "proc/schedule/schedule.h"
 
 /* The first object that is given decides what the channel carries, if no plain value waits in it. */
-static es_err agree_on_cargo(struct esi_chan *chan, const struct esi_transfer *t)
+static es_err agree_on_payload(struct esi_chan *chan, const struct esi_transfer *t)
 {
-    bool carries = chan->cargo.kind != NULL;
-    if (t->has_cargo && chan->cargo.type && !t->is_boxed)
+    bool carries = chan->payload.kind != NULL;
+    if (t->has_payload && chan->payload.type && !t->is_boxed)
         return ES_EINVAL;
-    if (t->end != ESI_CHAN_OUT || carries == t->has_cargo)
+    if (t->end != ESI_CHAN_OUT || carries == t->has_payload)
         return ES_OK;
     if (carries || chan->count > 0 || !esi_list_is_empty(&chan->waiting[ESI_CHAN_OUT]) ||
         chan->size != sizeof(void *))
         return ES_EINVAL;
-    chan->cargo.kind = &esi_cargo_object;
+    chan->payload.kind = &esi_payload_object;
     return ES_OK;
 }
 
 /* With the lock of the channel, which is released. `*waits`: the clause is there, and the caller waits. */
-static inline es_err transfer_locked(struct esi_process *self, struct esi_chooser *chooser,
+static inline es_err transfer_locked(struct esi_process *self, struct esi_chan_waiter *waiter,
                                      struct esi_transfer *t, void *value, uint64_t deadline_ns, bool *waits)
 {
     struct esi_chan *chan = t->chan;
     struct esi_process *woken = NULL;
-    es_err error = esi_chooser_take_end(chan, t->end, chooser);
+    es_err error = esi_chan_waiter_take_end(chan, t->end, waiter);
     if (__builtin_expect(error == ES_EBUSY, 0)) {
         esi_chan_unlock(chan);
-        if (t->has_cargo && t->end == ESI_CHAN_OUT) /* it belongs to nobody now */
-            esi_cargo_free((struct esi_cargo){.kind = &esi_cargo_object}, value);
+        if (t->has_payload && t->end == ESI_CHAN_OUT) /* it belongs to nobody now */
+            esi_payload_free((struct esi_payload){.kind = &esi_payload_object}, value);
         esi_end_with(self, es_from_atom(es_am_not_owner));
     }
-    if (__builtin_expect(error == ES_OK && (t->has_cargo || chan->cargo.kind), 0))
-        error = agree_on_cargo(chan, t);
+    if (__builtin_expect(error == ES_OK && (t->has_payload || chan->payload.kind), 0))
+        error = agree_on_payload(chan, t);
     if (error == ES_OK)
         error = t->end == ESI_CHAN_OUT ? esi_exchange_send(chan, value, &woken)
                                        : esi_exchange_recv(chan, value, &woken);
-    t->cargo = chan->cargo;
-    if (error == ES_EBUSY && deadline_ns != 0 && chooser->value_room >= chan->size) {
-        atomic_store_explicit(&chooser->state, ESI_CHOICE_OPEN, memory_order_relaxed);
-        chooser->place = t->place;
-        chooser->is_patient = deadline_ns == ESI_NO_DEADLINE;
-        esi_chooser_add(chooser, chan, t->end, 0, t->end == ESI_CHAN_OUT ? value : NULL);
+    t->payload = chan->payload;
+    if (error == ES_EBUSY && deadline_ns != 0 && waiter->value_room >= chan->size) {
+        atomic_store_explicit(&waiter->state, ESI_CHOICE_OPEN, memory_order_relaxed);
+        waiter->place = t->place;
+        waiter->is_patient = deadline_ns == ESI_NO_DEADLINE;
+        esi_chan_waiter_add(waiter, chan, t->end, 0, t->end == ESI_CHAN_OUT ? value : NULL);
         *waits = true;
     }
     esi_chan_unlock_or_free(chan);
@@ -63,8 +63,8 @@ static inline es_err transfer_locked(struct esi_process *self, struct esi_choose
 static inline es_err transfer_and_wait(struct esi_process *self, struct esi_transfer *t, void *value,
                                        uint64_t deadline_ns)
 {
-    struct esi_chooser *chooser = esi_chooser_of(self);
-    es_err error = chooser ? ES_EBUSY : ES_ENOMEM;
+    struct esi_chan_waiter *waiter = esi_chan_waiter_of(self);
+    es_err error = waiter ? ES_EBUSY : ES_ENOMEM;
     bool waits = false;
     while (error == ES_EBUSY && !waits) {
         esi_spin_lock(&t->chan->lock);
@@ -73,20 +73,20 @@ static inline es_err transfer_and_wait(struct esi_process *self, struct esi_tran
             return ES_ECLOSED;
         }
         size_t size = t->chan->size;
-        error = transfer_locked(self, chooser, t, value, deadline_ns, &waits);
+        error = transfer_locked(self, waiter, t, value, deadline_ns, &waits);
         if (error == ES_EBUSY && deadline_ns == 0)
             error = ES_ETIMEOUT;
-        if (error == ES_EBUSY && !waits && esi_chooser_reserve(chooser, 1, size) != ES_OK)
+        if (error == ES_EBUSY && !waits && esi_chan_waiter_reserve(waiter, 1, size) != ES_OK)
             error = ES_ENOMEM; /* else there is room for the value now: try again */
     }
     if (!waits)
         return error;
-    error = esi_chooser_wait(self, chooser, deadline_ns, false);
+    error = esi_chan_waiter_wait(self, waiter, deadline_ns, false);
     if (error == ES_OK)
-        error = chooser->error;
+        error = waiter->error;
     if (error == ES_OK && t->end == ESI_CHAN_IN) {
-        memcpy(value, chooser->clauses[0].value, chooser->clauses[0].size);
-        t->cargo = chooser->cargo;
+        memcpy(value, waiter->clauses[0].value, waiter->clauses[0].size);
+        t->payload = waiter->payload;
     }
     return error;
 }
@@ -124,27 +124,27 @@ static __attribute__((noinline)) es_err transfer_otherwise(struct esi_process *s
     es_err error = esi_transfer(self, &t, value, deadline_of(self, timeout_ms, function));
     if (error == ES_EINVAL)
         esi_badarg(self, function);
-    if (error == ES_OK && end == ESI_CHAN_IN && t.cargo.kind)
-        esi_value_unload(self, t.cargo, value, scope);
+    if (error == ES_OK && end == ESI_CHAN_IN && t.payload.kind)
+        esi_value_unload(self, t.payload, value, scope);
     return error;
 }
 
-ESI_USUAL es_err transfer_value(void *chan, int end, void *value, int64_t timeout_ms, uintptr_t place,
-                                struct esi_struct_scope *scope)
+ESI_FAST_PATH es_err transfer_value(void *chan, int end, void *value, int64_t timeout_ms, uintptr_t place,
+                                    struct esi_struct_scope *scope)
 {
     esi_chan_look_at(chan, value);
     struct esi_process *self = esi_enter_here();
     if (!self)
         return ES_ENOPROC;
-    struct esi_cargo cargo = {0};
+    struct esi_payload payload = {0};
     es_err error = ES_EBUSY;
     if (__builtin_expect(timeout_ms == ES_INFINITY, 1))
-        error =
-            esi_usual_transfer(self, esi_chan_of(chan), esi_chan_generation(chan), end, value, place, &cargo);
+        error = esi_fast_path_transfer(self, esi_chan_of(chan), esi_chan_generation(chan), end, value, place,
+                                       &payload);
     if (__builtin_expect(error == ES_EBUSY, 0))
         error = transfer_otherwise(self, chan, end, value, timeout_ms, place, scope);
-    else if (end == ESI_CHAN_IN && cargo.kind && error == ES_OK)
-        esi_value_unload(self, cargo, value, scope);
+    else if (end == ESI_CHAN_IN && payload.kind && error == ES_OK)
+        esi_value_unload(self, payload, value, scope);
     esi_charge(self, 1);
     esi_leave_here();
     return error;
@@ -167,10 +167,10 @@ static __attribute__((noinline)) es_err transfer_boxed(struct esi_transfer *t, v
     void *box = type && sends ? esi_value_box(self, type, value) : NULL;
     t->chan = esi_chan_of(chan);
     t->generation = esi_chan_generation(chan);
-    t->has_cargo = t->is_boxed = true;
+    t->has_payload = t->is_boxed = true;
     es_err error = !type ? ES_ECLOSED : sends && !box ? ES_ENOMEM : esi_transfer(self, t, &box, deadline_ns);
     if (error != ES_OK)
-        esi_cargo_free((struct esi_cargo){.kind = &esi_cargo_object}, &box);
+        esi_payload_free((struct esi_payload){.kind = &esi_payload_object}, &box);
     else if (!sends)
         esi_value_unbox(self, type, box, value);
     esi_charge(self, 1);
@@ -212,23 +212,23 @@ void *es_chan_give_wait(void *out, void *object, int64_t timeout_ms)
     if (!object)
         return NULL;
     esi_chan_look_at(out, &(const char){0});
-    esi_cargo_look_at(object);
+    esi_payload_look_at(object);
     struct esi_process *self = esi_enter();
     if (!self)
         esi_needs_process("es_chan_give");
     uint64_t deadline_ns = deadline_of(self, timeout_ms, "chan_give");
     if (esi_handle_kind(out) != ESI_HANDLE_WHOLE && esi_handle_kind(out) != ESI_HANDLE_OUT)
         esi_badarg(self, "chan_give");
-    struct esi_cargo cargo = {.kind = &esi_cargo_object};
+    struct esi_payload payload = {.kind = &esi_payload_object};
     struct esi_transfer t = {.chan = esi_chan_of(out),
                              .generation = esi_chan_generation(out),
                              .end = ESI_CHAN_OUT,
-                             .has_cargo = true,
+                             .has_payload = true,
                              .place = HERE};
-    void *value = esi_cargo_load_object(self, object, HERE);
+    void *value = esi_payload_load_object(self, object, HERE);
     es_err error = esi_transfer(self, &t, &value, deadline_ns);
     if (error != ES_OK)
-        esi_cargo_unload(self, cargo, &value);
+        esi_payload_unload(self, payload, &value);
     if (error == ES_EINVAL)
         esi_badarg(self, "chan_give");
     if (error != ES_OK)

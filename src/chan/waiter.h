@@ -20,7 +20,7 @@ enum {
 
 struct esi_clause {
     struct esi_list in_waiting; /* of the channel; guarded by its lock, as is is_waiting */
-    struct esi_chooser *chooser;
+    struct esi_chan_waiter *waiter;
     struct esi_chan *chan;
     uint8_t *value; /* where a partner copies to, or from */
     uint32_t size;  /* of the value */
@@ -38,14 +38,14 @@ struct esi_boxed_guard {
     const struct es_struct_descriptor *type; /* NULL: it is another guard */
 };
 
-struct esi_chooser {
+struct esi_chan_waiter {
     struct esi_attachment attachment;
     struct esi_process *process;
     _Atomic(uint32_t) state;
     int chosen;
     es_err error;
     /* What the value has that waits to be sent, or that a partner has sent, until the process takes it. */
-    struct esi_cargo cargo;
+    struct esi_payload payload;
     es_term gone; /* why the last PEER_GONE came: by esi_keep_outside() */
     /* For deadlock/: where in the program it waits, and whether only a partner can end that. */
     uintptr_t place;
@@ -67,63 +67,63 @@ struct esi_chooser {
     const struct esi_chan *last_shared[2]; /* by end: the shared one that it used last. Only compared */
 };
 
-/* Returns the chooser of `self`, which is made if there is none; NULL: no memory. On behalf of `self`. */
-struct esi_chooser *esi_chooser_make(struct esi_process *self);
-static inline struct esi_chooser *esi_chooser_of(struct esi_process *self)
+/* Returns the waiter of `self`, which is made if there is none; NULL: no memory. On behalf of `self`. */
+struct esi_chan_waiter *esi_chan_waiter_make(struct esi_process *self);
+static inline struct esi_chan_waiter *esi_chan_waiter_of(struct esi_process *self)
 {
-    return __builtin_expect(self->extra && self->extra->chooser, 1) ? self->extra->chooser
-                                                                    : esi_chooser_make(self);
+    return __builtin_expect(self->extra && self->extra->chan_waiter, 1) ? self->extra->chan_waiter
+                                                                        : esi_chan_waiter_make(self);
 }
 
 /* Makes room for `clauses`, with `bytes` for their values. ES_ENOMEM. */
-ES_CHECKED es_err esi_chooser_reserve(struct esi_chooser *chooser, int clauses, size_t bytes);
+ES_CHECKED es_err esi_chan_waiter_reserve(struct esi_chan_waiter *waiter, int clauses, size_t bytes);
 
-/* `chooser` waits by clause number chooser->count, which is added. The caller holds the lock of the channel.
+/* `waiter` waits by clause number waiter->count, which is added. The caller holds the lock of the channel.
  * `value`: bytes to send, or NULL. */
-void esi_chooser_add(struct esi_chooser *chooser, struct esi_chan *chan, int end, int index,
-                     const void *value);
+void esi_chan_waiter_add(struct esi_chan_waiter *waiter, struct esi_chan *chan, int end, int index,
+                         const void *value);
 
 /* What a partner does. Claims the process: false if it does not wait, or has a partner. Then, when the
  * value is copied, the process goes on: its memory may be used again from here on. The caller wakes it. */
-static inline bool esi_chooser_claim(struct esi_chooser *chooser)
+static inline bool esi_chan_waiter_claim(struct esi_chan_waiter *waiter)
 {
     uint32_t open = ESI_CHOICE_OPEN;
     /* acquire: pairs with the release of the lock by the process, which has filled its clauses before. */
-    return atomic_compare_exchange_strong_explicit(&chooser->state, &open, ESI_CHOICE_CLAIMED,
+    return atomic_compare_exchange_strong_explicit(&waiter->state, &open, ESI_CHOICE_CLAIMED,
                                                    memory_order_acquire, memory_order_relaxed);
 }
 
-static inline void esi_chooser_finish(struct esi_chooser *chooser, int index, es_err error)
+static inline void esi_chan_waiter_finish(struct esi_chan_waiter *waiter, int index, es_err error)
 {
-    chooser->chosen = index;
-    chooser->error = error;
-    /* release: pairs with the acquire in esi_chooser_wait(). */
-    atomic_store_explicit(&chooser->state, ESI_CHOICE_DONE, memory_order_release);
+    waiter->chosen = index;
+    waiter->error = error;
+    /* release: pairs with the acquire in esi_chan_waiter_wait(). */
+    atomic_store_explicit(&waiter->state, ESI_CHOICE_DONE, memory_order_release);
 }
 
 /* The claimed process of `clause` goes on with `error`. Returns that process. With the lock of the channel. */
 static inline struct esi_process *esi_clause_finish(struct esi_clause *clause, es_err error)
 {
-    struct esi_chooser *chooser = clause->chooser;
-    struct esi_process *process = chooser->process;
+    struct esi_chan_waiter *waiter = clause->waiter;
+    struct esi_process *process = waiter->process;
     esi_list_remove(&clause->in_waiting);
     clause->is_waiting = false;
-    chooser->cargo = clause->chan->cargo;
-    esi_chooser_finish(chooser, clause->index, error);
+    waiter->payload = clause->chan->payload;
+    esi_chan_waiter_finish(waiter, clause->index, error);
     return process;
 }
 
-/* Waits until a partner has come. ES_OK: chooser->chosen and chooser->error tell. ES_ETIMEOUT. ES_EEXIST: a
+/* Waits until a partner has come. ES_OK: waiter->chosen and waiter->error tell. ES_ETIMEOUT. ES_EEXIST: a
  * message is in the mailbox, and `sees_messages`. All clauses are removed then. May not return, as
  * esi_wait(). On behalf of `self`, in the runtime. */
-es_err esi_chooser_wait(struct esi_process *self, struct esi_chooser *chooser, uint64_t deadline_ns,
-                        bool sees_messages);
+es_err esi_chan_waiter_wait(struct esi_process *self, struct esi_chan_waiter *waiter, uint64_t deadline_ns,
+                            bool sees_messages);
 
 /* The process ends, perhaps while it waits. True: no partner had come. */
-bool esi_chooser_abandon(struct esi_chooser *chooser);
+bool esi_chan_waiter_abandon(struct esi_chan_waiter *waiter);
 
-/* Frees chooser->boxed, with the boxes that are left in it. */
-void esi_chooser_free_boxed(struct esi_chooser *chooser);
+/* Frees waiter->boxed, with the boxes that are left in it. */
+void esi_chan_waiter_free_boxed(struct esi_chan_waiter *waiter);
 
 /* ---- the ends of the process (ends.c) ---- */
 
@@ -134,23 +134,24 @@ static inline int esi_end_of(const void *handle)
 
 /* The process uses the end, with the lock of the channel: it owns it from now on. ES_EBUSY: another process
  * waits there. ES_ENOMEM. */
-ES_CHECKED es_err esi_chooser_take_other_end(struct esi_chan *chan, int end, struct esi_chooser *chooser);
-static inline es_err esi_chooser_take_end(struct esi_chan *chan, int end, struct esi_chooser *chooser)
+ES_CHECKED es_err esi_chan_waiter_take_other_end(struct esi_chan *chan, int end,
+                                                 struct esi_chan_waiter *waiter);
+static inline es_err esi_chan_waiter_take_end(struct esi_chan *chan, int end, struct esi_chan_waiter *waiter)
 {
-    uint64_t id = atomic_load_explicit(&chooser->process->id, memory_order_relaxed);
+    uint64_t id = atomic_load_explicit(&waiter->process->id, memory_order_relaxed);
     bool has_it = atomic_load_explicit(&chan->owner[end], memory_order_relaxed) == id;
-    return __builtin_expect(has_it, 1) ? ES_OK : esi_chooser_take_other_end(chan, end, chooser);
+    return __builtin_expect(has_it, 1) ? ES_OK : esi_chan_waiter_take_other_end(chan, end, waiter);
 }
 
 /* The process has made `chan`, and has both ends. ES_ENOMEM: `chan` is freed. */
-ES_CHECKED es_err esi_chooser_take_both(struct esi_chan *chan, struct esi_chooser *chooser);
+ES_CHECKED es_err esi_chan_waiter_take_both(struct esi_chan *chan, struct esi_chan_waiter *waiter);
 
 /* The process no longer counts as a sender of `chan`, if it did. With the lock of the channel. */
-void esi_chooser_remove_sender(struct esi_chooser *chooser, struct esi_chan *chan);
+void esi_chan_waiter_remove_sender(struct esi_chan_waiter *waiter, struct esi_chan *chan);
 
 /* Is the process enrolled in `barrier`? Enrols it, or removes it. With the lock of the barrier. */
-bool esi_chooser_has_barrier(const struct esi_chooser *chooser, const struct esi_chan *barrier);
-ES_CHECKED es_err esi_chooser_add_barrier(struct esi_chooser *chooser, const struct esi_chan *barrier);
-void esi_chooser_remove_barrier(struct esi_chooser *chooser, const struct esi_chan *barrier);
+bool esi_chan_waiter_has_barrier(const struct esi_chan_waiter *waiter, const struct esi_chan *barrier);
+ES_CHECKED es_err esi_chan_waiter_add_barrier(struct esi_chan_waiter *waiter, const struct esi_chan *barrier);
+void esi_chan_waiter_remove_barrier(struct esi_chan_waiter *waiter, const struct esi_chan *barrier);
 
 #endif

@@ -47,9 +47,8 @@ static void look_at_channel(struct esi_chan *chan, void *context)
         ESI_LIST_EACH(it, &chan->waiting[end])
         {
             const struct esi_clause *clause = ESI_CONTAINER_OF(it, struct esi_clause, in_waiting);
-            const struct esi_chooser *chooser = clause->chooser;
-            add_wait(context,
-                     (struct wait){chooser->process->id, chooser->place, chooser->process->function});
+            const struct esi_chan_waiter *waiter = clause->waiter;
+            add_wait(context, (struct wait){waiter->process->id, waiter->place, waiter->process->function});
         }
 }
 

@@ -74,9 +74,9 @@ static uint64_t key_of_shared(const struct esi_chan *chan, int end)
     return key_of(chan) + 1 + (unsigned)end;
 }
 
-static struct esi_chooser *waits_chooser(const struct esi_process *p)
+static struct esi_chan_waiter *waits_waiter(const struct esi_process *p)
 {
-    return p->extra ? p->extra->chooser : NULL;
+    return p->extra ? p->extra->chan_waiter : NULL;
 }
 
 static struct esi_awaited awaited_of_call(struct esi_process *p)
@@ -98,7 +98,7 @@ static struct esi_awaited awaited_of_channel(const struct esi_clause *clause)
         return (struct esi_awaited){.kind = ESI_WAIT_BARRIER, .key = key_of(chan)};
     const int other = !clause->end;
     const uint64_t owner = esi_chan_owner(chan, other);
-    const bool is_own = owner == clause->chooser->process->id, is_unused = chan->owner[other] != owner;
+    const bool is_own = owner == clause->waiter->process->id, is_unused = chan->owner[other] != owner;
     struct esi_awaited awaited = {.kind = clause->end == ESI_CHAN_OUT ? ESI_WAIT_SEND : ESI_WAIT_RECEIVE,
                                   .key = owner,
                                   .partner = owner,
@@ -113,7 +113,7 @@ static struct esi_awaited awaited_of_channel(const struct esi_clause *clause)
     } else if (is_own) {
         awaited.doubt = ESI_DOUBT_OWN;
     }
-    if (!clause->chooser->is_patient)
+    if (!clause->waiter->is_patient)
         awaited.key = 0;
     return awaited;
 }
@@ -122,17 +122,17 @@ static struct esi_awaited awaited_of_clause(const struct esi_clause *clause)
 {
     struct esi_awaited awaited = {0};
     esi_spin_lock(&clause->chan->lock);
-    if (clause->is_waiting && clause->chooser->state == ESI_CHOICE_OPEN)
+    if (clause->is_waiting && clause->waiter->state == ESI_CHOICE_OPEN)
         awaited = awaited_of_channel(clause);
     esi_chan_unlock(clause->chan);
-    awaited.cycle_mark = &clause->chooser->cycle_mark;
+    awaited.cycle_mark = &clause->waiter->cycle_mark;
     return awaited;
 }
 
 int esi_waits_count(const struct esi_process *p)
 {
-    const struct esi_chooser *chooser = waits_chooser(p);
-    return !p->call && chooser && chooser->count > 1 ? chooser->count : 1;
+    const struct esi_chan_waiter *waiter = waits_waiter(p);
+    return !p->call && waiter && waiter->count > 1 ? waiter->count : 1;
 }
 
 struct esi_awaited esi_waits_get(struct esi_process *p, int alternative)
@@ -140,9 +140,9 @@ struct esi_awaited esi_waits_get(struct esi_process *p, int alternative)
     esi_assert(alternative < esi_waits_count(p));
     if (p->call)
         return awaited_of_call(p);
-    const struct esi_chooser *chooser = waits_chooser(p);
-    if (chooser && chooser->count > 0)
-        return awaited_of_clause(&chooser->clauses[alternative]);
+    const struct esi_chan_waiter *waiter = waits_waiter(p);
+    if (waiter && waiter->count > 0)
+        return awaited_of_clause(&waiter->clauses[alternative]);
     uint32_t *mark;
     const struct esi_par *par = esi_par_awaited(p, &mark);
     if (par)
@@ -165,19 +165,19 @@ void esi_waits_each_held(struct esi_process *p, void (*visit)(void *context, uin
     for (struct esi_mutex_claim claim = {0}; esi_mutex_claim_next(p, &claim);)
         if (claim.is_granted)
             visit(context, key_of(claim.mutex), p->id);
-    const struct esi_chooser *chooser = waits_chooser(p);
-    if (!chooser)
+    const struct esi_chan_waiter *waiter = waits_waiter(p);
+    if (!waiter)
         return;
-    const struct esi_chan *waits_at = chooser->count > 0 ? chooser->clauses->chan : NULL;
-    for (uint32_t i = 0; i < chooser->end_room; i++) {
-        const void *handle = (const void *)(uintptr_t)chooser->ends[i];
+    const struct esi_chan *waits_at = waiter->count > 0 ? waiter->clauses->chan : NULL;
+    for (uint32_t i = 0; i < waiter->end_room; i++) {
+        const void *handle = (const void *)(uintptr_t)waiter->ends[i];
         const struct esi_chan *barrier = esi_chan_of(handle);
         if (esi_handle_kind(handle) == ESI_HANDLE_OTHER && barrier != waits_at && !esi_par_pauses(p, barrier))
             visit(context, key_of(barrier), p->id);
     }
     for (int end = 0; end < 2; end++)
-        if (chooser->last_shared[end] && chooser->last_shared[end] != waits_at)
-            visit(context, key_of_shared(chooser->last_shared[end], end), p->id);
+        if (waiter->last_shared[end] && waiter->last_shared[end] != waits_at)
+            visit(context, key_of_shared(waiter->last_shared[end], end), p->id);
 }
 
 /* ---- where ---- */
@@ -192,12 +192,12 @@ void esi_waits_unwind(struct esi_process *p, struct esi_error_trace *out)
         esi_hibernate_restore(p);
     const struct esi_stack_span span = {(uintptr_t)p->fiber.sp & ~(uintptr_t)7,
                                         (uintptr_t)p->fiber.stack->high};
-    const struct esi_chooser *chooser = waits_chooser(p);
+    const struct esi_chan_waiter *waiter = waits_waiter(p);
     struct esi_frame frame = {.is_call = true};
     if (esi_context_place(p->fiber.sp, &frame.pc, &frame.sp, &frame.fp))
         out->count = esi_unwind(frame, span, out->frames, ESI_FAULT_FRAMES);
-    else if (chooser && chooser->count > 0 && esi_waits_get(p, 0).kind != ESI_WAIT_BARRIER)
-        out->frames[out->count++] = chooser->place;
+    else if (waiter && waiter->count > 0 && esi_waits_get(p, 0).kind != ESI_WAIT_BARRIER)
+        out->frames[out->count++] = waiter->place;
     if (hibernates)
         esi_hibernate_stack(p);
 }

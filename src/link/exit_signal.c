@@ -130,14 +130,14 @@ static es_err send_exit(struct esi_process *self, es_pid to, es_term reason)
     return ES_OK;
 }
 
-es_err esi_far_exit_sent(es_pid from, uint64_t to, es_term reason)
+es_err esi_remote_exit_sent(es_pid from, uint64_t to, es_term reason)
 {
     struct esi_message *signal;
     es_err error =
         esi_message_copy_behind(sizeof(uint64_t), es_lend(ES_TUPLE(es_am_EXIT, from, reason)), &signal);
     if (error != ES_OK)
         return error;
-    signal->words[0] = esi_far_key(from);
+    signal->words[0] = esi_remote_key(from);
     signal->kind = &exit_kind;
     esi_signal_send(to, signal);
     return ES_OK;
@@ -176,14 +176,14 @@ static const struct esi_signal_kind alias_exit_kind = {.name = "alias_exit",
                                                           .arrive = exit_with_priority,
                                                           .must_end = alias_exit_must_end};
 
-es_err esi_far_exit_to_alias(es_pid from, es_ref to, es_term reason, bool has_priority)
+es_err esi_remote_exit_to_alias(es_pid from, es_ref to, es_term reason, bool has_priority)
 {
     struct esi_message *signal;
     es_err error =
         esi_message_copy_behind(2 * sizeof(uint64_t), es_lend(ES_TUPLE(es_am_EXIT, from, reason)), &signal);
     if (error != ES_OK)
         return error;
-    signal->words[0] = esi_far_key(from);
+    signal->words[0] = esi_remote_key(from);
     signal->words[1] = to.id;
     signal->kind = has_priority ? &priority_exit_kind : &alias_exit_kind;
     esi_signal_send(to.pid, signal);
@@ -193,7 +193,7 @@ es_err esi_far_exit_to_alias(es_pid from, es_ref to, es_term reason, bool has_pr
 /* Without a cluster this acts as if the connection were down. */
 static es_err send_exit_far(es_pid to, es_term reason)
 {
-    return esi_far_hooks.send_exit ? esi_far_hooks.send_exit(to, reason) : ES_OK;
+    return esi_remote_hooks.send_exit ? esi_remote_hooks.send_exit(to, reason) : ES_OK;
 }
 
 static es_err send_exit_from_outside(es_pid to, es_term reason)

@@ -38,7 +38,7 @@ struct link {
 _Static_assert(sizeof(struct link) >= ESI_EXIT_WORDS * sizeof(uint64_t),
                "an attachment's block can become a LINK_EXIT");
 
-/* The same for a process of another node: `from`, and the key of the attachment, are esi_far_key(pid). */
+/* The same for a process of another node: `from`, and the key of the attachment, are esi_remote_key(pid). */
 struct far_link {
     struct link link;
     es_pid pid;
@@ -66,7 +66,7 @@ static struct esi_message *far_link_new(es_pid pid)
     struct esi_message *block = esi_message_new(sizeof(struct far_link));
     if (block)
         *(struct far_link *)(void *)block->words =
-            (struct far_link){.link.from = esi_far_key(pid), .pid = pid};
+            (struct far_link){.link.from = esi_remote_key(pid), .pid = pid};
     return block;
 }
 
@@ -75,10 +75,10 @@ static es_pid far_pid(const struct link *link)
     return ((const struct far_link *)(const void *)link)->pid;
 }
 
-static void far_tell(enum esi_far_link what, uint64_t from, es_pid to, uint64_t id, es_term reason)
+static void far_tell(enum esi_remote_link what, uint64_t from, es_pid to, uint64_t id, es_term reason)
 {
-    if (esi_far_hooks.linked)
-        esi_far_hooks.linked(what, from, to, id, reason);
+    if (esi_remote_hooks.linked)
+        esi_remote_hooks.linked(what, from, to, id, reason);
 }
 
 static struct link *link_in(struct esi_message *block)
@@ -132,9 +132,9 @@ static void link_ended(struct esi_process *self, struct esi_attachment *attachme
 {
     struct link *link = (struct link *)(void *)attachment;
     uint64_t other = attachment->node.key.b;
-    if (!link->unlink_id && (other & ESI_FAR_KEY))
-        far_tell(ESI_FAR_EXIT, self->id, far_pid(link), 0, reason);
-    if (link->unlink_id || (other & ESI_FAR_KEY))
+    if (!link->unlink_id && (other & ESI_REMOTE_KEY))
+        far_tell(ESI_REMOTE_EXIT, self->id, far_pid(link), 0, reason);
+    if (link->unlink_id || (other & ESI_REMOTE_KEY))
         esi_message_free(esi_message_of(link));
     else
         link_exit_send(esi_message_of(link), self->id, other, reason, esi_reason_take(self));
@@ -154,8 +154,8 @@ static void link_arrives(struct esi_process *self, struct esi_message *signal)
 
 static void link_meets_nobody(struct esi_message *signal)
 {
-    if (link_in(signal)->from & ESI_FAR_KEY) {
-        far_tell(ESI_FAR_EXIT, signal->to, far_pid(link_in(signal)), 0, es_from_atom(es_am_noproc));
+    if (link_in(signal)->from & ESI_REMOTE_KEY) {
+        far_tell(ESI_REMOTE_EXIT, signal->to, far_pid(link_in(signal)), 0, es_from_atom(es_am_noproc));
         esi_message_free(signal);
         return;
     }
@@ -176,8 +176,8 @@ static void unlink_answer(struct esi_message *signal)
 {
     struct unlink_note *note = unlink_note(signal);
     uint64_t asker = note->from;
-    if (asker & ESI_FAR_KEY) {
-        far_tell(ESI_FAR_UNLINK_ACK, signal->to, note->far, note->id, es_none());
+    if (asker & ESI_REMOTE_KEY) {
+        far_tell(ESI_REMOTE_UNLINK_ACK, signal->to, note->far, note->id, es_none());
         esi_message_free(signal);
         return;
     }
@@ -244,7 +244,7 @@ static const struct esi_signal_kind link_exit_kind = {
 
 /* ------------------------------------------------------------ from other nodes */
 
-es_err esi_far_link_arrives(es_pid from, uint64_t to)
+es_err esi_remote_link_arrives(es_pid from, uint64_t to)
 {
     struct esi_message *signal = far_link_new(from);
     if (!signal)
@@ -259,37 +259,37 @@ static es_err far_note_arrives(const struct esi_signal_kind *kind, es_pid from, 
     struct esi_message *signal = esi_message_new(sizeof(struct unlink_note));
     if (!signal)
         return ES_ENOMEM;
-    *unlink_note(signal) = (struct unlink_note){esi_far_key(from), id, from};
+    *unlink_note(signal) = (struct unlink_note){esi_remote_key(from), id, from};
     signal->kind = kind;
     esi_signal_send(to, signal);
     return ES_OK;
 }
 
-es_err esi_far_unlink_arrives(es_pid from, uint64_t to, uint64_t id)
+es_err esi_remote_unlink_arrives(es_pid from, uint64_t to, uint64_t id)
 {
     return far_note_arrives(&unlink_kind, from, to, id);
 }
 
-es_err esi_far_unlink_ack_arrives(es_pid from, uint64_t to, uint64_t id)
+es_err esi_remote_unlink_ack_arrives(es_pid from, uint64_t to, uint64_t id)
 {
     return far_note_arrives(&unlink_ack_kind, from, to, id);
 }
 
-es_err esi_far_exit_new(es_pid from, es_term reason, struct esi_message **out)
+es_err esi_remote_exit_new(es_pid from, es_term reason, struct esi_message **out)
 {
     es_err error =
         esi_message_copy_behind(sizeof(uint64_t), es_lend(ES_TUPLE(es_am_EXIT, from, reason)), out);
     if (error != ES_OK)
         return error;
-    (*out)->words[0] = esi_far_key(from);
+    (*out)->words[0] = esi_remote_key(from);
     (*out)->kind = &link_exit_kind;
     return ES_OK;
 }
 
-es_err esi_far_exit_arrives(es_pid from, uint64_t to, es_term reason)
+es_err esi_remote_exit_arrives(es_pid from, uint64_t to, es_term reason)
 {
     struct esi_message *signal;
-    es_err error = esi_far_exit_new(from, reason, &signal);
+    es_err error = esi_remote_exit_new(from, reason, &signal);
     if (error == ES_OK)
         esi_signal_send(to, signal);
     return error;
@@ -299,7 +299,7 @@ es_err esi_far_exit_arrives(es_pid from, uint64_t to, es_term reason)
 
 static es_err far_link_make(struct esi_process *self, es_pid pid)
 {
-    struct link *link = link_to(self, esi_far_key(pid));
+    struct link *link = link_to(self, esi_remote_key(pid));
     if (link && !link->unlink_id)
         return ES_OK;
     if (link) {
@@ -309,9 +309,9 @@ static es_err far_link_make(struct esi_process *self, es_pid pid)
         struct esi_message *own = far_link_new(pid);
         if (!own)
             return ES_ENOMEM;
-        esi_attachment_insert(self, &link_in(own)->attachment, &link_attachment, esi_far_key(pid));
+        esi_attachment_insert(self, &link_in(own)->attachment, &link_attachment, esi_remote_key(pid));
     }
-    far_tell(ESI_FAR_LINK, self->id, pid, 0, es_none());
+    far_tell(ESI_REMOTE_LINK, self->id, pid, 0, es_none());
     return ES_OK;
 }
 
@@ -356,7 +356,8 @@ static es_err link_to_node(struct esi_process *self, es_pid pid)
 
 es_err es_link(es_pid pid)
 {
-    bool can_reach = pid.node && esi_far_hooks.carrier && esi_far_hooks.carrier(esi_atom_of_index(pid.node));
+    bool can_reach =
+        pid.node && esi_remote_hooks.carrier && esi_remote_hooks.carrier(esi_atom_of_index(pid.node));
     struct esi_process *self = esi_enter();
     if (!self)
         return ES_ENOPROC;
@@ -377,10 +378,10 @@ static es_err link_unmake(struct esi_process *self, uint64_t other)
     struct link *link = link_to(self, other);
     if (!link || link->unlink_id)
         return ES_OK;
-    if (other & ESI_FAR_KEY) {
+    if (other & ESI_REMOTE_KEY) {
         link->unlink_id = esi_reference_any();
         link_show(self, -1);
-        far_tell(ESI_FAR_UNLINK, self->id, far_pid(link), link->unlink_id, es_none());
+        far_tell(ESI_REMOTE_UNLINK, self->id, far_pid(link), link->unlink_id, es_none());
         return ES_OK;
     }
     struct esi_message *signal = esi_message_new(sizeof(struct unlink_note));
@@ -401,7 +402,7 @@ es_err es_unlink(es_pid pid)
         return ES_ENOPROC;
     if (es_pid_is_none(pid))
         esi_badarg(self, "unlink");
-    es_err error = link_unmake(self, pid.node ? esi_far_key(pid) : pid.id);
+    es_err error = link_unmake(self, pid.node ? esi_remote_key(pid) : pid.id);
     esi_charge(self, 1);
     esi_leave();
     return error;

@@ -190,8 +190,8 @@ static const struct esi_signal_kind monitor_kind = {
 static void tell_far(struct esi_process *self, const struct monitor *monitor)
 {
     uint64_t words[ESI_PID_WORDS];
-    if (esi_far_hooks.demonitored)
-        esi_far_hooks.demonitored(self, monitor->ref, put_object(words, &monitor->object));
+    if (esi_remote_hooks.demonitored)
+        esi_remote_hooks.demonitored(self, monitor->ref, put_object(words, &monitor->object));
 }
 
 static void demonitor_arrives(struct esi_process *self, struct esi_message *signal)
@@ -343,10 +343,10 @@ monitor_object(uint64_t target, struct object object, es_atom unreachable, const
 static __attribute__((noinline)) es_ref monitor_far(es_atom node, struct object object,
                                                     const es_monitor_options *options)
 {
-    uint64_t words[ESI_PID_WORDS], carrier = esi_far_hooks.carrier ? esi_far_hooks.carrier(node) : 0;
+    uint64_t words[ESI_PID_WORDS], carrier = esi_remote_hooks.carrier ? esi_remote_hooks.carrier(node) : 0;
     es_ref ref = monitor_object(carrier, object, es_am_noconnection, options);
     if (carrier && ref.id)
-        esi_far_hooks.monitored(carrier, ref, put_object(words, &object));
+        esi_remote_hooks.monitored(carrier, ref, put_object(words, &object));
     return ref;
 }
 

@@ -116,7 +116,7 @@ es_err esi_proxied_pid(struct esi_proxied child, es_pid *out)
     return error == ES_EPROTO ? es_fail(ES_EBUSY, "it does not run") : error;
 }
 
-es_err esi_proxied_twin(struct esi_proxied child, es_pid *out)
+es_err esi_proxied_canary(struct esi_proxied child, es_pid *out)
 {
     es_term answer = es_none();
     es_err error = es_try_call(child.supervisor, ES_TUPLE(proxy, twin_of, child.id), ANSWER_MS, &answer);

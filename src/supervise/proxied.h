@@ -22,7 +22,7 @@ es_err esi_proxied_begin(es_pid service, struct esi_proxied *out);
 es_err esi_proxied_pid(struct esi_proxied child, es_pid *out);
 
 /* Starts a twin with the child's arguments. */
-es_err esi_proxied_twin(struct esi_proxied child, es_pid *out);
+es_err esi_proxied_canary(struct esi_proxied child, es_pid *out);
 
 /* Takes the mark away, and gives the child its name back. If `twin` lives, it is the child from now on. The
  * other one of the two is told to shut down. Returns the pid of the child; ES_NO_PID: it does not run. */

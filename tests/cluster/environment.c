@@ -36,10 +36,10 @@ static bool is_reached_by_the_environment(void)
 
 static void restricts_the_membership_that_it_has(void)
 {
-    EXPECT(try_join((es_join_options){0}) == ES_OK && !esi_far_only_messages);
+    EXPECT(try_join((es_join_options){0}) == ES_OK && !esi_remote_only_messages);
     const uint32_t creation = esi_self()->creation;
     EXPECT(try_join((es_join_options){.messages_only = true, .cookie = "other", .busy_bytes = 7}) == ES_OK);
-    EXPECT(esi_far_only_messages && esi_self()->creation == creation);
+    EXPECT(esi_remote_only_messages && esi_self()->creation == creation);
     EXPECT(times_logged(".cookie is not applied") == 1 && times_logged(".busy_bytes is not applied") == 1);
     EXPECT(times_logged("is not applied") == 2);
     EXPECT(is_reached_by_the_environment());
@@ -49,7 +49,7 @@ static void hides_and_stays_restricted(void)
 {
     EXPECT(try_join((es_join_options){.messages_only = true}) == ES_OK);
     EXPECT(try_join((es_join_options){.hidden = true, .busy_bytes = 7}) == ES_OK);
-    EXPECT(esi_self()->is_hidden && esi_far_only_messages && esi_self()->busy_bytes == 7);
+    EXPECT(esi_self()->is_hidden && esi_remote_only_messages && esi_self()->busy_bytes == 7);
     EXPECT(is_reached_by_the_environment());
 }
 

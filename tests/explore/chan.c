@@ -49,7 +49,7 @@ static void own(int number, void *chan, int end)
 {
     struct esi_process *p = esi_process_slot(player[number].id);
     stage_become(0, NULL);
-    explore_expect(esi_chooser_take_end(esi_chan_of(chan), end, esi_chooser_of(p)) == ES_OK);
+    explore_expect(esi_chan_waiter_take_end(esi_chan_of(chan), end, esi_chan_waiter_of(p)) == ES_OK);
     esi_worker_become(NULL);
 }
 
@@ -510,7 +510,8 @@ static void kills_and_sends_parcel(void)
 static void give_endpoint(int number, void *endpoint)
 {
     stage_become(0, NULL);
-    explore_expect(esi_endpoint_take(endpoint, esi_chooser_of(esi_process_slot(player[number].id))) == ES_OK);
+    explore_expect(esi_endpoint_take(endpoint, esi_chan_waiter_of(esi_process_slot(player[number].id))) ==
+                   ES_OK);
     esi_worker_become(NULL);
 }
 

@@ -265,7 +265,7 @@ static void enrol(int number)
 {
     struct esi_process *p = esi_process_slot(player[number].id);
     stage_become(0, NULL);
-    explore_expect(esi_barrier_enrol_as(barrier, esi_chooser_of(p)) == ES_OK);
+    explore_expect(esi_barrier_enrol_as(barrier, esi_chan_waiter_of(p)) == ES_OK);
     esi_worker_become(NULL);
 }
 

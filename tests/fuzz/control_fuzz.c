@@ -253,7 +253,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     input.choice = data[0];
     input.at = data + 1;
     input.end = data + size;
-    esi_far_only_messages = input.choice & IS_ONLY_MESSAGES;
+    esi_remote_only_messages = input.choice & IS_ONLY_MESSAGES;
     es_pid carrier = es_spawn(carries);
     es_loop_step(ES_INFINITY);
     while (es_is_alive(carrier)) {

@@ -1,5 +1,5 @@
 /* far.c - proves links, monitors and exit signals between a local process and one of another node. The test
- * plays the other node: it calls the functions of link/remote.h, and notes what esi_far_hooks is told. */
+ * plays the other node: it calls the functions of link/remote.h, and notes what esi_remote_hooks is told. */
 #include <engset.h>
 #include "as_written.h"
 #include "ending.h"
@@ -33,7 +33,7 @@ static es_pid twin_of(es_pid local)
 /* What the other node was told last, and how often it was told something. */
 static struct told {
     int count;
-    enum esi_far_link what;
+    enum esi_remote_link what;
     uint64_t from, id;
     es_pid to;
     es_ref ref;
@@ -41,10 +41,10 @@ static struct told {
 } told;
 static es_pid carrier;
 
-static void note_link(enum esi_far_link what, uint64_t from, es_pid to, uint64_t id, es_term reason)
+static void note_link(enum esi_remote_link what, uint64_t from, es_pid to, uint64_t id, es_term reason)
 {
     told = (struct told){.count = told.count + 1, .what = what, .from = from, .id = id, .to = to};
-    if (what == ESI_FAR_EXIT)
+    if (what == ESI_REMOTE_EXIT)
         es_print(told.text, sizeof told.text, reason);
 }
 
@@ -85,23 +85,23 @@ static void connects_and_plays(void)
 static void play_connected(void (*body)(void))
 {
     connected_story = body;
-    esi_far_hooks = (struct esi_far_hooks){.carrier = find_carrier,
-                                           .linked = note_link,
-                                           .monitored = note_monitor,
-                                           .demonitored = note_demonitor};
+    esi_remote_hooks = (struct esi_remote_hooks){.carrier = find_carrier,
+                                                 .linked = note_link,
+                                                 .monitored = note_monitor,
+                                                 .demonitored = note_demonitor};
     play_in_two_worlds(connects_and_plays);
 }
 
 static void play_alone(void (*body)(void))
 {
-    esi_far_hooks = (struct esi_far_hooks){0};
+    esi_remote_hooks = (struct esi_remote_hooks){0};
     play_in_two_worlds(body);
 }
 
 #define CONNECTED(name) STORY_WITH(name, 1, "", play_connected)
 #define ALONE(name)     STORY_WITH(name, 1, "", play_alone)
 
-static bool was_told(int count, enum esi_far_link what, es_pid from, es_pid to)
+static bool was_told(int count, enum esi_remote_link what, es_pid from, es_pid to)
 {
     return told.count == count && told.what == what && told.from == from.id && es_pid_equal(told.to, to);
 }
@@ -116,7 +116,7 @@ CONNECTED(an_exit_signal_comes_first_only_if_sender_and_alias_ask_for_priority)
         bool has_priority = i & 1, takes_priority = i & 2;
         es_ref alias = es_alias(ES_ALIAS_EXPLICIT_UNALIAS | (takes_priority ? ES_ALIAS_PRIORITY : 0));
         es_send(es_self(), first);
-        ARRIVES(esi_far_exit_to_alias(far, alias, es_lend(r), has_priority));
+        ARRIVES(esi_remote_exit_to_alias(far, alias, es_lend(r), has_priority));
         let_all_run();
         if (!has_priority || !takes_priority)
             EXPECT_NEXT(first);
@@ -132,9 +132,9 @@ CONNECTED(an_alias_that_is_gone_takes_no_exit_signal)
     es_ref gone = es_alias(ES_ALIAS_EXPLICIT_UNALIAS), once = es_alias(ES_ALIAS_REPLY);
     es_unalias(gone);
     es_trap_exit(true);
-    ARRIVES(esi_far_exit_to_alias(far, gone, es_lend(es_am_kill), true));
-    ARRIVES(esi_far_exit_to_alias(far, once, es_lend(first), false));
-    ARRIVES(esi_far_exit_to_alias(far, once, es_lend(second), false));
+    ARRIVES(esi_remote_exit_to_alias(far, gone, es_lend(es_am_kill), true));
+    ARRIVES(esi_remote_exit_to_alias(far, once, es_lend(first), false));
+    ARRIVES(esi_remote_exit_to_alias(far, once, es_lend(second), false));
     EXPECT_NEXT(ES_TUPLE(es_am_EXIT, far, first));
     EXPECT(is_quiet());
 }
@@ -142,7 +142,7 @@ CONNECTED(an_alias_that_is_gone_takes_no_exit_signal)
 static void gets_an_exit_through_its_alias(es_term reason)
 {
     es_ref alias = es_alias(ES_ALIAS_REPLY);
-    ARRIVES(esi_far_exit_to_alias(twin_of(es_self()), alias, reason, false));
+    ARRIVES(esi_remote_exit_to_alias(twin_of(es_self()), alias, reason, false));
     let_all_run();
     es_exit(second);
 }
@@ -150,7 +150,7 @@ static void gets_an_exit_through_its_alias(es_term reason)
 static void gets_an_exit(es_term reason)
 {
     es_pid self = es_self();
-    ARRIVES(esi_far_exit_sent(twin_of(self), self.id, reason));
+    ARRIVES(esi_remote_exit_sent(twin_of(self), self.id, reason));
     let_all_run();
     es_exit(second);
 }
@@ -170,46 +170,47 @@ CONNECTED(an_exit_signal_of_another_node_acts_as_a_local_one)
 CONNECTED(a_process_of_another_node_that_has_linked_is_told_of_the_end)
 {
     es_pid p = es_spawn(exits_when_told), far = twin_of(p);
-    ARRIVES(esi_far_link_arrives(far, p.id));
-    ARRIVES(esi_far_link_arrives(far, p.id));
+    ARRIVES(esi_remote_link_arrives(far, p.id));
+    ARRIVES(esi_remote_link_arrives(far, p.id));
     let_all_run();
     EXPECT(info_of(p).links == 1 && told.count == 0);
     tell_to_exit(p, ES_TUPLE(r, 1));
     let_all_run();
-    EXPECT(was_told(1, ESI_FAR_EXIT, p, far));
+    EXPECT(was_told(1, ESI_REMOTE_EXIT, p, far));
     EXPECT_IN(told.text, "{r,1}");
 }
 
 CONNECTED(a_link_from_another_node_to_the_dead_is_answered_with_noproc)
 {
     es_pid p = dead_pid(), far = twin_of(es_self());
-    ARRIVES(esi_far_link_arrives(far, p.id));
-    EXPECT(was_told(1, ESI_FAR_EXIT, p, far));
+    ARRIVES(esi_remote_link_arrives(far, p.id));
+    EXPECT(was_told(1, ESI_REMOTE_EXIT, p, far));
     EXPECT_IN(told.text, "noproc");
 }
 
 CONNECTED(an_unlink_from_another_node_is_confirmed_with_its_id_also_for_the_dead)
 {
     es_pid p = es_spawn(exits_when_told), far = twin_of(es_self());
-    ARRIVES(esi_far_link_arrives(far, p.id));
-    ARRIVES(esi_far_unlink_arrives(far, p.id, 77));
+    ARRIVES(esi_remote_link_arrives(far, p.id));
+    ARRIVES(esi_remote_unlink_arrives(far, p.id, 77));
     let_all_run();
-    EXPECT(was_told(1, ESI_FAR_UNLINK_ACK, p, far) && told.id == 77 && info_of(p).links == 0);
+    EXPECT(was_told(1, ESI_REMOTE_UNLINK_ACK, p, far) && told.id == 77 && info_of(p).links == 0);
     tell_to_exit(p, r);
     let_all_run();
-    ARRIVES(esi_far_unlink_arrives(far, p.id, 78));
-    EXPECT(was_told(2, ESI_FAR_UNLINK_ACK, p, far) && told.id == 78);
+    ARRIVES(esi_remote_unlink_arrives(far, p.id, 78));
+    EXPECT(was_told(2, ESI_REMOTE_UNLINK_ACK, p, far) && told.id == 78);
 }
 
 CONNECTED(another_node_is_told_of_a_link_and_of_an_unlink_once)
 {
     es_pid self = es_self(), far = twin_of(self);
     for (int i = 0; i < 2; i++)
-        EXPECT(es_link(far) == ES_OK && was_told(1, ESI_FAR_LINK, self, far) && info_of(self).links == 1);
+        EXPECT(es_link(far) == ES_OK && was_told(1, ESI_REMOTE_LINK, self, far) && info_of(self).links == 1);
     for (int i = 0; i < 2; i++)
-        EXPECT(es_unlink(far) == ES_OK && was_told(2, ESI_FAR_UNLINK, self, far) && info_of(self).links == 0);
+        EXPECT(es_unlink(far) == ES_OK && was_told(2, ESI_REMOTE_UNLINK, self, far) &&
+               info_of(self).links == 0);
     EXPECT(told.id != 0);
-    EXPECT(es_link(far) == ES_OK && was_told(3, ESI_FAR_LINK, self, far) && info_of(self).links == 1);
+    EXPECT(es_link(far) == ES_OK && was_told(3, ESI_REMOTE_LINK, self, far) && info_of(self).links == 1);
 }
 
 /* A counter of the node would move between the cores at each unlink. */
@@ -232,14 +233,14 @@ CONNECTED(until_the_last_unlink_is_confirmed_link_and_exit_of_the_other_side_are
         es_unlink(far);
         ids[i] = told.id;
     }
-    ARRIVES(esi_far_unlink_ack_arrives(far, self.id, ids[0]));
-    ARRIVES(esi_far_unlink_arrives(far, self.id, 5));
-    ARRIVES(esi_far_link_arrives(far, self.id));
-    ARRIVES(esi_far_exit_arrives(far, self.id, es_lend(first)));
+    ARRIVES(esi_remote_unlink_ack_arrives(far, self.id, ids[0]));
+    ARRIVES(esi_remote_unlink_arrives(far, self.id, 5));
+    ARRIVES(esi_remote_link_arrives(far, self.id));
+    ARRIVES(esi_remote_exit_arrives(far, self.id, es_lend(first)));
     EXPECT(is_quiet() && info_of(self).links == 0);
-    ARRIVES(esi_far_unlink_ack_arrives(far, self.id, ids[1]));
-    ARRIVES(esi_far_link_arrives(far, self.id));
-    ARRIVES(esi_far_exit_arrives(far, self.id, es_lend(second)));
+    ARRIVES(esi_remote_unlink_ack_arrives(far, self.id, ids[1]));
+    ARRIVES(esi_remote_link_arrives(far, self.id));
+    ARRIVES(esi_remote_exit_arrives(far, self.id, es_lend(second)));
     EXPECT_NEXT(ES_TUPLE(es_am_EXIT, far, second));
     EXPECT(info_of(self).links == 0);
 }
@@ -252,8 +253,8 @@ CONNECTED(a_late_confirmation_leaves_a_link_that_was_made_anew)
     es_unlink(far);
     uint64_t id = told.id;
     es_link(far);
-    ARRIVES(esi_far_unlink_ack_arrives(far, self.id, id));
-    ARRIVES(esi_far_exit_arrives(far, self.id, es_lend(r)));
+    ARRIVES(esi_remote_unlink_ack_arrives(far, self.id, id));
+    ARRIVES(esi_remote_exit_arrives(far, self.id, es_lend(r)));
     EXPECT_NEXT(ES_TUPLE(es_am_EXIT, far, r));
 }
 
@@ -268,7 +269,7 @@ CONNECTED(a_process_that_has_unlinked_does_not_tell_another_node_of_its_end)
 {
     EXPECT_END("r", unlinks_and_exits);
     let_all_run();
-    EXPECT(told.count == 2 && told.what == ESI_FAR_UNLINK);
+    EXPECT(told.count == 2 && told.what == ESI_REMOTE_UNLINK);
 }
 
 CONNECTED(pids_that_differ_in_number_node_or_creation_have_links_of_their_own)
@@ -279,7 +280,7 @@ CONNECTED(pids_that_differ_in_number_node_or_creation_have_links_of_their_own)
     others[2].creation++;
     es_link(far);
     for (int i = 0; i < 3; i++)
-        ARRIVES(esi_far_exit_arrives(others[i], self.id, es_lend(r)));
+        ARRIVES(esi_remote_exit_arrives(others[i], self.id, es_lend(r)));
     EXPECT(is_quiet() && info_of(self).links == 1);
 }
 
@@ -342,8 +343,8 @@ static es_err note_exit(es_pid to, es_term reason)
 static void sends_in_all_ways(void)
 {
     es_pid far = twin_of(carrier);
-    esi_far_hooks.send = note_send;
-    esi_far_hooks.send_exit = note_exit;
+    esi_remote_hooks.send = note_send;
+    esi_remote_hooks.send_exit = note_exit;
     EXPECT(es_send(far, first) == ES_EBUSY && waits_ms == ES_INFINITY);
     EXPECT_IN(told.text, "first");
     EXPECT(es_send_exit(far, r) == ES_EBUSY);
@@ -393,7 +394,7 @@ REAL_STORY(an_exit_signal_through_an_alias_ends_a_process_that_computes, 1, "")
         es_spawn_monitor(&ref, computes, &alias);
         while (!is_computing)
             es_sleep(1);
-        ARRIVES(esi_far_exit_to_alias(twin_of(es_self()), alias, es_lend(r), has_priority));
+        ARRIVES(esi_remote_exit_to_alias(twin_of(es_self()), alias, es_lend(r), has_priority));
         EXPECT_DOWN(ref, "r");
     }
 }

@@ -186,7 +186,7 @@ static const char *act_between(struct esi_peer *peer, int64_t number, es_term co
     else
         fault = read_payload(peer, payload, &reason);
     bool is_of_link = number == ESI_CONTROL_EXIT || number == ESI_CONTROL_PAYLOAD_EXIT;
-    if (!fault && !to.node && (is_of_link || !(esi_far_only_messages || peer->child)))
+    if (!fault && !to.node && (is_of_link || !(esi_remote_only_messages || peer->child)))
         fault = what_is(is_of_link ? esi_attach_exit(peer->carrier, from, to.id, reason)
                                    : esi_attach_exit_sent(from, to.id, reason));
     es_drop(reason);
@@ -207,7 +207,7 @@ static es_err exit_alternative(unsigned flags, es_pid from, es_term to, es_term 
     es_pid pid = ES_NO_PID;
     es_ref ref;
     es_atom name;
-    if (esi_far_only_messages)
+    if (esi_remote_only_messages)
         return ES_OK;
     if ((flags & ESI_ALTERNATIVE_TO_ALIAS) && es_get_ref(to, &ref))
         return ref.node ? ES_OK
@@ -368,7 +368,7 @@ static const char *act_on_leader(const struct esi_peer *peer, es_term control)
     es_pid leader, to;
     if (!es_match(control, ES_TUPLE(ES_ANY, &leader, &to)))
         return invalid;
-    return to.node || esi_far_only_messages || peer->child ? NULL : what_is(esi_leader_give(to, leader));
+    return to.node || esi_remote_only_messages || peer->child ? NULL : what_is(esi_leader_give(to, leader));
 }
 
 /* A signal that is traced (seq_trace) has another number, and a token behind its other elements, but before

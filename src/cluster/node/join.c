@@ -227,7 +227,7 @@ static void join_apply_live(const es_join_options *o)
     const struct esi_self *self = esi_self();
     const uint32_t before = esi_uninterrupted_begin();
     if (o->messages_only)
-        esi_far_only_messages = true;
+        esi_remote_only_messages = true;
     esi_uninterrupted_end(before);
     join_warn_unless(!o->port || o->port == esi_address_port(&self->addresses.all[0]), "port", reason);
     join_warn_unless(!o->ticktime_ms || o->ticktime_ms == self->tick_ms, "ticktime_ms", reason);
@@ -254,7 +254,7 @@ static es_err join_apply(es_join_options o, esi_encrypt encrypt)
             return ES_OK;
         }
         o.hidden |= self->is_hidden;
-        o.messages_only |= esi_far_only_messages;
+        o.messages_only |= esi_remote_only_messages;
         encrypt = encrypt ? encrypt : self->encrypt;
     }
     client_notify(JOINS_AGAIN, "");

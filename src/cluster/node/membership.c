@@ -193,7 +193,7 @@ static es_err join_as(es_term wish)
     memcpy(listen_address, address.data, address.size);
     esi_self()->encrypt =
         (esi_encrypt)(uintptr_t)encrypt; /* from this program: no other node could send it */
-    esi_far_only_messages = esi_self()->only_messages;
+    esi_remote_only_messages = esi_self()->only_messages;
     const es_err error = encrypt ? esi_self()->encrypt->begin(strchr(name, '@') + 1) : ES_OK;
     return error == ES_OK ? become_member(name, listen_address, (uint16_t)port) : error;
 }

@@ -45,7 +45,7 @@ static void start(struct job **jobs, es_term from, es_term request)
     if (!es_match(request, ES_TUPLE(call, &module, &function, &arguments, &leader)) &&
         !es_match(request, ES_TUPLE(block_call, &module, &function, &arguments, &leader)))
         return;
-    if (esi_far_only_messages) {
+    if (esi_remote_only_messages) {
         ESI_RETRY(es_reply_to(from, ES_TUPLE(badrpc, notsup)));
         return;
     }
@@ -109,7 +109,7 @@ void esi_rex_main(es_term unused)
             es_case(ES_TUPLE(es_am_DOWN, &monitor, ES_ANY, ES_ANY, &reason))
                 finish(&jobs, monitor, reason);
             es_case_when(ES_TUPLE(es_am_gen_cast, ES_TUPLE(cast, &module, &function, &arguments, &leader)),
-                         !esi_far_only_messages)
+                         !esi_remote_only_messages)
                 esi_spawn_unmarked(NULL, runs, ES_TUPLE(ES_TUPLE(module, function, arguments), leader));
             es_case(ES_TUPLE(&asker, ES_TUPLE(sbcast, &name, &message))) {
                 if (pass_on(asker, name, ES_T(message)))

@@ -6,7 +6,7 @@
 
 void esi_rex_main(es_term unused);
 
-/* This is esi_far_hooks.tell_state. */
+/* This is esi_remote_hooks.tell_state. */
 void esi_rex_tell_state(es_term from, es_term state);
 
 #endif

@@ -77,7 +77,7 @@ const char *esi_spawn_requested(struct esi_peer *peer, es_term control, es_term 
         return "invalid distribution message";
     es_get_pid(es_tuple_get(control, 3), &leader);
     int flags = flags_of(es_tuple_get(control, 5));
-    if (esi_far_only_messages || peer->child)
+    if (esi_remote_only_messages || peer->child)
         return answer(peer, ref, from, 0, ES_T(notsup));
     if (flags < 0)
         return answer(peer, ref, from, 0, ES_T(badopt));

@@ -12,7 +12,7 @@ static inline bool esi_is_restricted(es_term message)
 {
     es_pid caller;
     /* relaxed: it publishes no other data. */
-    if (__builtin_expect(!atomic_load_explicit(&esi_far_only_messages, memory_order_relaxed), 1))
+    if (__builtin_expect(!atomic_load_explicit(&esi_remote_only_messages, memory_order_relaxed), 1))
         return false;
     es_term first = es_tuple_get(message, 0);
     if (es_tuple_size(message) != 3)

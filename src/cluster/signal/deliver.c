@@ -29,13 +29,13 @@ static void leave(struct esi_process *self)
 es_err esi_attach_link(es_pid carrier, es_pid from, uint64_t to)
 {
     struct esi_process *self = esi_enter();
-    esi_tie_noted(carrier.id, ESI_FAR_LINK, from, to, 0);
-    es_err error = esi_far_link_arrives(from, to);
+    esi_tie_noted(carrier.id, ESI_REMOTE_LINK, from, to, 0);
+    es_err error = esi_remote_link_arrives(from, to);
     leave(self);
     if (error != ES_OK || es_is_alive(carrier))
         return error;
     self = esi_enter();
-    error = esi_far_exit_arrives(from, to, es_from_atom(es_am_noconnection));
+    error = esi_remote_exit_arrives(from, to, es_from_atom(es_am_noconnection));
     leave(self);
     return error;
 }
@@ -43,7 +43,7 @@ es_err esi_attach_link(es_pid carrier, es_pid from, uint64_t to)
 es_err esi_attach_unlink(es_pid from, uint64_t to, uint64_t id)
 {
     struct esi_process *self = esi_enter();
-    es_err error = esi_far_unlink_arrives(from, to, id);
+    es_err error = esi_remote_unlink_arrives(from, to, id);
     leave(self);
     return error;
 }
@@ -51,8 +51,8 @@ es_err esi_attach_unlink(es_pid from, uint64_t to, uint64_t id)
 es_err esi_attach_unlink_ack(es_pid carrier, es_pid from, uint64_t to, uint64_t id)
 {
     struct esi_process *self = esi_enter();
-    esi_tie_noted(carrier.id, ESI_FAR_UNLINK_ACK, from, to, id);
-    es_err error = esi_far_unlink_ack_arrives(from, to, id);
+    esi_tie_noted(carrier.id, ESI_REMOTE_UNLINK_ACK, from, to, id);
+    es_err error = esi_remote_unlink_ack_arrives(from, to, id);
     leave(self);
     return error;
 }
@@ -61,9 +61,9 @@ es_err esi_attach_exit(es_pid carrier, es_pid from, uint64_t to, es_term reason)
 {
     struct esi_process *self = esi_enter();
     struct esi_message *signal;
-    es_err error = esi_far_exit_new(from, reason, &signal);
+    es_err error = esi_remote_exit_new(from, reason, &signal);
     if (error == ES_OK) { /* otherwise the tie tells the local process when the connection ends */
-        esi_tie_noted(carrier.id, ESI_FAR_EXIT, from, to, 0);
+        esi_tie_noted(carrier.id, ESI_REMOTE_EXIT, from, to, 0);
         esi_signal_send(to, signal);
     }
     leave(self);
@@ -73,7 +73,7 @@ es_err esi_attach_exit(es_pid carrier, es_pid from, uint64_t to, es_term reason)
 es_err esi_attach_exit_sent(es_pid from, uint64_t to, es_term reason)
 {
     struct esi_process *self = esi_enter();
-    es_err error = esi_far_exit_sent(from, to, reason);
+    es_err error = esi_remote_exit_sent(from, to, reason);
     leave(self);
     return error;
 }
@@ -81,7 +81,7 @@ es_err esi_attach_exit_sent(es_pid from, uint64_t to, es_term reason)
 es_err esi_attach_exit_to_alias(es_pid from, es_ref to, es_term reason, bool has_priority)
 {
     struct esi_process *self = esi_enter();
-    es_err error = esi_far_exit_to_alias(from, to, reason, has_priority);
+    es_err error = esi_remote_exit_to_alias(from, to, reason, has_priority);
     leave(self);
     return error;
 }

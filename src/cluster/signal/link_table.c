@@ -37,7 +37,7 @@ enum { NOTE_WORDS = (sizeof(struct note) + 7) / 8 };
 
 static uint64_t key_of(uint64_t local, es_pid far)
 {
-    return esi_far_key((es_pid){esi_far_key(far) ^ local, far.node, far.creation});
+    return esi_remote_key((es_pid){esi_remote_key(far) ^ local, far.node, far.creation});
 }
 
 static void tie_ended(struct esi_process *self, struct esi_attachment *attachment, es_term reason)
@@ -46,19 +46,20 @@ static void tie_ended(struct esi_process *self, struct esi_attachment *attachmen
     (void)self, (void)reason;
     esi_signal_send(tie->local, tie->exit);
     if (tie->unlink_id) /* without memory the local half stays as it is, and has no effect */
-        (void)!esi_far_unlink_ack_arrives(tie->far, tie->local, tie->unlink_id);
+        (void)!esi_remote_unlink_ack_arrives(tie->far, tie->local, tie->unlink_id);
     esi_attachment_free(attachment, sizeof(struct tie));
 }
 
 static const struct esi_attachment_kind tie_kind = {
-    .name = "tie", .order = ESI_ATTACHMENT_TIE, .ended = tie_ended};
+    .name = "tie", .order = ESI_ATTACHMENT_REMOTE_LINK, .ended = tie_ended};
 
 void esi_tie_end_all(void)
 {
-    const struct esi_key first = {ESI_ATTACHMENT_TIE, 0};
+    const struct esi_key first = {ESI_ATTACHMENT_REMOTE_LINK, 0};
     struct esi_process *self = esi_enter();
     struct esi_map_node *node;
-    while ((node = esi_map_next_after(&self->attachments, first)) && node->key.a == ESI_ATTACHMENT_TIE) {
+    while ((node = esi_map_next_after(&self->attachments, first)) &&
+           node->key.a == ESI_ATTACHMENT_REMOTE_LINK) {
         struct esi_attachment *attachment = ESI_CONTAINER_OF(node, struct esi_attachment, node);
         esi_attachment_remove(self, attachment);
         tie_ended(self, attachment, es_none());
@@ -76,15 +77,17 @@ static void forget(struct esi_process *self, struct tie *tie)
 
 void esi_tie_expire_unlinks(void)
 {
-    struct esi_key key = {ESI_ATTACHMENT_TIE, 0};
+    struct esi_key key = {ESI_ATTACHMENT_REMOTE_LINK, 0};
     struct esi_process *self = esi_enter();
     struct esi_map_node *node;
-    while ((node = esi_map_next_after(&self->attachments, key)) && node->key.a == ESI_ATTACHMENT_TIE) {
+    while ((node = esi_map_next_after(&self->attachments, key)) &&
+           node->key.a == ESI_ATTACHMENT_REMOTE_LINK) {
         struct tie *tie = (struct tie *)(void *)ESI_CONTAINER_OF(node, struct esi_attachment, node);
         key = node->key;
         if (tie->unlink_id && !tie->is_overdue)
             tie->is_overdue = true;
-        else if (tie->unlink_id && esi_far_unlink_ack_arrives(tie->far, tie->local, tie->unlink_id) == ES_OK)
+        else if (tie->unlink_id &&
+                 esi_remote_unlink_ack_arrives(tie->far, tie->local, tie->unlink_id) == ES_OK)
             forget(self, tie);
         esi_charge(self, 1);
     }
@@ -94,12 +97,12 @@ void esi_tie_expire_unlinks(void)
 static void tie_make(struct esi_process *self, const struct note *note)
 {
     struct tie *tie = esi_attachment_new(sizeof *tie);
-    if (tie && esi_far_exit_new(note->far, es_from_atom(es_am_noconnection), &tie->exit) != ES_OK) {
+    if (tie && esi_remote_exit_new(note->far, es_from_atom(es_am_noconnection), &tie->exit) != ES_OK) {
         esi_attachment_free(tie, sizeof *tie);
         tie = NULL;
     }
     if (!tie) { /* the end of the connection would not be told: so the connection ends now */
-        (void)!esi_far_exit_arrives(note->far, note->local, es_from_atom(es_am_noconnection));
+        (void)!esi_remote_exit_arrives(note->far, note->local, es_from_atom(es_am_noconnection));
         esi_process_doom(self, es_from_atom(es_am_noconnection));
         return;
     }
@@ -111,26 +114,26 @@ static void tie_make(struct esi_process *self, const struct note *note)
 
 static void tie_note(struct esi_process *self, const struct note *note)
 {
-    struct tie *tie =
-        (struct tie *)(void *)esi_attachment_find(self, ESI_ATTACHMENT_TIE, key_of(note->local, note->far));
-    switch ((enum esi_far_link)note->what) {
-    case ESI_FAR_LINK:
+    struct tie *tie = (struct tie *)(void *)esi_attachment_find(self, ESI_ATTACHMENT_REMOTE_LINK,
+                                                                key_of(note->local, note->far));
+    switch ((enum esi_remote_link)note->what) {
+    case ESI_REMOTE_LINK:
         if (!tie)
             tie_make(self, note);
         else if (!note->is_from_there)
             tie->unlink_id = 0;
         return;
-    case ESI_FAR_UNLINK:
+    case ESI_REMOTE_UNLINK:
         if (tie) {
             tie->unlink_id = note->id;
             tie->is_overdue = false;
         }
         return;
-    case ESI_FAR_UNLINK_ACK:
+    case ESI_REMOTE_UNLINK_ACK:
         if (tie && tie->unlink_id == (note->is_from_there ? note->id : 0))
             forget(self, tie);
         return;
-    case ESI_FAR_EXIT:
+    case ESI_REMOTE_EXIT:
         if (tie)
             forget(self, tie);
     }
@@ -139,9 +142,9 @@ static void tie_note(struct esi_process *self, const struct note *note)
 es_err esi_tie_answer_unlink(uint64_t from, es_pid to, uint64_t id)
 {
     struct esi_process *self = esi_enter();
-    const es_err error = esi_far_unlink_ack_arrives(to, from, id);
+    const es_err error = esi_remote_unlink_ack_arrives(to, from, id);
     if (error == ES_OK)
-        tie_note(self, &(struct note){ESI_FAR_UNLINK_ACK, from, id, to, true});
+        tie_note(self, &(struct note){ESI_REMOTE_UNLINK_ACK, from, id, to, true});
     esi_leave();
     return error;
 }
@@ -161,10 +164,10 @@ static void note_arrives(struct esi_process *self, struct esi_message *signal)
 static void note_meets_nobody(struct esi_message *signal)
 {
     const struct note *note = (const struct note *)(const void *)signal->words;
-    if (!note->is_from_there && note->what == ESI_FAR_LINK)
-        (void)!esi_far_exit_arrives(note->far, note->local, es_from_atom(es_am_noconnection));
-    if (!note->is_from_there && note->what == ESI_FAR_UNLINK)
-        (void)!esi_far_unlink_ack_arrives(note->far, note->local, note->id);
+    if (!note->is_from_there && note->what == ESI_REMOTE_LINK)
+        (void)!esi_remote_exit_arrives(note->far, note->local, es_from_atom(es_am_noconnection));
+    if (!note->is_from_there && note->what == ESI_REMOTE_UNLINK)
+        (void)!esi_remote_unlink_ack_arrives(note->far, note->local, note->id);
     esi_message_free(signal);
 }
 
@@ -187,27 +190,27 @@ static void send_note(uint64_t carrier, struct note note, es_term message)
     esi_signal_send(carrier, signal);
 }
 
-void esi_tie_noted(uint64_t carrier, enum esi_far_link what, es_pid from, uint64_t to, uint64_t id)
+void esi_tie_noted(uint64_t carrier, enum esi_remote_link what, es_pid from, uint64_t to, uint64_t id)
 {
     send_note(carrier, (struct note){what, to, id, from, true}, es_none());
 }
 
-void esi_tie_linked(enum esi_far_link what, uint64_t from, es_pid to, uint64_t id, es_term reason)
+void esi_tie_linked(enum esi_remote_link what, uint64_t from, es_pid to, uint64_t id, es_term reason)
 {
     es_pid local = {from, 0, 0};
     uint64_t carrier = esi_route_find(esi_atom_of_index(to.node)).id;
     struct note note = {what, from, id, to, false};
     switch (what) {
-    case ESI_FAR_LINK:
+    case ESI_REMOTE_LINK:
         send_note(carrier, note, es_lend(ES_TUPLE(signal_, ES_TUPLE(ESI_CONTROL_LINK, local, to))));
         return;
-    case ESI_FAR_UNLINK:
+    case ESI_REMOTE_UNLINK:
         send_note(carrier, note, es_lend(ES_TUPLE(signal_, ES_TUPLE(ESI_CONTROL_UNLINK, id, local, to))));
         return;
-    case ESI_FAR_UNLINK_ACK:
+    case ESI_REMOTE_UNLINK_ACK:
         send_note(carrier, note, es_lend(ES_TUPLE(signal_, ES_TUPLE(ESI_CONTROL_UNLINK_ACK, id, local, to))));
         return;
-    case ESI_FAR_EXIT:
+    case ESI_REMOTE_EXIT:
         send_note(carrier, note,
                   es_lend(ES_TUPLE(signal_, ES_TUPLE(ESI_CONTROL_PAYLOAD_EXIT, local, to), reason)));
     }

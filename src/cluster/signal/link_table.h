@@ -9,12 +9,12 @@
 #include "proc/node/hooks.h"
 
 /* Sends {signal, Control} or {signal, Control, Payload} to the carrier, and notes there that `from` links to
- * `to`, unlinks or ends. In the runtime, any thread. This is esi_far_hooks.linked. */
-void esi_tie_linked(enum esi_far_link what, uint64_t from, es_pid to, uint64_t id, es_term reason);
+ * `to`, unlinks or ends. In the runtime, any thread. This is esi_remote_hooks.linked. */
+void esi_tie_linked(enum esi_remote_link what, uint64_t from, es_pid to, uint64_t id, es_term reason);
 
 /* The same for what comes from the other node: `from` links to the local process `to`, has unlinked, or has
  * ended. In the runtime. */
-void esi_tie_noted(uint64_t carrier, enum esi_far_link what, es_pid from, uint64_t to, uint64_t id);
+void esi_tie_noted(uint64_t carrier, enum esi_remote_link what, es_pid from, uint64_t to, uint64_t id);
 
 /* The connection of the calling process, a carrier, is lost: tells the local process of each tie. Call it
  * before another carrier can take the place: a link that the other node then makes is a new one. */

@@ -248,15 +248,15 @@ void esi_carry_is_wanted(void)
 
 __attribute__((constructor(150))) static void carry_register(void)
 {
-    esi_far_hooks = (struct esi_far_hooks){.send = carry_send,
-                                           .send_priority = carry_send_priority,
-                                           .send_request = carry_request,
-                                           .send_exit = carry_send_exit,
-                                           .call = carry_call,
-                                           .refuse_call = carry_refuse_call,
-                                           .tell_state = esi_rex_tell_state,
-                                           .carrier = carry_carrier,
-                                           .monitored = carry_monitored,
-                                           .demonitored = carry_demonitored,
-                                           .linked = esi_tie_linked};
+    esi_remote_hooks = (struct esi_remote_hooks){.send = carry_send,
+                                                 .send_priority = carry_send_priority,
+                                                 .send_request = carry_request,
+                                                 .send_exit = carry_send_exit,
+                                                 .call = carry_call,
+                                                 .refuse_call = carry_refuse_call,
+                                                 .tell_state = esi_rex_tell_state,
+                                                 .carrier = carry_carrier,
+                                                 .monitored = carry_monitored,
+                                                 .demonitored = carry_demonitored,
+                                                 .linked = esi_tie_linked};
 }

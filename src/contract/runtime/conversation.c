@@ -91,8 +91,8 @@ void esi_talk_badarg(void)
 static __attribute__((noinline)) bool talk_is_derived(const struct esi_chan *in,
                                                       const struct es_contract *base)
 {
-    return in->cargo.contract->level_count > base->level_count &&
-           esi_contract_extends(in->cargo.contract, base);
+    return in->payload.contract->level_count > base->level_count &&
+           esi_contract_extends(in->payload.contract, base);
 }
 
 /* The endpoint is not at `place` by the address of its table. Returns if the caller has the same contract from
@@ -101,7 +101,7 @@ static __attribute__((noinline)) void talk_rebind(struct esi_process *self, cons
                                                   const struct es_contract_place *place, const char *got)
 {
     struct esi_chan *in = esi_chan_of(endpoint);
-    const struct es_contract_place actual = {in->cargo.contract, place->side,
+    const struct es_contract_place actual = {in->payload.contract, place->side,
                                              (uint16_t)esi_endpoint_stage(in)};
     const bool is_related = strcmp(actual.contract->levels[0].name, place->contract->levels[0].name) == 0;
     const bool is_same = is_related && esi_contract_is_same(actual.contract, place->contract);
@@ -109,7 +109,7 @@ static __attribute__((noinline)) void talk_rebind(struct esi_process *self, cons
         breach(&actual, is_related && !is_same && esi_code_hooks.has_versions ? "contract_changed" : got);
     esi_endpoint_use(self, endpoint);
     esi_spin_lock(&in->lock);
-    in->cargo.contract = place->contract;
+    in->payload.contract = place->contract;
     esi_chan_unlock(in);
 }
 
@@ -124,7 +124,7 @@ static inline struct esi_chan *check(struct esi_process *self, const void *endpo
     if (__builtin_expect(in->side != place->side, 0))
         breach(place, "wrong_side");
     if (__builtin_expect(
-            (uint16_t)esi_endpoint_stage(in) != place->state || in->cargo.contract != place->contract, 0)) {
+            (uint16_t)esi_endpoint_stage(in) != place->state || in->payload.contract != place->contract, 0)) {
         if (talk_is_derived(in, place->contract))
             return NULL;
         talk_rebind(self, endpoint, place, got);
@@ -136,7 +136,7 @@ static inline struct esi_chan *check(struct esi_process *self, const void *endpo
 
 static inline const struct es_contract_state *talk_state(const struct esi_chan *in)
 {
-    return &in->cargo.contract->states[in->side][(uint16_t)esi_endpoint_stage(in)];
+    return &in->payload.contract->states[in->side][(uint16_t)esi_endpoint_stage(in)];
 }
 
 /* struct esi_chan has no space for the deadline, so it stands behind the values. Only the owner of the endpoint
@@ -181,7 +181,7 @@ static struct esi_chan *make_way(const struct es_contract *contract, int side)
     esi_spin_lock(&chan->lock);
     chan->capacity--; /* talk_deadline_slot() */
     chan->side = (uint8_t)side;
-    chan->cargo = (struct esi_cargo){&esi_cargo_message, {contract}};
+    chan->payload = (struct esi_payload){&esi_payload_message, {contract}};
     esi_chan_unlock(chan);
     return chan;
 }
@@ -189,12 +189,12 @@ static struct esi_chan *make_way(const struct es_contract *contract, int side)
 void esi_talk_new_in(const struct es_contract *contract, uint16_t state, void **client, void **server)
 {
     struct esi_process *self = enter();
-    struct esi_chooser *chooser = esi_chooser_of(self);
+    struct esi_chan_waiter *waiter = esi_chan_waiter_of(self);
     struct esi_chan *to[2] = {0};
     es_err error = ES_ENOMEM;
-    for (int side = 0; chooser && side < 2; side++) {
+    for (int side = 0; waiter && side < 2; side++) {
         to[side] = make_way(contract, side);
-        error = to[side] ? esi_chooser_take_both(to[side], chooser) : ES_ENOMEM;
+        error = to[side] ? esi_chan_waiter_take_both(to[side], waiter) : ES_ENOMEM;
         if (error != ES_OK)
             break; /* the other one, if there is one, closes with the process */
     }
@@ -229,7 +229,7 @@ static const char *bound_here(const struct es_contract_message *type, void *mess
     for (int i = 0; i < type->field_count; i++) {
         if (type->fields[i].kind == ESI_FIELD_ENDPOINT)
             return "endpoint_to_another_node";
-        if (type->fields[i].kind == ESI_FIELD_OBJECT && !esi_cargo_pointer(&type->fields[i], message))
+        if (type->fields[i].kind == ESI_FIELD_OBJECT && !esi_payload_pointer(&type->fields[i], message))
             return "null_to_another_node";
     }
     return NULL;
@@ -258,12 +258,12 @@ static __attribute__((noinline, cold)) es_err post_at_bound(struct esi_process *
                              .generation = in->back->generation,
                              .end = ESI_CHAN_OUT,
                              .place = caller,
-                             .has_cargo = true,
+                             .has_payload = true,
                              .is_boxed = true};
     esi_endpoint_enter(in, (uint16_t)esi_endpoint_stage(in)); /* no copy of the handle can take `in` away */
     es_err error = esi_transfer(self, &t, message, ESI_NO_DEADLINE);
     if (error == ES_ENOMEM) {
-        esi_cargo_free(in->cargo, message);
+        esi_payload_free(in->payload, message);
         esi_end_with(self, es_from_atom(es_am_system_limit));
     }
     esi_assert(error == ES_OK || error == ES_ECLOSED);
@@ -276,7 +276,7 @@ static __attribute__((noinline, cold)) void *post_as_base(void *endpoint,
                                                           const struct es_contract_step *taken,
                                                           const void *message)
 {
-    const struct es_contract_place place = {esi_chan_of(endpoint)->cargo.contract, base->side, base->state};
+    const struct es_contract_place place = {esi_chan_of(endpoint)->payload.contract, base->side, base->state};
     esi_leave();
     void *larger = es_alloc(place.contract->size[!place.side]);
     memcpy(larger, message, base->contract->size[!place.side]);
@@ -291,7 +291,7 @@ void *esi_talk_post(void *endpoint, const struct es_contract_place *place,
 {
     esi_chan_look_at(endpoint, message);
     if (__builtin_expect(sent->has_moved, 0))
-        esi_cargo_look_at_message(sent, message);
+        esi_payload_look_at_message(sent, message);
     struct esi_process *self = enter();
     struct esi_chan *in = check(self, endpoint, place, sent->name);
     if (__builtin_expect(!in, 0))
@@ -304,12 +304,12 @@ void *esi_talk_post(void *endpoint, const struct es_contract_place *place,
     if (why)
         breach(place, why);
     if (__builtin_expect(sent->has_moved, 0))
-        esi_cargo_load_message(self, sent, message, (uintptr_t)__builtin_return_address(0));
+        esi_payload_load_message(self, sent, message, (uintptr_t)__builtin_return_address(0));
     struct esi_process *woken = NULL;
     es_err error = ES_ECLOSED;
     if (__builtin_expect(is_known, 1)) {
         esi_spin_lock(&out->lock);
-        error = esi_usual_exchange(out, ESI_CHAN_OUT, message, &woken);
+        error = esi_fast_path_exchange(out, ESI_CHAN_OUT, message, &woken);
         esi_chan_unlock(out);
     } else if (!sent->is_optional) {
         breach(place, "not_supported");
@@ -319,7 +319,7 @@ void *esi_talk_post(void *endpoint, const struct es_contract_place *place,
     if (woken)
         esi_wake_sleeper(woken);
     if (error != ES_OK && sent->has_moved)
-        esi_cargo_free((struct esi_cargo){&esi_cargo_message, {place->contract}}, message);
+        esi_payload_free((struct esi_payload){&esi_payload_message, {place->contract}}, message);
     void *next = go_on(in, taken->next);
     esi_charge(self, 1);
     esi_leave_here();
@@ -345,43 +345,43 @@ static uint64_t deadline_of(struct esi_process *self, int64_t timeout_ms)
 }
 
 /* Waits for the next message. */
-ESI_USUAL es_err take_message(struct esi_process *self, struct esi_chan *in, void *message,
-                              uint64_t deadline_ns, uintptr_t caller, struct esi_cargo *cargo)
+ESI_FAST_PATH es_err take_message(struct esi_process *self, struct esi_chan *in, void *message,
+                                  uint64_t deadline_ns, uintptr_t caller, struct esi_payload *payload)
 {
     /* relaxed: the channel stays as long as this side is open. */
     uint16_t generation = atomic_load_explicit(&in->generation, memory_order_relaxed);
     es_err error = ES_EBUSY;
     if (deadline_ns == ESI_NO_DEADLINE)
-        error = esi_usual_transfer(self, in, generation, ESI_CHAN_IN, message, caller, cargo);
+        error = esi_fast_path_transfer(self, in, generation, ESI_CHAN_IN, message, caller, payload);
     if (__builtin_expect(error != ES_EBUSY, 1))
         return error;
     struct esi_transfer t = {.chan = in, .generation = generation, .end = ESI_CHAN_IN, .place = caller};
     error = esi_transfer(self, &t, message, deadline_ns);
-    *cargo = t.cargo;
+    *payload = t.payload;
     return error;
 }
 
 /* Waits for the next message that is not ignored. */
-ESI_USUAL es_err receive(struct esi_process *self, struct esi_chan *in, const struct es_contract_place *place,
-                         void *message, uint64_t deadline_ns, const struct es_contract_step **step,
-                         uintptr_t caller)
+ESI_FAST_PATH es_err receive(struct esi_process *self, struct esi_chan *in,
+                             const struct es_contract_place *place, void *message, uint64_t deadline_ns,
+                             const struct es_contract_step **step, uintptr_t caller)
 {
-    struct esi_cargo cargo = {0};
+    struct esi_payload payload = {0};
     for (;;) {
-        es_err error = take_message(self, in, message, deadline_ns, caller, &cargo);
+        es_err error = take_message(self, in, message, deadline_ns, caller, &payload);
         if (error != ES_OK)
             return error;
         *step = find_step(state_of(place), *(const uint32_t *)message);
         if (!*step)
-            esi_cargo_free(cargo, message);
+            esi_payload_free(payload, message);
         if (!*step)
             breach(place, place->contract->messages[*(const uint32_t *)message].name);
         if (!(*step)->is_ignored)
             break;
-        esi_cargo_free(cargo, message);
+        esi_payload_free(payload, message);
     }
     if (__builtin_expect(place->contract->messages[(*step)->message].has_moved, 0)) {
-        esi_cargo_unload(self, cargo, message);
+        esi_payload_unload(self, payload, message);
         esi_value_convert_message(self, &place->contract->messages[(*step)->message], message);
     }
     return ES_OK;
@@ -390,13 +390,13 @@ ESI_USUAL es_err receive(struct esi_process *self, struct esi_chan *in, const st
 /* For es_peer_reason(). */
 static void note_reason(struct esi_process *self, struct esi_chan *in)
 {
-    struct esi_chooser *chooser = self->extra->chooser;
+    struct esi_chan_waiter *waiter = self->extra->chan_waiter;
     esi_spin_lock(&in->lock);
     es_term reason = in->reason; /* it stays until this side is closed, too */
     esi_chan_unlock(in);
-    esi_drop_outside(chooser->gone);
-    if (esi_keep_outside(reason, &chooser->gone) != ES_OK)
-        chooser->gone = es_from_atom(es_am_system_limit);
+    esi_drop_outside(waiter->gone);
+    if (esi_keep_outside(reason, &waiter->gone) != ES_OK)
+        waiter->gone = es_from_atom(es_am_system_limit);
 }
 
 es_term es_peer_reason(void)
@@ -405,8 +405,8 @@ es_term es_peer_reason(void)
     if (!self)
         return es_none();
     es_term reason = es_from_atom(es_am_normal);
-    if (self->extra && self->extra->chooser && !es_is_none(self->extra->chooser->gone) &&
-        esi_keep_as(self, self->extra->chooser->gone, &reason) != ES_OK)
+    if (self->extra && self->extra->chan_waiter && !es_is_none(self->extra->chan_waiter->gone) &&
+        esi_keep_as(self, self->extra->chan_waiter->gone, &reason) != ES_OK)
         reason = es_from_atom(es_am_system_limit);
     esi_leave();
     return reason;
@@ -417,7 +417,7 @@ static __attribute__((noinline, cold)) unsigned recv_as_base(void *endpoint,
                                                              const struct es_contract_place *base,
                                                              void *message, void **next, int64_t timeout_ms)
 {
-    const struct es_contract_place place = {esi_chan_of(endpoint)->cargo.contract, base->side, base->state};
+    const struct es_contract_place place = {esi_chan_of(endpoint)->payload.contract, base->side, base->state};
     esi_leave();
     uint32_t *larger = es_alloc(place.contract->size[place.side]);
     unsigned result = esi_talk_recv(endpoint, &place, larger, next, timeout_ms);
@@ -488,7 +488,7 @@ void esi_talk_close(void *endpoint)
 
 void *esi_talk_narrow(void *endpoint, const struct es_contract *contract)
 {
-    const bool is_one = esi_contract_extends(enter_with(endpoint)->cargo.contract, contract);
+    const bool is_one = esi_contract_extends(enter_with(endpoint)->payload.contract, contract);
     esi_leave_here();
     return is_one ? endpoint : NULL;
 }
@@ -517,9 +517,9 @@ static void *talk_guard(const void *endpoint, uint64_t *deadline_ns)
 
 static bool talk_drop_ignored(struct esi_process *self, struct esi_chan *in)
 {
-    struct esi_chooser *chooser = self->extra->chooser;
+    struct esi_chan_waiter *waiter = self->extra->chan_waiter;
     const struct es_contract_state *state = talk_state(in);
-    if (esi_chooser_reserve(chooser, 1, in->plain_size) != ES_OK)
+    if (esi_chan_waiter_reserve(waiter, 1, in->plain_size) != ES_OK)
         esi_end_with(self, es_from_atom(es_am_system_limit));
     for (;;) {
         struct esi_process *woken = NULL;
@@ -529,13 +529,13 @@ static bool talk_drop_ignored(struct esi_process *self, struct esi_chan *in)
             in->count > 0 ? find_step(state, *(const uint32_t *)first) : NULL;
         const bool is_ready = in->count > 0 || in->is_closed[ESI_CHAN_OUT];
         const bool is_dropped =
-            step && step->is_ignored && esi_exchange_recv(in, chooser->values, &woken) == ES_OK;
+            step && step->is_ignored && esi_exchange_recv(in, waiter->values, &woken) == ES_OK;
         esi_chan_unlock(in);
         if (!is_dropped)
             return is_ready || esi_clock_now_ns() >= talk_deadline(in, state);
         if (woken)
             esi_wake_sleeper(woken);
-        esi_cargo_free(in->cargo, chooser->values);
+        esi_payload_free(in->payload, waiter->values);
     }
 }
 
@@ -563,11 +563,11 @@ es_err esi_talk_take(void *endpoint, void *message)
 {
     struct esi_chan *in = enter_with(endpoint);
     struct esi_process *self = enter();
-    struct esi_cargo cargo = {0};
-    es_err error = take_message(self, in, message, 0, 0, &cargo);
+    struct esi_payload payload = {0};
+    es_err error = take_message(self, in, message, 0, 0, &payload);
     if (error == ES_OK) {
-        esi_cargo_unload(self, cargo, message);
-        esi_value_convert_message(self, &cargo.contract->messages[*(uint32_t *)message], message);
+        esi_payload_unload(self, payload, message);
+        esi_value_convert_message(self, &payload.contract->messages[*(uint32_t *)message], message);
     } else if (error != ES_ETIMEOUT) {
         note_reason(self, in);
     }
@@ -587,7 +587,7 @@ void esi_talk_drop(const struct es_contract *contract, void *message)
     struct esi_process *self = enter();
     const struct es_contract_message *type = &contract->messages[*(uint32_t *)message];
     if (type->has_moved)
-        esi_cargo_drop_message(self, type, message);
+        esi_payload_drop_message(self, type, message);
     esi_leave_here();
 }
 
@@ -622,16 +622,16 @@ void *esi_talk_adopt(void *endpoint, const struct es_contract *contract, uint16_
     struct esi_process *self = enter();
     struct esi_chan *in = esi_chan_of(endpoint);
     void *adopted = NULL;
-    struct esi_chooser *chooser = esi_chooser_of(self);
-    es_err error = chooser ? esi_endpoint_try(endpoint, chooser) : ES_ENOMEM;
+    struct esi_chan_waiter *waiter = esi_chan_waiter_of(self);
+    es_err error = waiter ? esi_endpoint_try(endpoint, waiter) : ES_ENOMEM;
     if (error != ES_OK && error != ES_ECLOSED)
         esi_end_with(self, es_from_atom(es_am_system_limit));
     if (error == ES_OK) { /* else the client has ended */
-        if (esi_code_hooks.has_versions && esi_contract_moves_a_name(in->cargo.contract, contract, level))
+        if (esi_code_hooks.has_versions && esi_contract_moves_a_name(in->payload.contract, contract, level))
             breach(&(struct es_contract_place){contract, ESI_SERVER, 0}, "contract_changed");
         esi_spin_lock(&in->lock);
         shrink(in, contract, ESI_SERVER);
-        in->cargo.contract = contract;
+        in->payload.contract = contract;
         in->level = level;
         esi_chan_unlock(in);
         esi_spin_lock(&in->back->lock);

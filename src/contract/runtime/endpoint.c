@@ -12,7 +12,7 @@ void esi_endpoint_lock(struct esi_chan *a, struct esi_chan *b)
 
 /* The owner may end at this moment, and its channels may be others then. So the process takes both ends, or
  * none. ES_ECLOSED: the endpoint is over. ES_EBUSY: another process waits there. */
-es_err esi_endpoint_try(const void *endpoint, struct esi_chooser *chooser)
+es_err esi_endpoint_try(const void *endpoint, struct esi_chan_waiter *waiter)
 {
     struct esi_chan *in = esi_chan_of(endpoint);
     esi_spin_lock(&in->lock);
@@ -24,32 +24,32 @@ es_err esi_endpoint_try(const void *endpoint, struct esi_chooser *chooser)
     es_err error = ES_ECLOSED;
     if (esi_endpoint_is_current(in, endpoint) && in->back == out && out->back == in &&
         !in->is_closed[ESI_CHAN_IN] && !out->is_closed[ESI_CHAN_OUT])
-        error = esi_chooser_take_end(in, ESI_CHAN_IN, chooser);
+        error = esi_chan_waiter_take_end(in, ESI_CHAN_IN, waiter);
     if (error == ES_OK)
-        error = esi_chooser_take_end(out, ESI_CHAN_OUT, chooser);
+        error = esi_chan_waiter_take_end(out, ESI_CHAN_OUT, waiter);
     esi_chan_unlock(in);
     esi_chan_unlock(out);
     return error;
 }
 
-es_err esi_endpoint_take(const void *endpoint, struct esi_chooser *chooser)
+es_err esi_endpoint_take(const void *endpoint, struct esi_chan_waiter *waiter)
 {
-    es_err error = esi_endpoint_try(endpoint, chooser);
+    es_err error = esi_endpoint_try(endpoint, waiter);
     return error == ES_ECLOSED ? ES_OK : error;
 }
 
 void esi_endpoint_take_over(struct esi_process *self, const void *endpoint)
 {
-    struct esi_chooser *chooser = esi_chooser_of(self);
-    es_err error = chooser ? esi_endpoint_try(endpoint, chooser) : ES_ENOMEM;
+    struct esi_chan_waiter *waiter = esi_chan_waiter_of(self);
+    es_err error = waiter ? esi_endpoint_try(endpoint, waiter) : ES_ENOMEM;
     if (error != ES_OK)
         esi_end_with(self, es_from_atom(error == ES_ENOMEM ? es_am_system_limit : es_am_not_owner));
 }
 
-void *esi_endpoint_load(struct esi_process *self, const void *endpoint, struct esi_chooser *chooser)
+void *esi_endpoint_load(struct esi_process *self, const void *endpoint, struct esi_chan_waiter *waiter)
 {
     struct esi_chan *in = esi_chan_of(endpoint);
-    if (esi_endpoint_try(endpoint, chooser) != ES_OK)
+    if (esi_endpoint_try(endpoint, waiter) != ES_OK)
         esi_end_with(self, es_from_atom(es_am_not_owner));
     atomic_store_explicit(&in->owner[ESI_CHAN_IN], 0, memory_order_relaxed);
     atomic_store_explicit(&in->back->owner[ESI_CHAN_OUT], 0, memory_order_relaxed);

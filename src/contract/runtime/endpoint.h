@@ -43,11 +43,11 @@ static inline bool esi_endpoint_is_current(const struct esi_chan *in, const void
 /* ---- its owner ---- */
 
 /* As esi_endpoint_take(), but ES_ECLOSED: the endpoint is over. */
-ES_CHECKED es_err esi_endpoint_try(const void *endpoint, struct esi_chooser *chooser);
+ES_CHECKED es_err esi_endpoint_try(const void *endpoint, struct esi_chan_waiter *waiter);
 
-/* The process of `chooser` now has both channels' ends. If the endpoint is gone, it finds that out when it
+/* The process of `waiter` now has both channels' ends. If the endpoint is gone, it finds that out when it
  * uses it. ES_EBUSY: another process waits there. ES_ENOMEM. */
-ES_CHECKED es_err esi_endpoint_take(const void *endpoint, struct esi_chooser *chooser);
+ES_CHECKED es_err esi_endpoint_take(const void *endpoint, struct esi_chan_waiter *waiter);
 
 /* `self` uses the endpoint: it has it from now on. Ends `self` if the endpoint is over, or another process waits
  * there. */
@@ -64,7 +64,7 @@ void esi_endpoint_lock(struct esi_chan *a, struct esi_chan *b);
 
 /* `self` gives the endpoint away; until esi_endpoint_take() it has no owner. Ends `self` if it does not have
  * it. Returns a new handle in the same state, so that the old one is stale. */
-void *esi_endpoint_load(struct esi_process *self, const void *endpoint, struct esi_chooser *chooser);
+void *esi_endpoint_load(struct esi_process *self, const void *endpoint, struct esi_chan_waiter *waiter);
 
 /* Closes what the side of `in` has. The other side gets `reason`, which is of esi_keep_outside(). */
 void esi_endpoint_close(struct esi_chan *in, es_term reason);

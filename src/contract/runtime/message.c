@@ -64,23 +64,23 @@ static void *pointer_at(const void *place)
     return pointer;
 }
 
-void *esi_cargo_pointer(const struct es_contract_field *field, void *message)
+void *esi_payload_pointer(const struct es_contract_field *field, void *message)
 {
     return pointer_at(place_of(field, message));
 }
 
-void esi_cargo_look_at_message(const struct es_contract_message *type, void *message)
+void esi_payload_look_at_message(const struct es_contract_message *type, void *message)
 {
     for (int i = 0; i < type->field_count; i++)
         if (type->fields[i].kind == ESI_FIELD_OBJECT || type->fields[i].kind == ESI_FIELD_ENDPOINT) {
-            const void *object = esi_cargo_pointer(&type->fields[i], message);
+            const void *object = esi_payload_pointer(&type->fields[i], message);
             if (object)
-                esi_cargo_look_at(object);
+                esi_payload_look_at(object);
         }
 }
 
-void esi_cargo_load_message(struct esi_process *self, const struct es_contract_message *message, void *value,
-                            uintptr_t caller)
+void esi_payload_load_message(struct esi_process *self, const struct es_contract_message *message,
+                              void *value, uintptr_t caller)
 {
     es_term moved[FIELDS_MOST];
     int copied;
@@ -88,7 +88,7 @@ void esi_cargo_load_message(struct esi_process *self, const struct es_contract_m
         void *place = place_of(&message->fields[i], value);
         moved[i] = message->fields[i].kind == ESI_FIELD_BYTES ? *term_at(place) : es_none();
         if (message->fields[i].kind == ESI_FIELD_OBJECT) {
-            void *object = esi_cargo_load_object(self, pointer_at(place), caller);
+            void *object = esi_payload_load_object(self, pointer_at(place), caller);
             memcpy(place, &object, sizeof object);
         }
     }
@@ -99,7 +99,7 @@ void esi_cargo_load_message(struct esi_process *self, const struct es_contract_m
     for (int i = 0; error == ES_OK && i < message->field_count; i++)
         if (message->fields[i].kind == ESI_FIELD_ENDPOINT) {
             void *endpoint =
-                esi_cargo_load_object(self, esi_cargo_pointer(&message->fields[i], value), caller);
+                esi_payload_load_object(self, esi_payload_pointer(&message->fields[i], value), caller);
             memcpy(place_of(&message->fields[i], value), &endpoint, sizeof endpoint);
         }
     if (error == ES_OK)
@@ -109,14 +109,15 @@ void esi_cargo_load_message(struct esi_process *self, const struct es_contract_m
         if (is_term(&message->fields[i]) && i < copied && has_block(*term_at(place)))
             esi_message_free(block_of(*term_at(place)));
         else if (message->fields[i].kind == ESI_FIELD_OBJECT)
-            esi_cargo_free_object(pointer_at(place));
+            esi_payload_free_object(pointer_at(place));
     }
     if (error == ES_EINVAL)
         esi_badarg(self, "contract");
     esi_end_with(self, es_from_atom(es_am_system_limit));
 }
 
-void esi_cargo_drop_message(struct esi_process *self, const struct es_contract_message *message, void *value)
+void esi_payload_drop_message(struct esi_process *self, const struct es_contract_message *message,
+                              void *value)
 {
     for (int i = 0; i < message->field_count; i++) {
         const struct es_contract_field *field = &message->fields[i];
@@ -124,21 +125,21 @@ void esi_cargo_drop_message(struct esi_process *self, const struct es_contract_m
         if (field->kind == ESI_FIELD_TERM || field->kind == ESI_FIELD_BYTES) {
             esi_memory_drop(self, *term_at(place));
         } else if (field->kind == ESI_FIELD_OBJECT || field->kind == ESI_FIELD_ENDPOINT) {
-            esi_cargo_free_object(esi_cargo_load_object(self, pointer_at(place), 0));
+            esi_payload_free_object(esi_payload_load_object(self, pointer_at(place), 0));
         }
     }
 }
 
-static const struct es_contract_message *message_of(struct esi_cargo cargo, const void *value)
+static const struct es_contract_message *message_of(struct esi_payload payload, const void *value)
 {
-    return &cargo.contract->messages[*(const uint32_t *)value];
+    return &payload.contract->messages[*(const uint32_t *)value];
 }
 
 /* Calls one of the two functions for each thing that the value has. */
-static void each(struct esi_cargo cargo, void *value, void *context, void (*object)(void *, void *),
+static void each(struct esi_payload payload, void *value, void *context, void (*object)(void *, void *),
                  void (*term)(void *, es_term))
 {
-    const struct es_contract_message *message = message_of(cargo, value);
+    const struct es_contract_message *message = message_of(payload, value);
     for (int i = 0; message->has_moved && i < message->field_count; i++) {
         const struct es_contract_field *field = &message->fields[i];
         void *place = (uint8_t *)value + ESI_TALK_FIELDS_AT + field->offset;
@@ -151,7 +152,7 @@ static void each(struct esi_cargo cargo, void *value, void *context, void (*obje
 
 static void take_object(void *self, void *object)
 {
-    esi_cargo_unload_object(self, object);
+    esi_payload_unload_object(self, object);
 }
 
 static void take_term(void *self, es_term term)
@@ -160,15 +161,15 @@ static void take_term(void *self, es_term term)
         esi_memory_hang(self, block_of(term));
 }
 
-static void cargo_unload(struct esi_process *self, struct esi_cargo cargo, void *value)
+static void payload_unload(struct esi_process *self, struct esi_payload payload, void *value)
 {
-    each(cargo, value, self, take_object, take_term);
+    each(payload, value, self, take_object, take_term);
 }
 
 static void drop_object(void *context, void *object)
 {
     (void)context;
-    esi_cargo_free_object(object);
+    esi_payload_free_object(object);
 }
 
 static void drop_term(void *context, es_term term)
@@ -178,19 +179,19 @@ static void drop_term(void *context, es_term term)
         esi_message_free(block_of(term));
 }
 
-static void cargo_free(struct esi_cargo cargo, void *value)
+static void payload_free(struct esi_payload payload, void *value)
 {
-    each(cargo, value, NULL, drop_object, drop_term);
+    each(payload, value, NULL, drop_object, drop_term);
 }
 
-const struct esi_cargo_kind esi_cargo_message = {cargo_free, cargo_unload};
+const struct esi_payload_kind esi_payload_message = {payload_free, payload_unload};
 
 void esi_value_convert_message(struct esi_process *self, const struct es_contract_message *type,
                                void *message)
 {
     for (int i = 0; esi_code_hooks.has_versions && i < type->field_count; i++) {
         const struct es_contract_field *field = &type->fields[i];
-        if (field->kind == ESI_FIELD_OBJECT && esi_cargo_pointer(field, message))
+        if (field->kind == ESI_FIELD_OBJECT && esi_payload_pointer(field, message))
             esi_value_convert(self, field->type, (uint8_t *)message + ESI_TALK_FIELDS_AT + field->offset);
     }
 }

@@ -5,22 +5,23 @@
 #include <engset/contract.h>
 #include "chan/payload.h"
 
-extern const struct esi_cargo_kind esi_cargo_message;
+extern const struct esi_payload_kind esi_payload_message;
 
 enum { ESI_TALK_FIELDS_AT = 8 }; /* in a message: behind its number */
 
-void esi_cargo_look_at_message(const struct es_contract_message *type, void *message);
+void esi_payload_look_at_message(const struct es_contract_message *type, void *message);
 
 /* The object or endpoint in a field of a message. */
-void *esi_cargo_pointer(const struct es_contract_field *field, void *message);
+void *esi_payload_pointer(const struct es_contract_field *field, void *message);
 
 /* `self` gives away what the message at `value` has, and copies its terms. It ends as above, and with
  * system_limit if there is no memory. */
-void esi_cargo_load_message(struct esi_process *self, const struct es_contract_message *message, void *value,
-                            uintptr_t place);
+void esi_payload_load_message(struct esi_process *self, const struct es_contract_message *message,
+                              void *value, uintptr_t place);
 
 /* `self` frees what it has received with a message. */
-void esi_cargo_drop_message(struct esi_process *self, const struct es_contract_message *message, void *value);
+void esi_payload_drop_message(struct esi_process *self, const struct es_contract_message *message,
+                              void *value);
 
 /* Converts the objects of a message that `self` has unloaded to the structs that `type` names. */
 void esi_value_convert_message(struct esi_process *self, const struct es_contract_message *type,

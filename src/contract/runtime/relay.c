@@ -414,8 +414,8 @@ static void *connect_far(const struct es_contract *contract, es_term to, es_term
 void *esi_talk_connect(const struct es_contract *contract, es_term to, int64_t timeout_ms)
 {
     es_term levels = build_levels(contract);
-    void *client = esi_is_far(to) ? connect_far(contract, to, levels, timeout_ms)
-                                  : connect_here(contract, to, levels, timeout_ms);
+    void *client = esi_is_remote(to) ? connect_far(contract, to, levels, timeout_ms)
+                                     : connect_here(contract, to, levels, timeout_ms);
     es_drop(levels);
     return client;
 }

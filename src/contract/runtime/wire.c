@@ -226,8 +226,8 @@ static es_err read_object(const struct es_struct_descriptor *type, es_term term,
     }
     if (esi_struct_has_terms(esi_message_of(object)->type)) { /* they are parts of `term` so far */
         struct esi_process *self = esi_enter();
-        object = esi_cargo_load_object(self, object, 0);
-        esi_cargo_unload(self, (struct esi_cargo){.kind = &esi_cargo_object}, &object);
+        object = esi_payload_load_object(self, object, 0);
+        esi_payload_unload(self, (struct esi_payload){.kind = &esi_payload_object}, &object);
         esi_leave();
     }
     memcpy(at, &object, sizeof object);

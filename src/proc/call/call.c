@@ -30,7 +30,7 @@ static uint64_t call_resolve(es_term to)
     if (es_get_pid(to, &pid))
         return pid.node ? 0 : pid.id;
     if (es_get_atom(to, &name) ||
-        (es_tuple_size(to) == 2 && !esi_is_far(to) && es_get_atom(es_tuple_get(to, 0), &name)))
+        (es_tuple_size(to) == 2 && !esi_is_remote(to) && es_get_atom(es_tuple_get(to, 0), &name)))
         return esi_id_by_name(name);
     return 0;
 }
@@ -178,10 +178,10 @@ static __attribute__((noinline)) es_err call_elsewhere(struct esi_call *call, es
     call->answer = es_from_atom(es_am_noproc);
     if (esi_home.w && es_is_atom(to))
         to = es_lend(at_home);
-    if (!esi_is_far(to) || !esi_far_hooks.call)
+    if (!esi_is_remote(to) || !esi_remote_hooks.call)
         return ES_ECLOSED;
     esi_leave();
-    es_err error = esi_far_hooks.call(label, to, request, timeout_ms, &call->answer);
+    es_err error = esi_remote_hooks.call(label, to, request, timeout_ms, &call->answer);
     esi_enter();
     return error;
 }

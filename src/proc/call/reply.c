@@ -35,8 +35,8 @@ es_err esi_refuse_call(es_term from, es_term reason)
     if (!is_from_call(from, &pid, &ref) && !is_from_multi_call(from, &ref))
         return ES_OK; /* the caller is told when this process ends */
     if (ref.node) {
-        if (esi_far_hooks.refuse_call)
-            esi_far_hooks.refuse_call(ref, reason);
+        if (esi_remote_hooks.refuse_call)
+            esi_remote_hooks.refuse_call(ref, reason);
         return ES_OK;
     }
     if (is_passed_on(pid, ref))

@@ -184,7 +184,7 @@ static void append_count(struct esi_text *text, int count, const char *what)
 /* Appends the name and pid of a process that is told of the end. */
 static void append_told(struct esi_text *text, uint64_t id)
 {
-    if (id & ESI_FAR_KEY) {
+    if (id & ESI_REMOTE_KEY) {
         esi_text_str(text, "a process of another node");
         return;
     }

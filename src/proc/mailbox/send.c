@@ -137,7 +137,7 @@ static es_err no_node(void)
     return esi_fail(NULL, ES_ECLOSED, "send: " ESI_NO_NODE);
 }
 
-bool esi_is_far(es_term to)
+bool esi_is_remote(es_term to)
 {
     es_pid pid;
     es_atom node;
@@ -149,7 +149,7 @@ bool esi_is_far(es_term to)
 /* Without a cluster this acts as if the connection were down. */
 static __attribute__((noinline)) es_err send_far(es_term to, es_term message)
 {
-    return esi_far_hooks.send ? esi_far_hooks.send(to, message, ES_INFINITY) : ES_OK;
+    return esi_remote_hooks.send ? esi_remote_hooks.send(to, message, ES_INFINITY) : ES_OK;
 }
 
 static __attribute__((noinline)) es_err send_pid_from_outside(es_pid to, es_term message)
@@ -315,7 +315,7 @@ es_err esi_send_ref(es_ref to, es_term message)
 es_err esi_send_priority(es_ref to, es_term message)
 {
     if (to.node)
-        return esi_far_hooks.send_priority ? esi_far_hooks.send_priority(to, message) : ES_OK;
+        return esi_remote_hooks.send_priority ? esi_remote_hooks.send_priority(to, message) : ES_OK;
     struct esi_process *self = esi_enter_here();
     if (!self)
         return send_ref_from_outside(to, message, true);

@@ -21,7 +21,7 @@ void esi_send_block(struct esi_process *self, uint64_t to, struct esi_message *m
 void esi_send_uncounted(uint64_t to, struct esi_message *message);
 
 /* Is `to` a process of another node: a pid, or {Name, Node}? Any thread. */
-bool esi_is_far(es_term to);
+bool esi_is_remote(es_term to);
 
 /* Sends `block` to the alias `alias` of the local process `to`. The block's first word is free for this
  * function. `has_priority`: see es_send_priority(). In the runtime, any thread. */

@@ -162,8 +162,8 @@ static const char *why(es_err error)
 es_err esi_send_wait(es_term to, es_term message, int64_t timeout_ms)
 {
     char whom[64];
-    if (esi_is_far(to))
-        return esi_far_hooks.send ? esi_far_hooks.send(to, message, timeout_ms) : ES_OK;
+    if (esi_is_remote(to))
+        return esi_remote_hooks.send ? esi_remote_hooks.send(to, message, timeout_ms) : ES_OK;
     struct esi_process *self = esi_enter();
     if (!self)
         return esi_fail(NULL, ES_ENOPROC,

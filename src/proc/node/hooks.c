@@ -18,10 +18,10 @@ void (*esi_timer_rings_hook)(struct esi_timer *timer);
 void (*esi_known_process_ends_hook)(struct esi_process *self);
 struct esi_descriptor_hooks esi_descriptor_hooks;
 struct esi_behaviour_hooks esi_behaviour_hooks;
-struct esi_far_hooks esi_far_hooks;
+struct esi_remote_hooks esi_remote_hooks;
 es_atom esi_home;
 uint64_t esi_home_relay;
-_Atomic(bool) esi_far_only_messages;
+_Atomic(bool) esi_remote_only_messages;
 struct esi_node_hooks *esi_node_hooks;
 int (*esi_simulate_hook)(void (*first)(void *), void *argument, const es_options *options);
 

@@ -96,9 +96,9 @@ struct esi_behaviour_hooks {
     bool (*terminate)(struct esi_process *self, es_term reason);
     /* `self` has ended: frees react_state. On behalf of `self`. */
     void (*ended)(struct esi_process *self);
-    /* ESI_FLAG_INTERLUDE was set. Runs as `terminate` does, between two messages. False: it is called again
+    /* ESI_FLAG_SAFE_POINT was set. Runs as `terminate` does, between two messages. False: it is called again
      * after the next message. */
-    bool (*interlude)(struct esi_process *self);
+    bool (*safe_point)(struct esi_process *self);
 };
 extern struct esi_behaviour_hooks esi_behaviour_hooks;
 
@@ -125,11 +125,11 @@ struct esi_watched_code {
 extern struct esi_watched_code esi_watched_code;
 
 /* What happens to a link between two nodes. */
-enum esi_far_link { ESI_FAR_LINK, ESI_FAR_UNLINK, ESI_FAR_UNLINK_ACK, ESI_FAR_EXIT };
+enum esi_remote_link { ESI_REMOTE_LINK, ESI_REMOTE_UNLINK, ESI_REMOTE_UNLINK_ACK, ESI_REMOTE_EXIT };
 
 /* Processes of other nodes. Without a cluster no function is set: a signal to another node then has no
  * effect. */
-struct esi_far_hooks {
+struct esi_remote_hooks {
     /* Sends `message` to `to`: a pid or an alias of another node, or {Name, Node}. Does not wait for the
      * connection. If much waits for it, a process waits at most `timeout_ms`; after that: ES_ETIMEOUT. Any
      * thread, outside the runtime. */
@@ -161,9 +161,9 @@ struct esi_far_hooks {
     void (*demonitored)(struct esi_process *self, es_ref ref, es_term object);
     /* Tells the other node of a link between the local process `from` and `to`. `id` is that of an unlink,
      * `reason` that of an exit. In the runtime, any thread. */
-    void (*linked)(enum esi_far_link what, uint64_t from, es_pid to, uint64_t id, es_term reason);
+    void (*linked)(enum esi_remote_link what, uint64_t from, es_pid to, uint64_t id, es_term reason);
 };
-extern struct esi_far_hooks esi_far_hooks;
+extern struct esi_remote_hooks esi_remote_hooks;
 
 /* In the OS process of an isolated child: the name under which it reaches the node. Names that no process of
  * the child has are looked up there. w 0 elsewhere. */
@@ -172,13 +172,13 @@ extern es_atom esi_home;
 extern uint64_t esi_home_relay;
 
 /* Other nodes may only send messages: es_join_options.messages_only. */
-extern _Atomic(bool) esi_far_only_messages;
+extern _Atomic(bool) esi_remote_only_messages;
 
 /* May the caller `from` change this process, as sys and supervisors can be asked to? */
 static inline bool esi_caller_may_change(es_term from)
 {
     es_pid caller;
-    return !es_get_pid(es_tuple_get(from, 0), &caller) || !caller.node || !esi_far_only_messages;
+    return !es_get_pid(es_tuple_get(from, 0), &caller) || !caller.node || !esi_remote_only_messages;
 }
 
 /* The start and the stop of a node. The struct is static, and is added once. Each function may be NULL. */

@@ -29,14 +29,14 @@ struct esi_attachment {
 };
 
 /* A bit of the keys that stand for processes of other nodes. No process's id has it. */
-#define ESI_FAR_KEY (UINT64_C(1) << 63)
+#define ESI_REMOTE_KEY (UINT64_C(1) << 63)
 
 /* All orders, in one place so that they are unique. Names and groups are released before links and
  * monitors are told: see PRC-25 and MON-22 in tests/cases.md. */
 enum {
     ESI_ATTACHMENT_NAME = 1,
     ESI_ATTACHMENT_GROUP,
-    ESI_ATTACHMENT_CHOOSER, /* its channels: chan/waiter.h */
+    ESI_ATTACHMENT_CHAN_WAITER, /* its channels: chan/waiter.h */
     ESI_ATTACHMENT_DESCRIPTOR,
     ESI_ATTACHMENT_JOB,   /* a blocking call that runs in another thread: port/blocking.h */
     ESI_ATTACHMENT_CHILD, /* the key's id is the reference's */
@@ -44,12 +44,12 @@ enum {
     ESI_ATTACHMENT_TIMERS,
     ESI_ATTACHMENT_SUSPENDS, /* this process suspends another one */
     ESI_ATTACHMENT_SUSPENDED_BY,
-    ESI_ATTACHMENT_TIE,      /* of a carrier: a link to another node, cluster/signal/link_table.h */
-    ESI_ATTACHMENT_MONITORS, /* this process monitors another one; the key's id is the reference's */
+    ESI_ATTACHMENT_REMOTE_LINK, /* of a carrier: a link to another node, cluster/signal/link_table.h */
+    ESI_ATTACHMENT_MONITORS,    /* this process monitors another one; the key's id is the reference's */
     ESI_ATTACHMENT_ALIAS,
     ESI_ATTACHMENT_MONITORED_BY, /* the key's id is the reference's */
     ESI_ATTACHMENT_CALLER,       /* a process waits for this process's answer to a call */
-    ESI_ATTACHMENT_LINK,         /* the key's id is the linked process's pid id, or esi_far_key() */
+    ESI_ATTACHMENT_LINK,         /* the key's id is the linked process's pid id, or esi_remote_key() */
     ESI_ATTACHMENT_NODE_WATCH,   /* of a carrier: who is told of its end, cluster/node/node_monitor.h */
     /* A process waits for room in this mailbox. The key's id is the reference of its request. */
     ESI_ATTACHMENT_ROOM_WAITER,

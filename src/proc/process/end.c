@@ -338,7 +338,7 @@ static void end_end(struct esi_process *self)
     /* It was on the stack that was left. An answer that arrives during a receive in a destructor is late. */
     self->call = NULL;
     esi_process_show(self, ES_STATE_EXITING);
-    if (self->extra && self->extra->chooser)
+    if (self->extra && self->extra->chan_waiter)
         esi_wait_left_hook(self);
     if (self->extra)
         esi_owned_run(self);

@@ -376,7 +376,8 @@ static __attribute__((noinline)) es_err give_far(struct esi_process *self, es_pi
     if (!tuple)
         return ES_ENOMEM;
     es_term message = tuple->term;
-    es_err error = esi_far_hooks.send ? esi_far_hooks.send(es_lend(ES_T(to)), message, ES_INFINITY) : ES_OK;
+    es_err error =
+        esi_remote_hooks.send ? esi_remote_hooks.send(es_lend(ES_T(to)), message, ES_INFINITY) : ES_OK;
     es_drop(message);
     return error;
 }

@@ -48,9 +48,9 @@ enum esi_flag {
     ESI_FLAG_HEEDS_PARENT = 2048,
     ESI_FLAG_HEEDS_NODE = 4096,
     ESI_FLAG_TOLD = 8192,
-    /* A process that waits without a stack calls esi_behaviour_hooks.interlude before its next message. Set
+    /* A process that waits without a stack calls esi_behaviour_hooks.safe_point before its next message. Set
      * before esi_wake(). */
-    ESI_FLAG_INTERLUDE = 16384,
+    ESI_FLAG_SAFE_POINT = 16384,
     ESI_FLAG_PROXY = 32768,     /* calls may go past it, so senders tell of their messages: call/shortcut.h */
     ESI_FLAG_RESERVE = 1 << 16, /* the processes that it spawns may take a place of the reserve: table.h */
     /* This bit and all above it: link/timer.c notes which timer wheels have timers for the process. */
@@ -140,7 +140,7 @@ struct esi_process {
     bool ends_itself : 1;  /* by es_exit(), not because of another process */
     bool is_faulted : 1;   /* ends by a fault or an error of its own: a crash report is due */
     bool forgot_error : 1; /* there was no memory for its first error */
-    bool is_held : 1;      /* its react handler gets no message; only an interlude can end that */
+    bool is_held : 1;      /* its react handler gets no message; only a safe point can end that */
     bool defers_frees : 1, has_deferred_frees : 1; /* tentative.h */
     bool waits_for_stack : 1; /* without memory for a stack it stays runnable, and does not end */
     /* Only last_worker may run it: while pin_count is not 0, or once, when foreign code sends it back. */
@@ -218,8 +218,8 @@ struct esi_process_extra {
     /* Its metadata for the log: a block of ESI_METADATA_BYTES, or NULL. Written by log/. */
     char *metadata;
     uint32_t metadata_size;
-    struct esi_chooser *chooser; /* of chan/; NULL: it uses no channels */
-    struct esi_par *pars;        /* of chan/: those that run, innermost first */
+    struct esi_chan_waiter *chan_waiter; /* of chan/; NULL: it uses no channels */
+    struct esi_par *pars;                /* of chan/: those that run, innermost first */
     /* Not NULL: it had a fault, and this runs at the top of its stack when its branches have ended. */
     esi_fiber_entry *then;
     es_term exit_tag; /* not none: es_exit(Reason) ends it with {Tag, exit, Reason}, as erpc expects */
@@ -328,7 +328,7 @@ static inline bool esi_process_has_ended(uint64_t id)
 static inline bool esi_process_may_react(struct esi_process *p)
 {
     return (p->mailbox.count && !p->is_held) ||
-           (atomic_load_explicit(&p->flags, memory_order_relaxed) & ESI_FLAG_INTERLUDE);
+           (atomic_load_explicit(&p->flags, memory_order_relaxed) & ESI_FLAG_SAFE_POINT);
 }
 
 /* From now on `self` counts as spawned with `function`. relaxed: other threads read the field as a hint. */

@@ -59,15 +59,15 @@ static bool signals_wait(struct esi_process *self)
 }
 
 /* Sees to what comes before a message. False: the process takes no message now. */
-static __attribute__((noinline)) bool react_interlude(struct esi_process *self)
+static __attribute__((noinline)) bool react_safe_point(struct esi_process *self)
 {
     if (signals_wait(self) || self->suspend_count)
         return false;
     /* seq_cst: the hook sees what a thread has written before it set the flag. */
-    if (atomic_fetch_and_explicit(&self->flags, ~(uint32_t)ESI_FLAG_INTERLUDE, memory_order_seq_cst) &
-        ESI_FLAG_INTERLUDE) {
-        if (self->has_behaviour && esi_behaviour_hooks.interlude && !esi_behaviour_hooks.interlude(self))
-            atomic_fetch_or_explicit(&self->flags, ESI_FLAG_INTERLUDE, memory_order_relaxed);
+    if (atomic_fetch_and_explicit(&self->flags, ~(uint32_t)ESI_FLAG_SAFE_POINT, memory_order_seq_cst) &
+        ESI_FLAG_SAFE_POINT) {
+        if (self->has_behaviour && esi_behaviour_hooks.safe_point && !esi_behaviour_hooks.safe_point(self))
+            atomic_fetch_or_explicit(&self->flags, ESI_FLAG_SAFE_POINT, memory_order_relaxed);
     }
     return !self->is_held && !self->is_doomed;
 }
@@ -83,7 +83,7 @@ static void **react_main(void *argument)
             esi_end_now(self);
         /* relaxed: a flag that is missed here keeps the process from its sleep. */
         uint32_t flags = atomic_load_explicit(&self->flags, memory_order_relaxed);
-        if (__builtin_expect(flags & (ESI_FLAG_SIGNALS | ESI_FLAG_INTERLUDE), 0) && !react_interlude(self))
+        if (__builtin_expect(flags & (ESI_FLAG_SIGNALS | ESI_FLAG_SAFE_POINT), 0) && !react_safe_point(self))
             return self->is_doomed ? esi_end_at_top(self) : esi_leave_at_top(self, ESI_REQUEST_REACT);
         if (!self->mailbox.count || self->budget <= 0 || self->suspend_count)
             return esi_leave_at_top(self, ESI_REQUEST_REACT);
@@ -168,7 +168,7 @@ static bool owns_something(const struct esi_process *p)
 static void cannot_run(struct esi_process *p)
 {
     if (!p->is_doomed && (p->suspend_count || (p->react && (!p->mailbox.count || p->is_held)))) {
-        if (!p->suspend_count && esi_process_may_react(p)) /* its interlude waits for a stack */
+        if (!p->suspend_count && esi_process_may_react(p)) /* its safe point waits for a stack */
             esi_make_runnable(p, false);
         else
             esi_go_to_sleep(p);

@@ -51,7 +51,7 @@ static es_err trial_open(const struct esi_order *order, struct esi_version *vers
     trial.pids[ESI_OLD] = old;
     trial.pids[ESI_NEW] = trial.proxy = ES_NO_PID;
     esi_version_candidate = version;
-    if ((error = esi_proxied_twin(trial.child, &trial.pids[ESI_NEW])) != ES_OK)
+    if ((error = esi_proxied_canary(trial.child, &trial.pids[ESI_NEW])) != ES_OK)
         return esi_fail_within(ES_EINVAL, "in version %s", version->name);
     trial.proxy = esi_proxy_spawn(name, &order->command.proxy);
     if (es_pid_is_none(trial.proxy))
@@ -69,7 +69,8 @@ static es_err trial_renew(enum esi_side side)
     es_pid pid;
     if (es_process_info(trial.pids[side], &info))
         return ES_OK;
-    es_err error = side == ESI_OLD ? esi_proxied_pid(trial.child, &pid) : esi_proxied_twin(trial.child, &pid);
+    es_err error =
+        side == ESI_OLD ? esi_proxied_pid(trial.child, &pid) : esi_proxied_canary(trial.child, &pid);
     if (error == ES_OK) {
         trial.pids[side] = pid;
         esi_proxy_tell(trial.proxy, ESI_PROXY_SIDE, side, pid);

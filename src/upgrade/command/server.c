@@ -62,7 +62,7 @@ static bool client_confirms(es_pid client, es_ref tag)
 
 static es_err client_check(es_pid client, es_ref tag)
 {
-    if (client.node && esi_far_only_messages)
+    if (client.node && esi_remote_only_messages)
         return es_fail(ES_EAUTH, "this node takes only messages from other nodes");
     if (client.node && !is_operator(node_of(client)))
         return es_fail(ES_EAUTH, "%s may not give commands to this node: add it by --operator",

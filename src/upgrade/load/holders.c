@@ -249,7 +249,7 @@ struct ends {
 static void ends_look(struct esi_chan *chan, void *context)
 {
     struct ends *ends = context;
-    if (esi_span_has(ends->span, (uintptr_t)chan->cargo.contract) && ends->count < ENDS_MOST)
+    if (esi_span_has(ends->span, (uintptr_t)chan->payload.contract) && ends->count < ENDS_MOST)
         ends->owners[ends->count++] = esi_chan_owner(chan, ESI_CHAN_IN);
 }
 

@@ -302,7 +302,7 @@ __attribute__((constructor(150))) static void open_register(void)
 {
     static struct esi_node_hooks hooks = {.without_processes = open_close};
     esi_node_hooks_add(&hooks);
-    esi_behaviour_hooks.interlude = esi_member_interlude;
+    esi_behaviour_hooks.safe_point = esi_member_safe_point;
     esi_timeout_hook = esi_release_timed_out;
     esi_code_hooks.crashed = esi_release_crashed;
     esi_code_hooks.node_crashes = esi_release_node_crashes;

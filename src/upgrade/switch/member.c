@@ -97,9 +97,9 @@ void esi_member_go(struct esi_member *member, enum esi_member_state state)
 void esi_member_flag(uint64_t id)
 {
     struct esi_process *p = esi_process_slot(id);
-    /* A later process in the slot takes no harm from the flag. seq_cst: pairs with react_interlude(). */
+    /* A later process in the slot takes no harm from the flag. seq_cst: pairs with react_safe_point(). */
     if (esi_process_is(p, id))
-        atomic_fetch_or_explicit(&p->flags, ESI_FLAG_INTERLUDE, memory_order_seq_cst);
+        atomic_fetch_or_explicit(&p->flags, ESI_FLAG_SAFE_POINT, memory_order_seq_cst);
 }
 
 void esi_member_wake(uint64_t id)
@@ -139,7 +139,7 @@ const es_behaviour *esi_member_begins(struct esi_process *self, const es_behavio
     return behaviour;
 }
 
-/* ---- the interlude ---- */
+/* ---- the safe point ---- */
 
 enum deed { NOTHING, STAY, PREPARE, TRY, CHANGE, COMMIT, UNDO, GIVE_UP };
 
@@ -150,7 +150,7 @@ static enum deed member_decide(const struct esi_member *member, enum esi_change_
         return phase == ESI_CHANGE_COMMITTED ? CHANGE : NOTHING;
     case ESI_MEMBER_ASKED:
         return phase == ESI_CHANGE_TRIED ? TRY : phase == ESI_CHANGE_PREPARED ? PREPARE : NOTHING;
-    case ESI_MEMBER_WORKING: /* an error has left the last interlude */
+    case ESI_MEMBER_WORKING: /* an error has left the last safe point */
         return member->has_crashed ? GIVE_UP : NOTHING;
     case ESI_MEMBER_HELD:
         return phase == ESI_CHANGE_COMMITTED ? COMMIT : phase == ESI_CHANGE_UNDONE ? UNDO : STAY;
@@ -230,7 +230,7 @@ static void member_finish(struct esi_member *member, enum esi_member_state state
         esi_wake(esi_process_slot(esi_change.leader));
 }
 
-bool esi_member_interlude(struct esi_process *self)
+bool esi_member_safe_point(struct esi_process *self)
 {
     const struct esi_gen *gen = self->react_state;
     bool ends = false;

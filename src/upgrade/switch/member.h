@@ -1,6 +1,6 @@
 /* upgrade/switch/member.h - the processes that take part in a change of version, and what each of them does.
  *
- * A member acts in an *interlude*: between two messages, when ESI_FLAG_INTERLUDE is set. changeover.c leads.
+ * A member acts in a *safe point*: between two messages, when ESI_FLAG_SAFE_POINT is set. changeover.c leads.
  *
  *   FREE --asked--> ASKED --prepares--> WORKING --> HELD --the change is committed or undone--> WORKING --> DONE
  *    ^                                    | fails    |
@@ -8,7 +8,7 @@
  *    |                                   DONE                                             |
  *    +------------------------------------ WORKING <-----------------undoes---------------+
  *
- * A *lazy* member is not asked before the commit. It prepares and commits in one interlude after it. The
+ * A *lazy* member is not asked before the commit. It prepares and commits in one safe point after it. The
  * leader may make a member lazy that is ASKED and does not come.
  *
  * I1  The change is committed only while all members that are not lazy are HELD.
@@ -101,12 +101,12 @@ void esi_member_fail(uint64_t id, es_err error, const char *text);
 
 /* ---- with or without it ---- */
 
-/* Has the process come to an interlude before its next message; and wakes it for that. */
+/* Has the process come to a safe point before its next message; and wakes it for that. */
 void esi_member_flag(uint64_t id);
 void esi_member_wake(uint64_t id);
 
 /* For the hooks of these names. */
-bool esi_member_interlude(struct esi_process *self);
+bool esi_member_safe_point(struct esi_process *self);
 const es_behaviour *esi_member_begins(struct esi_process *self, const es_behaviour *behaviour);
 void esi_member_conversion_failed(struct esi_process *self, es_term reason);
 

@@ -1,6 +1,6 @@
 /* hang.c - finds callbacks that do not return, at no cost for a message.
  *
- * A behaviour has a stack only while it works, and it clears ESI_FLAG_INTERLUDE between two messages. So a
+ * A behaviour has a stack only while it works, and it clears ESI_FLAG_SAFE_POINT between two messages. So a
  * scan sets that flag in each one with a stack. One that has both at a later scan is in the same callback. */
 #include "upgrade/trial/hang.h"
 
@@ -52,7 +52,7 @@ void esi_hang_scan(void)
     int kept = 0;
     for (int i = 0; i < busy_count; i++)
         if (hang_is_in_callback(busy[i].pid) &&
-            (esi_process_slot(busy[i].pid.id)->flags & ESI_FLAG_INTERLUDE))
+            (esi_process_slot(busy[i].pid.id)->flags & ESI_FLAG_SAFE_POINT))
             busy[kept++] = busy[i];
     busy_count = kept;
     for (uint64_t index = 0, seen = 1; busy_count < BUSY_MAX && esi_kin_next(&index, &process); seen++) {
