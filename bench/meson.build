@@ -42,25 +42,3 @@ foreach version : ['1', '2', '3']
   shared_module('upgrade_' + version, 'upgrade_module.c', name_prefix: '', c_args: ['-DNUMBER=' + version, '-DVERSION="@0@"'.format(version)],
     dependencies: engset_module_dep, build_by_default: false)
 endforeach
-
-# src/backtrace beside the libraries that are here: docs/decisions/0017-backtraces.md has the figures. It reads registers of x86-64.
-if host_machine.cpu_family() == 'x86_64'
-  backtrace_others = {
-    'LIBUNWIND': dependency('libunwind', required: false),
-    'LIBDW': dependency('libdw', required: false),
-    'LIBBACKTRACE': cc.find_library('backtrace', has_headers: 'backtrace.h', required: false),
-  }
-  backtrace_args = []
-  backtrace_libraries = []
-  foreach name, other : backtrace_others
-    if other.found()
-      backtrace_args += '-DHAS_' + name
-      backtrace_libraries += other
-    endif
-  endforeach
-  executable('backtrace-bench', 'backtrace.c',
-    include_directories: source_include,
-    c_args: [consumer_cflags, backtrace_args],
-    dependencies: [module_dependencies[module_names[-1]], backtrace_libraries],
-    build_by_default: false)
-endif
