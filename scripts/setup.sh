@@ -48,7 +48,6 @@ test-all|tcc|cmd tcc|optional|compiles the search for a bug in a model, in a twe
 test-all|valgrind|cmd valgrind|optional|counts the instructions of the paths that must stay short, and checks the memory of simulated worlds
 test-all|gdb|cmd gdb|optional|must find the symbols of each version in a node and in its core file
 test-all|linux-perf|cmd perf|optional|must find the symbols of each version in a profile
-test-all|wrk|cmd wrk|optional|asks the HTTP example in scripts/http-soak
 test-all|zlib1g-dev|file /usr/include/zlib.h|optional|a library that must work in a confined child
 test-all|libpng-dev|file /usr/include/png.h|optional|a library that must work in a confined child
 test-all|libsqlite3-dev|file /usr/include/sqlite3.h|optional|a library that must work in a confined child, and through an upgrade
