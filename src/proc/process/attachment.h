@@ -32,7 +32,7 @@ struct esi_attachment {
 #define ESI_FAR_KEY (UINT64_C(1) << 63)
 
 /* All orders, in one place so that they are unique. Names and groups are released before links and
- * monitors are told: see PRC-25 and MON-22 in tests/cases.md. */
+ * monitors are told: see the tests of PRC-25 and MON-22. */
 enum {
     ESI_ATTACHMENT_NAME = 1,
     ESI_ATTACHMENT_GROUP,
