@@ -46,6 +46,9 @@ subdir('cmake')
 # A subproject builds the library only.
 if is_main_project
   subdir('tests')
+  if cmocka.found() or not get_option('examples').disabled()
+    subdir('apps/exchange')
+  endif
   if not get_option('house').disabled()
     subdir('models')
   endif

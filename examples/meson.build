@@ -100,7 +100,6 @@ endif
 executable('erlang_node', 'erlang_node.c', dependencies: engset_dep)
 executable('cluster_chat', 'cluster_chat.c', dependencies: engset_dep)
 
-subdir('exchange')
 subdir('deploy')
 
 # Three versions of a module: docs/tutorial/13-upgrade.md. tests/code/test_command.py runs them.

@@ -33,7 +33,7 @@ log=build/demo.log
 mkdir -p build
 build() {
     [ -f $build/build.ninja ] || { rm -rf $build; meson setup $build --buildtype=release -Db_ndebug=false -Dtests=disabled -Dsip=enabled; } || return 1
-    ninja -C $build examples/exchange/exchange examples/exchange/exchange_attacked examples/exchange/exchange_{1,2,3}.so \
+    ninja -C $build apps/exchange/exchange apps/exchange/exchange_attacked apps/exchange/exchange_{1,2,3}.so \
         commands
 }
 echo 'demo: building'
@@ -45,15 +45,15 @@ fi
 echo "demo: $rate new calls a second for $seconds s, each lasts 10 s; $kills processes a second are killed, anywhere below the root"
 
 next="What to try next:
-  two machines      'Several exchanges' in examples/exchange/README.md
+  two machines      'Several exchanges' in apps/exchange/README.md
   more kills        scripts/demo.sh --kills-per-second 5       (or --rate 400; the logs are in build/demo-logs)
   bugs, not kills   scripts/demo.sh --kills-per-second 0 --crashes-per-second 20
-  your own bug      put one into examples/exchange/leg.c, for one caller only, and run this again
-  your own phone    $build/examples/exchange/exchange, and let a SIP telephone register at 127.0.0.1:5060
-  how it is made    examples/exchange/README.md has the tree; start reading at examples/exchange/tree.c"
+  your own bug      put one into apps/exchange/call/leg.c, for one caller only, and run this again
+  your own phone    $build/apps/exchange/exchange, and let a SIP telephone register at 127.0.0.1:5060
+  how it is made    apps/exchange/README.md has the tree; start reading at apps/exchange/tree.c"
 
 trap : INT # Ctrl-C ends what runs, and then this goes on
-scripts/exchange-soak $build/examples/exchange/exchange_attacked --show --folder build/demo-logs --seconds "$seconds" --rate "$rate" \
+apps/exchange/scripts/exchange-soak $build/apps/exchange/exchange_attacked --show --folder build/demo-logs --seconds "$seconds" --rate "$rate" \
     --kills-per-second "$kills" --crashes-per-second "$crashes"
 status=$?
 
@@ -67,11 +67,11 @@ if [ -s $records ]; then
 fi
 if [ $status -eq 0 ]; then
     printf '\nThe same exchange twice, as two nodes of a cluster:\n'
-    scripts/exchange-cluster $build/examples/exchange/exchange build/demo-logs/cluster || status=1
+    apps/exchange/scripts/exchange-cluster $build/apps/exchange/exchange build/demo-logs/cluster || status=1
 fi
 if [ $status -eq 0 ]; then
     printf '\nThe exchange gets new code while it runs.\n'
-    scripts/exchange-upgrade $build/src/cli/engset $build/examples/exchange/exchange_{1,2,3}.so --rate "$rate" --hold-ms 3000 --seconds 4 \
+    apps/exchange/scripts/exchange-upgrade $build/src/cli/engset $build/apps/exchange/exchange_{1,2,3}.so --rate "$rate" --hold-ms 3000 --seconds 4 \
         --folder build/demo-logs/upgrade || status=1
 fi
 printf '\n%s\n' "$next"

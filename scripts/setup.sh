@@ -22,10 +22,10 @@ test|openssl|cmd openssl|optional|the other side in the tests of encrypted strea
 test|libcmocka-dev|file /usr/include/cmocka.h|required|the test framework
 test|netbase|file /etc/services|required|the names of services, which a test looks up
 test|iproute2|cmd ip|optional|makes the networks in which the tests of clusters run
-test|libosip2-dev|file /usr/include/osip2/osip.h|optional|parses SIP in the telephone exchange example
+test|libosip2-dev|file /usr/include/osip2/osip.h|optional|parses SIP in the telephone exchange
 test|libuv1-dev|file /usr/include/uv.h|optional|an event loop that drives a node in an example
-test|sip-tester|cmd sipp|optional|plays the telephones of the exchange example
-test|baresip-core|cmd baresip|optional|plays the telephones of an office in the tests of the exchange example
+test|sip-tester|cmd sipp|optional|plays the telephones of the exchange
+test|baresip-core|cmd baresip|optional|plays the telephones of an office in the tests of the exchange
 test|erlang-base|cmd erl|optional|the real Erlang that the semantic cases are compared with
 test|erlang-ssl|file /var/lib/dpkg/info/erlang-ssl.list|optional|Erlang's side of encrypted connections between nodes
 test-all|g++|cmd g++|required|compiles the public headers as C++
@@ -54,8 +54,8 @@ test-all|libsqlite3-dev|file /usr/include/sqlite3.h|optional|a library that must
 test-all|erlang-dev|file /usr/lib/erlang/usr/include/ei.h|optional|erl_interface, a peer in the tests of clusters
 test-all|mmdebstrap|cmd mmdebstrap|optional|installs another release of Erlang beside it, for the tests of clusters
 demo|libssl-dev|file /usr/include/openssl/ssl.h|required|digests of the telephone exchange's passwords
-demo|libosip2-dev|file /usr/include/osip2/osip.h|required|parses SIP in the telephone exchange example
-demo|sip-tester|cmd sipp|required|plays the telephones of the exchange example
+demo|libosip2-dev|file /usr/include/osip2/osip.h|required|parses SIP in the telephone exchange
+demo|sip-tester|cmd sipp|required|plays the telephones of the exchange
 soak|erlang-base|cmd erl|required|the Erlang node that injects the faults
 bench|erlang-base|cmd erl|optional|Erlang, to compare with
 bench|erlang-dev|file /usr/lib/erlang/usr/lib/libei.a|optional|Erlang's library for C nodes, to compare with

@@ -66,7 +66,7 @@ if cc.get_id() == 'gcc' and cc.get_linker_id() == 'ld.bfd'
 endif
 if cmocka.found()
   # Each module's tests link that module and the layers below it alone, so a call to a higher layer does not link. What stands in
-  # the folders after the modules plays with all modules, or adds its tests by itself (exchange, fuzz).
+  # the folders after the modules plays with all modules, or adds its tests by itself (fuzz).
   # libengset-tls stands beside the modules, on the public interface.
   dependencies_beside = {}
   folders_beside = []
@@ -74,7 +74,7 @@ if cmocka.found()
     dependencies_beside += {'tls': [declare_dependency(link_with: libengset_tls.get_static_lib()), openssl]}
     folders_beside += 'tls'
   endif
-  foreach folder : module_names + folders_beside + ['story', 'surroundings', 'sweep', 'torture', 'interop', 'exchange', 'fuzz', 'cli', 'contract', 'seeded']
+  foreach folder : module_names + folders_beside + ['story', 'surroundings', 'sweep', 'torture', 'interop', 'fuzz', 'cli', 'contract', 'seeded']
     module_tests = []
     module_thread_tests = []
     module_compiler_tests = []

@@ -58,11 +58,11 @@ fuzz_of += {'release': {
 fuzz_osip = dependency('libosip2', required: get_option('sip'))
 if fuzz_osip.found()
   fuzz_of += {'sip': {
-    'sources': files('../../examples/exchange/sip.c', '../../examples/exchange/sip_lines.c', '../../examples/exchange/sip_parse.c', '../../examples/exchange/dialog.c',
-      '../../examples/exchange/dialog_begin.c', '../../examples/exchange/dialog_pass.c', '../../examples/exchange/dialog_plan.c', '../../examples/exchange/registrar.c'),
-    'include': include_directories('../../examples/exchange'),
+    'sources': files('../../apps/exchange/sip/sip.c', '../../apps/exchange/sip/sip_lines.c', '../../apps/exchange/sip/sip_parse.c', '../../apps/exchange/sip/dialog.c',
+      '../../apps/exchange/sip/dialog_begin.c', '../../apps/exchange/sip/dialog_pass.c', '../../apps/exchange/sip/dialog_plan.c', '../../apps/exchange/route/registrar.c'),
+    'include': include_directories('../../apps/exchange/sip', '../../apps/exchange/route'),
     'dependencies': fuzz_osip,
-    'with_bug': meson.project_source_root() / 'examples/exchange/sip_parse.c',
+    'with_bug': meson.project_source_root() / 'apps/exchange/sip/sip_parse.c',
   }}
 endif
 

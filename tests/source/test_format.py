@@ -28,7 +28,7 @@ if __name__ == '__main__':
     if f'version {VERSION}.' not in source_tree.run('clang-format', '--version')[1]:
         print(f'the layout is that of clang-format {VERSION}; other versions differ from it')
         sys.exit(source_tree.SKIPPED)
-    files = source_tree.sources(root, 'src', 'include', 'tests', 'examples', 'bench', 'tools')
+    files = source_tree.sources(root, 'src', 'include', 'tests', 'apps', 'examples', 'bench', 'tools')
     # What must not compile need not be pretty.
     files = [f.relative_to(root) for f in files if 'compile' not in f.relative_to(root).parts]
     files = to_look_at(root, files)

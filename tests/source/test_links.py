@@ -5,7 +5,7 @@ import source_tree
 
 if __name__ == '__main__':
     root, _ = source_tree.arguments()
-    pages = [f for f in root.glob('*.md')] + sorted((root / 'docs').rglob('*.md'))
+    pages = [f for f in root.glob('*.md')] + source_tree.sources(root, 'docs', 'apps', 'examples', endings=('.md',))
     faults = []
     for page in pages:
         text = re.sub(r'^```.*?^```', '', page.read_text(), flags=re.S | re.M)

@@ -65,7 +65,7 @@ def compiled_sources(root: pathlib.Path, build: pathlib.Path) -> set[str]:
 
 
 def without_slow(source: str) -> list[str]:
-    return ['--checks=' + ','.join('-' + check for check in SLOW_IN_TESTS)] if source.startswith(('tests/', 'examples/', 'bench/')) else []
+    return ['--checks=' + ','.join('-' + check for check in SLOW_IN_TESTS)] if source.startswith(('tests/', 'apps/', 'examples/', 'bench/')) else []
 
 
 def tidy(root: pathlib.Path, build: pathlib.Path, lines: dict[str, list[tuple[int, int]]]) -> tuple[list[str], int]:

@@ -9,7 +9,7 @@ import source_tree
 if __name__ == '__main__':
     root, _ = source_tree.arguments()
     faults = []
-    files = source_tree.sources(root, 'src', 'include', 'examples', 'bench', 'tests', 'tools', endings=('.c', '.h', '.S'))
+    files = source_tree.sources(root, 'src', 'include', 'apps', 'examples', 'bench', 'tests', 'tools', endings=('.c', '.h', '.S'))
     files = [f for f in files if 'compile' not in f.relative_to(root).parts]
     for file in files:
         first = (file.read_text().splitlines() or [''])[0]

@@ -5,7 +5,7 @@ if __name__ == '__main__':
     root, _ = source_tree.arguments()
     source_tree.have('shellcheck')
     faults, looked_at = [], 0
-    for folder in ('scripts', '.ci', 'examples', 'bench', 'tests', 'models'):
+    for folder in ('scripts', '.ci', 'apps', 'examples', 'bench', 'tests', 'models'):
         for file in sorted((root / folder).rglob('*')):
             if not file.is_file() or file.suffix in ('.c', '.h', '.py', '.md', '.build'):
                 continue

@@ -5,7 +5,7 @@ import source_tree
 
 if __name__ == '__main__':
     root, _ = source_tree.arguments()
-    files = [f for f in source_tree.sources(root, 'tests') if f.name != 'case.h']
+    files = [f for f in source_tree.sources(root, 'tests', 'apps') if f.name != 'case.h']
     faults = []
     for file in files:
         for number, line in enumerate(source_tree.without_comments(file.read_text()).splitlines(), 1):

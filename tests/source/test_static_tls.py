@@ -20,7 +20,8 @@ def has_thread_locals(path: Path) -> bool:
 def main() -> None:
     _, build = source_tree.arguments()
     source_tree.have('readelf')
-    files = [build / 'src' / 'libengset-preempt.a', *sorted((build / 'examples').glob('**/*.so'))]
+    modules = sorted(path for folder in ('apps', 'examples') for path in (build / folder).glob('**/*.so'))
+    files = [build / 'src' / 'libengset-preempt.a', *modules]
     source_tree.verdict([f'{path.name} has thread-locals' for path in files if has_thread_locals(path)], len(files))
 
 

@@ -133,7 +133,7 @@ class Telephones:
 
 @dataclass
 class Journal:
-    """What one OS process of an exchange has noted: see ../journal.c."""
+    """What one OS process of an exchange has noted: see ../store/journal.c."""
     life: Life
     faults: list[tuple[float, str]] = field(default_factory=list)  # `crash`, or one of SUPERVISORS
     rejoins_s: list[float] = field(default_factory=list)  # for each connection that was cut; inf: never

@@ -1,4 +1,4 @@
-/* tests/exchange/dialog.c - what a call leg does, in tables.
+/* exchange/tests/dialog.c - what a call leg does, in tables.
  *
  * Each line of a table is an event at a time, and what the leg then does, compared as text. "> 180 INVITE"
  * is a response that the leg sends, "> BYE 2" a request with its CSeq, "! ringing 180" an event for the

@@ -1,4 +1,4 @@
-/* tests/exchange/guard.c - which telephones may register and call: digests, nonces, guesses, and the file
+/* exchange/tests/guard.c - which telephones may register and call: digests, nonces, guesses, and the file
  * of passwords. */
 #include <setjmp.h>
 #include <stdarg.h>

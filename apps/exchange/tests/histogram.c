@@ -1,4 +1,4 @@
-/* tests/exchange/histogram.c - a histogram of times that takes little memory. */
+/* exchange/tests/histogram.c - a histogram of times that takes little memory. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

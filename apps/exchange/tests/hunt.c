@@ -1,4 +1,4 @@
-/* tests/exchange/hunt.c - which telephones a call tries, and what its caller is told. */
+/* exchange/tests/hunt.c - which telephones a call tries, and what its caller is told. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

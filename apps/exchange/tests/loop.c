@@ -1,4 +1,4 @@
-/* tests/exchange/loop.c - the deciding half of the exchange carries real calls of SIPp.
+/* exchange/tests/loop.c - the deciding half of the exchange carries real calls of SIPp.
  *
  * One thread, one socket and one loop around sip.c, dialog.c and registrar.c, without Engset: an array
  * stands for the processes of the example. SIPp (-s user -r rate -m calls) makes the calls; its exit

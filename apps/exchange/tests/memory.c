@@ -1,4 +1,4 @@
-/* tests/exchange/memory.c - how much memory a call takes while its telephones talk.
+/* exchange/tests/memory.c - how much memory a call takes while its telephones talk.
  *
  *     test_exchange_memory [CALLS]
  *

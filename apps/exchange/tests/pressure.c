@@ -1,4 +1,4 @@
-/* tests/exchange/pressure.c - linked to the exchange, makes memory and descriptors scarce while the
+/* exchange/tests/pressure.c - linked to the exchange, makes memory and descriptors scarce while the
  * exchange carries calls.
  *
  *   ES_PRESSURE_S=N   for N seconds from the start; then both suffice again

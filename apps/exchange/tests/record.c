@@ -1,4 +1,4 @@
-/* tests/exchange/record.c - the line that records a call stays one line, whatever texts the telephones
+/* exchange/tests/record.c - the line that records a call stays one line, whatever texts the telephones
  * send. */
 #include <setjmp.h>
 #include <stdarg.h>

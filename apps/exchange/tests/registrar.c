@@ -1,4 +1,4 @@
-/* tests/exchange/registrar.c - which addresses a user has registered, and until when. */
+/* exchange/tests/registrar.c - which addresses a user has registered, and until when. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

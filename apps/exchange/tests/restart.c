@@ -1,4 +1,4 @@
-/* tests/exchange/restart.c - what the exchange knows after a restart, and what it asks the telephones for.
+/* exchange/tests/restart.c - what the exchange knows after a restart, and what it asks the telephones for.
  *
  * The telephones are sockets that receive the exchange's messages, and parcels that the test gives to the
  * exchange. */

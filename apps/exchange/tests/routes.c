@@ -1,4 +1,4 @@
-/* tests/exchange/routes.c - the directory's table, from a Call-ID to its process. */
+/* exchange/tests/routes.c - the directory's table, from a Call-ID to its process. */
 #include <stdio.h>
 #include <string.h>
 #include "routes.h"

@@ -1,4 +1,4 @@
-/* tests/exchange/sip.c - reading and writing SIP messages. */
+/* exchange/tests/sip.c - reading and writing SIP messages. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

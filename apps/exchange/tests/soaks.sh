@@ -1,5 +1,5 @@
 #!/bin/bash
-# tests/exchange/soaks.sh PRESSED ATTACKED [long] - plays telephones against three exchanges at once, by scripts/exchange-soak.
+# apps/exchange/tests/soaks.sh PRESSED ATTACKED [long] - plays telephones against three exchanges at once, by exchange-soak.
 #
 #   pressure    PRESSED is short of memory and descriptors at first; `long`: ten minutes, of which the last third is calm
 #   processes   processes of ATTACKED's calls crash, and it gets garbage
@@ -8,7 +8,7 @@
 # The three together keep a core busy for half of the time. Only `long` judges how soon a telephone is told:
 # restart.c does that with a simulated clock.
 set -u
-soak=$(dirname "$0")/../../scripts/exchange-soak
+soak=$(dirname "$0")/../scripts/exchange-soak
 pressed=$1 attacked=$2
 case ${3-} in
     long) seconds=600 pressure=400 timing=() ;;

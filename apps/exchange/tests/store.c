@@ -1,4 +1,4 @@
-/* tests/exchange/store.c - the exchange's file on disk: written by an earlier version, torn by a power
+/* exchange/tests/store.c - the exchange's file on disk: written by an earlier version, torn by a power
  * failure, or damaged. */
 #include <stdlib.h>
 #include <string.h>

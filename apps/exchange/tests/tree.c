@@ -1,4 +1,4 @@
-/* tests/exchange/tree.c - the exchange's supervision tree: which processes end together, which are
+/* exchange/tests/tree.c - the exchange's supervision tree: which processes end together, which are
  * restarted, and what they know then.
  *
  * The whole exchange runs. The telephones are parcels that the test gives to the router, and a port
