@@ -3,12 +3,27 @@ example_check = find_program('check.sh')
 example_arguments = {
   'blocking': ['30'], # seconds
 }
+example_topics = {
+  'processes': ['hello', 'ping_pong', 'ring', 'skynet', 'selective', 'counter', 'blocking'],
+  'behaviours': ['counter_server', 'door_statem', 'alarm_event', 'pool'],
+  'faults': ['crash', 'linked', 'supervised', 'backoff', 'isolated_worker'],
+  'channels': ['rendezvous', 'sieve', 'commstime', 'alt_multiplexer', 'frame_pipeline', 'dining'],
+  'contracts': ['teller', 'tcp_contract'],
+  'io': ['pipeline', 'echo_server', 'http_hello', 'https_hello', 'embed_poll', 'embed_libuv'],
+  'cluster': ['two_nodes', 'pg_fanout', 'cluster_chat', 'erlang_node'],
+}
+example_sources = {}
+foreach topic, names : example_topics
+  foreach name : names
+    example_sources += {name: files(topic / name + '.c')}
+  endforeach
+endforeach
 example_programs = {}
 example_is_sanitized = get_option('b_sanitize') != 'none'
 
 foreach name : ['hello', 'ping_pong', 'counter', 'selective', 'linked', 'ring', 'crash', 'blocking', 'pipeline', 'skynet', 'alarm_event', 'sieve', 'commstime', 'alt_multiplexer', 'dining', 'rendezvous', 'frame_pipeline',
                 'echo_server', 'http_hello', 'embed_poll', 'counter_server', 'door_statem', 'supervised', 'backoff', 'pool', 'isolated_worker']
-  program = executable(name, name + '.c', dependencies: engset_dep)
+  program = executable(name, example_sources[name], dependencies: engset_dep)
   example_programs += {name: program}
   example_env = environment()
   arguments = example_arguments.get(name, [])
@@ -17,7 +32,7 @@ foreach name : ['hello', 'ping_pong', 'counter', 'selective', 'linked', 'ring', 
     example_env.set('CHECK_INSTEAD', '49995000')
   endif
   test('examples/' + name, example_check,
-    args: [program, files(name + '.c'), arguments],
+    args: [program, example_sources[name], arguments],
     suite: 'examples',
     env: example_env,
     timeout: 300)
@@ -28,7 +43,7 @@ foreach name : ['hello', 'ping_pong', 'counter', 'selective', 'linked', 'ring', 
                 'backoff', 'pool']
   foreach seed : ['1', '2', '3']
     test('examples/simulated/' + name + '/' + seed, example_check,
-      args: [example_programs[name], files(name + '.c')],
+      args: [example_programs[name], example_sources[name]],
       suite: 'examples',
       env: {'ES_SIM': seed},
       timeout: 300)
@@ -41,7 +56,7 @@ foreach name, contract : {'teller': 'teller', 'tcp_contract': 'visitors'}
     output: [contract + '.h', contract + '.c'],
     command: [engset_command, 'contract', '-o', '@OUTDIR@', '@INPUT@'])
   test('examples/' + name, example_check,
-    args: [executable(name, name + '.c', written, dependencies: engset_dep), files(name + '.c')],
+    args: [executable(name, example_sources[name], written, dependencies: engset_dep), example_sources[name]],
     suite: 'examples', timeout: 300)
 endforeach
 
@@ -62,9 +77,9 @@ endforeach
 
 # With the library inside the program.
 test('examples/isolated_worker/static', example_check,
-  args: [executable('isolated_worker_static', 'isolated_worker.c', link_with: libengset.get_static_lib(), dependencies: threads,
+  args: [executable('isolated_worker_static', 'faults/isolated_worker.c', link_with: libengset.get_static_lib(), dependencies: threads,
            include_directories: public_include, c_args: consumer_cflags, link_args: '-Wl,-u,esi_isolated_is_wanted'),
-         files('isolated_worker.c')],
+         files('faults/isolated_worker.c')],
   suite: 'examples',
   timeout: 300)
 
@@ -72,7 +87,7 @@ test('examples/isolated_worker/static', example_check,
 port = 24370
 foreach name : ['two_nodes', 'pg_fanout']
   test('examples/' + name, example_check,
-    args: [executable(name, name + '.c', dependencies: engset_dep), files(name + '.c')],
+    args: [executable(name, example_sources[name], dependencies: engset_dep), example_sources[name]],
     suite: 'examples',
     env: {'ERL_EPMD_PORT': port.to_string(), 'HOME': meson.current_build_dir()},
     timeout: 60)
@@ -83,7 +98,7 @@ endforeach
 libuv = dependency('libuv', required: get_option('libuv'))
 if libuv.found()
   test('examples/embed_libuv', example_check,
-    args: [executable('embed_libuv', 'embed_libuv.c', dependencies: [engset_dep, libuv]), files('embed_libuv.c')],
+    args: [executable('embed_libuv', 'io/embed_libuv.c', dependencies: [engset_dep, libuv]), files('io/embed_libuv.c')],
     suite: 'examples',
     timeout: 300)
 endif
@@ -91,14 +106,14 @@ endif
 # Encrypted streams; it makes its certificate itself.
 if openssl.found() and find_program('openssl', required: false).found()
   test('examples/https_hello', example_check,
-    args: [executable('https_hello', 'https_hello.c', dependencies: [engset_dep, engset_tls_dep]), files('https_hello.c')],
+    args: [executable('https_hello', 'io/https_hello.c', dependencies: [engset_dep, engset_tls_dep]), files('io/https_hello.c')],
     suite: 'examples',
     timeout: 300)
 endif
 
 # Tested with Erlang nodes, in tests/dist.
-executable('erlang_node', 'erlang_node.c', dependencies: engset_dep)
-executable('cluster_chat', 'cluster_chat.c', dependencies: engset_dep)
+executable('erlang_node', 'cluster/erlang_node.c', dependencies: engset_dep)
+executable('cluster_chat', 'cluster/cluster_chat.c', dependencies: engset_dep)
 
 subdir('deploy')
 

@@ -9,7 +9,7 @@ test('cli/options', executable('test_cli_options', 'options.c', '../../src/cli/n
   suite: 'cli', env: test_env, timeout: test_timeout)
 
 bank = executable('bank', 'bank.c', dependencies: engset_dep, override_options: cold_options)
-dining = executable('test_cli_dining', '../../examples/dining.c', dependencies: engset_dep, override_options: cold_options)
+dining = executable('test_cli_dining', '../../examples/channels/dining.c', dependencies: engset_dep, override_options: cold_options)
 # What the command prints is the same with a sanitizer, and takes ten times as long there. The page's seeds are those of
 # a build without one, whose stacks and so turns are others.
 if get_option('b_sanitize') == 'none'

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """test_command.py ENGSET BANK DINING - proves `engset test`: it finds the seed that fails, and the few faults that are enough.
 
-BANK is bank.c beside this file; its argument says what is wrong with it. DINING is examples/dining.c.
+BANK is bank.c beside this file; its argument says what is wrong with it. DINING is examples/channels/dining.c.
 """
 import os
 import re

@@ -22,8 +22,8 @@ contract_modules = custom_target('contracts_of_erlang', input: contract_sources,
   command: [engset_command, 'contract', '--erlang', '--elixir', '-o', '@OUTDIR@', '@INPUT@'])
 contract_node = executable('contract_node', 'contract_node.c', contract_c, dependencies: engset_dep, include_directories: include_directories('../compile/contract'),
   override_options: unoptimized)
-erlang_node = executable('erlang_node_tested', '../../examples/erlang_node.c', dependencies: engset_dep, override_options: cold_options)
-cluster_chat = executable('cluster_chat_tested', '../../examples/cluster_chat.c', dependencies: engset_dep, override_options: unoptimized)
+erlang_node = executable('erlang_node_tested', '../../examples/cluster/erlang_node.c', dependencies: engset_dep, override_options: cold_options)
+cluster_chat = executable('cluster_chat_tested', '../../examples/cluster/cluster_chat.c', dependencies: engset_dep, override_options: unoptimized)
 erlang_programs = {
   # MAPPER TESTS: the program and its arguments
   'node caller_test': [caller_node, 'c1@127.0.0.1'],
@@ -42,7 +42,7 @@ fixed_node = executable('fixed_node', 'fixed_node.c', dependencies: engset_dep, 
 executable('soak_node', 'soak_node.c', dependencies: engset_dep, override_options: unoptimized)
 
 # The client for Elixir and Erlang. Its program runs in the folder of the other release, too, which has no libengset.so.
-erlang_node_static = executable('erlang_node_static', '../../examples/erlang_node.c', link_with: libengset.get_static_lib(),
+erlang_node_static = executable('erlang_node_static', '../../examples/cluster/erlang_node.c', link_with: libengset.get_static_lib(),
   dependencies: threads, include_directories: public_include, c_args: consumer_cflags,
   link_args: get_option('b_sanitize') == 'none' ? [] : cc.get_supported_link_arguments('-static-libsan'), override_options: unoptimized)
 erlang_releases = {'installed': 'erl'}

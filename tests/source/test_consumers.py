@@ -1,7 +1,7 @@
 """test_consumers.py - an installed Engset can be used the ways people use a library.
 
 Installs this build into a folder of its own and builds tests/source/consumer there with plain cc and pkg-config,
-shared and static, with CMake, and with Meson's dependency(). Each result must run. examples/hello.c, once it is there,
+shared and static, with CMake, and with Meson's dependency(). Each result must run. examples/processes/hello.c, once it is there,
 is built the same ways; libengset-tls, if it was built, with pkg-config and CMake; both from the build alone, too. A program with a
 contract is built with make, CMake and Meson, and so are the versions of a module, which the installed command runs.
 The sources must also configure with every optional feature off; `scripts/test.sh minimal` builds them so, as a subproject.
@@ -140,7 +140,7 @@ def check_contracts(root, temp, env, libraries):
         folder.mkdir()
         (folder / name).write_text(text)
         shutil.copy(root / 'examples/contracts/teller.contract', folder)
-        shutil.copy(root / 'examples/teller.c', folder / ('teller.c' if way == 'CMake' else 'bank.c'))
+        shutil.copy(root / 'examples/contracts/teller.c', folder / ('teller.c' if way == 'CMake' else 'bank.c'))
         if way == 'make':
             must('make with a contract', 'make', '-C', folder, env=env)
         elif way == 'CMake':
@@ -232,7 +232,7 @@ def main():
         libraries = str(found[0].parent.parent)
         env.update(PKG_CONFIG_PATH=str(found[0].parent), PKG_CONFIG_SYSROOT_DIR=str(temp / 'root'))
         programs = [root / 'tests' / 'source' / 'consumer.c']
-        hello = root / 'examples' / 'hello.c'
+        hello = root / 'examples/processes/hello.c'
         programs += [hello] if hello.exists() else []
         for source in programs:
             work = temp / source.stem

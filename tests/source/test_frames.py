@@ -29,7 +29,7 @@ if __name__ == '__main__':
         folder = pathlib.Path(folder)
         usual = folder / 'usual.c'
         usual.write_text(USUAL)
-        files = [usual] + sorted((root / 'examples').glob('*.c'))
+        files = [usual] + sorted((root / 'examples').glob('*/*.c'))
         faults = []
         looked_at = 0
         for file in files:

@@ -99,7 +99,7 @@ def try_example(root: pathlib.Path, build: pathlib.Path, cc: str, flags: list[st
 
 
 def try_compiler(root: pathlib.Path, cc: str, names: list[str], temp: pathlib.Path) -> list[str]:
-    sources = [s for folder in ('', 'tickets', 'upgrade', 'deploy') for s in sorted((root / 'examples' / folder).glob('*.c'))]
+    sources = sorted((root / 'examples').glob('*/*.c'))
     linker = ' -fuse-ld=lld' if is_clang(cc) else ''  # GNU's linker needs a plugin for clang's LTO
     builds: dict[str, pathlib.Path] = {}
     faults = []

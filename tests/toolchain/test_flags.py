@@ -11,7 +11,7 @@ IS_X86 = platform.machine() == 'x86_64'
 
 
 def test_an_isolated_child_starts_in_a_program_with_lto(root: pathlib.Path, temp: pathlib.Path) -> str:
-    source, program = root / 'examples/isolated_worker.c', temp / 'program'
+    source, program = root / 'examples/faults/isolated_worker.c', temp / 'program'
     status, said = source_tree.run('gcc', '-O2', '-flto', '-Wall', '-Wextra', source, '-o', program,
                                    *user_build.flags_of(BUILD, 'engset') or [])
     if status or said:

@@ -6,7 +6,7 @@ import source_tree
 import user_build
 
 BUILD = source_tree.arguments()[1]
-EXAMPLES = ['counter_server', 'sieve', 'echo_server']
+EXAMPLES = ['behaviours/counter_server', 'channels/sieve', 'io/echo_server']
 FACILITIES = """
 #include <engset.h>
 static void sleeper(void)

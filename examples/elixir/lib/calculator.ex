@@ -1,5 +1,5 @@
 defmodule Calculator do
-  @moduledoc "Counts in a C program, examples/erlang_node.c, which runs as a node of its own."
+  @moduledoc "Counts in a C program, examples/cluster/erlang_node.c, which runs as a node of its own."
 
   @doc "Adds `n` to the counter, and returns its value."
   def add(n) do
