@@ -1,4 +1,4 @@
-/* instructions.c - the paths whose instructions are counted by scripts/accept-instructions, under callgrind.
+/* instructions.c - the paths whose instructions are counted by bench/accept-instructions, under callgrind.
  *
  *     engset-instructions PATH N      runs PATH N times on one scheduler, and whatever stands around it
  *

@@ -25,7 +25,7 @@ if (cc.get_id() == 'gcc' and get_option('optimization') == '2' and get_option('b
   # Each benchmark checks what comes out of it.
   test('bench/quick', engset_bench, args: ['--quick'], depends: echo_load, suite: 'bench', timeout: 300)
   test('bench/instructions', find_program('python3'),
-    args: [files('../scripts/accept-instructions'), '--check', '--program', instructions],
+    args: [files('accept-instructions'), '--check', '--program', instructions],
     suite: 'bench',
     priority: 1, # long, and busy on one core: not as the last
     env: ['MALLOC_PERTURB_=0'], # filling memory takes instructions, too

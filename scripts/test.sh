@@ -5,7 +5,7 @@
 #            Erlang nodes and telephones                       build/gcc
 #   tree     the other tests of that build: the source tree,
 #            models, other releases of OTP, valgrind,
-#            scripts/surroundings                              build/gcc
+#            tests/surroundings/run                              build/gcc
 #   clang    the other compiler; tests of what it makes
 #            of the library and of its macros; in the
 #            long run the modules and stories, too             build/clang
@@ -20,7 +20,7 @@
 # and counts the tests of both. The later builds are compiled with what the first one and the tests leave of the processor.
 # ES_TEST_ROUNDS=N  runs 1/N of the repetitions that the cases name (100). 1 is the long run, which has the suite `long`.
 # build/cases.tsv   tells afterwards which semantic case was proved by which test in which build; a case that no
-#                   test proved counts as a failure (scripts/cases-missing).
+#                   test proved counts as a failure (tests/support/cases-missing).
 # Ends with the line `N passed, N failed` (and `, N skipped`). Not 0 when something failed or nothing ran.
 set -u
 cd "$(dirname "$0")/.." || exit 1
@@ -194,8 +194,8 @@ test_build() { # BUILD
         tee -a "build/log/$build.txt" | sed -un "s|^ *\([0-9]*/[0-9]* .*\)|$build \1|p"
     [ "$build" = tree ] || return
     printf '== %s: the tests of processes, files and sockets again, as users run programs\n' "$build"
-    MESON_TESTTHREADS=$at_once scripts/surroundings --few "build/$folder" >>"build/log/$build.txt" 2>&1
-    [ $? -le 1 ] || echo "scripts/surroundings --few build/$folder" >"build/log/$build.broken"
+    MESON_TESTTHREADS=$at_once tests/surroundings/run --few "build/$folder" >>"build/log/$build.txt" 2>&1
+    [ $? -le 1 ] || echo "tests/surroundings/run --few build/$folder" >"build/log/$build.broken"
 }
 
 # `gcc` and `tree` share a folder, so each is compiled when its turn has come.
@@ -231,4 +231,4 @@ for ((i = 0; i < ${#builds[@]}; i++)); do
 done
 wait "$compiling"
 compiling=
-scripts/test-results "${counted[@]}"
+tests/support/test-results "${counted[@]}"

@@ -14,7 +14,7 @@ import tempfile
 
 ENGSET, LIBRARY, PAGE = (pathlib.Path(name).resolve() for name in sys.argv[1:4])
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
-loader = importlib.machinery.SourceFileLoader('doc_samples', str(ROOT / 'scripts/doc-samples'))
+loader = importlib.machinery.SourceFileLoader('doc_samples', str(ROOT / 'tests/source/doc-samples'))
 samples = importlib.util.module_from_spec(importlib.util.spec_from_loader('doc_samples', loader))
 sys.dont_write_bytecode = True
 loader.exec_module(samples)

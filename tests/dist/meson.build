@@ -38,7 +38,7 @@ if openssl.found()
 endif
 module_tests += ['embedded', 'environment', 'isolated_life', 'overload']
 fixed_node = executable('fixed_node', 'fixed_node.c', dependencies: engset_dep, override_options: unoptimized)
-# For scripts/cluster-soak.
+# For tests/dist/cluster-soak.
 executable('soak_node', 'soak_node.c', dependencies: engset_dep, override_options: unoptimized)
 
 # The client for Elixir and Erlang. Its program runs in the folder of the other release, too, which has no libengset.so.

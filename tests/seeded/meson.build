@@ -1,11 +1,11 @@
 # Bugs that are put in on purpose: what should notice them must. Once, in the plain build of gcc, from a copy of its objects.
 patch_program = find_program('patch', required: false)
 if cc.get_id() == 'gcc' and get_option('b_sanitize') == 'none' and patch_program.found()
-  test('seeded/bugs', find_program('../../scripts/seeded'),
+  test('seeded/bugs', find_program('./run'),
     args: ['--objects', meson.project_build_root()], suite: 'seeded', timeout: 900)
   # checks/ has bugs that an assertion of src/proc/ must stop. They need a build with all assertions on, which the long run alone makes.
-  test('seeded/fits', find_program('../../scripts/seeded'), args: '--fits', suite: 'seeded')
+  test('seeded/fits', find_program('./run'), args: '--fits', suite: 'seeded')
   if get_option('rounds') == 1
-    test('seeded/checks', find_program('../../scripts/seeded'), args: '--checks', suite: 'seeded', timeout: 900)
+    test('seeded/checks', find_program('./run'), args: '--checks', suite: 'seeded', timeout: 900)
   endif
 endif

@@ -41,9 +41,9 @@ test('source/fetch_content', python, args: [files('../package/test_fetch_content
   suite: ['source', 'all'], env: test_env, timeout: 1200)
 tls_sample = openssl.found() ? ['--tls', libengset_tls.get_static_lib()] : []
 test('source/doc_samples', python,
-  args: [files('../../scripts/doc-samples'), '--library', libengset.get_static_lib(), tls_sample],
+  args: [files('doc-samples'), '--library', libengset.get_static_lib(), tls_sample],
   suite: 'source', env: test_env, timeout: 600)
 test('source/reference', python, args: [files('../../scripts/reference'), '--check'], suite: 'source', env: test_env)
 # Calls between files go in one direction. The objects are those of the library.
-test('source/calls', python, args: [files('../../scripts/call-graph'), build, '--check'],
+test('source/calls', python, args: [files('call-graph'), build, '--check'],
   depends: libengset.get_static_lib(), suite: 'source', env: test_env)

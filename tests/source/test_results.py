@@ -1,4 +1,4 @@
-"""test_results.py - scripts/test-results counts what the tests say, and its last line is the sum."""
+"""test_results.py - tests/support/test-results counts what the tests say, and its last line is the sum."""
 import json
 import pathlib
 import tempfile
@@ -13,7 +13,7 @@ TESTS = [
     ('engset:cli / cli/command', '99 seeds passed, but of no scenario\n', 'OK'),
     ('engset:simulate / simulate/run', 'no word of seeds', 'SKIP'),
 ]
-AGAIN = [('engset:port / port/file', '', 'FAIL'), ('engset:port / port/fd', '', 'OK')]  # by scripts/surroundings
+AGAIN = [('engset:port / port/file', '', 'FAIL'), ('engset:port / port/fd', '', 'OK')]  # by tests/surroundings/run
 WANTED = 'simulated worlds: 1,462 seeds, 262 over 2 scenarios and 1,200 of the exchange (minimal 1,462)'
 
 if __name__ == '__main__':
@@ -27,11 +27,11 @@ if __name__ == '__main__':
             lines = [json.dumps({'name': name, 'stdout': said, 'result': result}) for name, said, result in tests]
             (build / 'minimal' / 'meson-logs' / f'{file}.json').write_text('\n'.join(lines) + '\n')
         (build / 'log' / 'check.txt').write_text('FAILED: tests/a.c.o\n')  # it did not compile: no test ran
-        status, said = source_tree.run(root / 'scripts' / 'test-results', 'minimal', 'check', cwd=folder)
+        status, said = source_tree.run(root / 'tests/support/test-results', 'minimal', 'check', cwd=folder)
     faults = []
     if WANTED not in said.splitlines():
         faults.append('the seeds are not counted: ' + said)
-    if '  again:  scripts/surroundings --in nohup build/minimal port/file' not in said.splitlines():
+    if '  again:  tests/surroundings/run --in nohup build/minimal port/file' not in said.splitlines():
         faults.append('nothing says how to repeat a test in its surroundings: ' + said)
     if 'skipped  simulate/run  in minimal: no word of seeds' not in said.splitlines():
         faults.append('a test that was skipped is not named: ' + said)
