@@ -5,7 +5,7 @@
 #            Erlang nodes and telephones                       build/gcc
 #   tree     the other tests of that build: the source tree,
 #            models, other releases of OTP, valgrind,
-#            tests/surroundings/run                              build/gcc
+#            tests/surroundings/run                            build/gcc
 #   clang    the other compiler; tests of what it makes
 #            of the library and of its macros; in the
 #            long run the modules and stories, too             build/clang
