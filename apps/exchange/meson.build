@@ -85,5 +85,5 @@ endif
 if exchange_sipp.found() and get_option('b_sanitize') == 'none'
   test('exchange/upgrade', find_program('scripts/exchange-upgrade'),
     args: [engset_command, exchange_versions, '--rate', '10', '--hold-ms', '1000', '--seconds', '1', '--restart'],
-    suite: 'exchange', timeout: 300)
+    depends: engset_node, suite: 'exchange', timeout: 300)
 endif
