@@ -25,7 +25,7 @@ if (cc.get_id() == 'gcc' and get_option('optimization') == '2' and get_option('b
   # Each benchmark checks what comes out of it.
   test('bench/quick', engset_bench, args: ['--quick'], depends: echo_load, suite: 'bench', timeout: 300)
   test('bench/instructions', find_program('python3'),
-    args: [files('../scripts/accept-instructions'), '--check', '--program', instructions],
+    args: [files('accept-instructions'), '--check', '--program', instructions],
     suite: 'bench',
     priority: 1, # long, and busy on one core: not as the last
     env: ['MALLOC_PERTURB_=0'], # filling memory takes instructions, too
@@ -42,25 +42,3 @@ foreach version : ['1', '2', '3']
   shared_module('upgrade_' + version, 'upgrade_module.c', name_prefix: '', c_args: ['-DNUMBER=' + version, '-DVERSION="@0@"'.format(version)],
     dependencies: engset_module_dep, build_by_default: false)
 endforeach
-
-# src/backtrace beside the libraries that are here: docs/decisions/0017-backtraces.md has the figures. It reads registers of x86-64.
-if host_machine.cpu_family() == 'x86_64'
-  backtrace_others = {
-    'LIBUNWIND': dependency('libunwind', required: false),
-    'LIBDW': dependency('libdw', required: false),
-    'LIBBACKTRACE': cc.find_library('backtrace', has_headers: 'backtrace.h', required: false),
-  }
-  backtrace_args = []
-  backtrace_libraries = []
-  foreach name, other : backtrace_others
-    if other.found()
-      backtrace_args += '-DHAS_' + name
-      backtrace_libraries += other
-    endif
-  endforeach
-  executable('backtrace-bench', 'backtrace.c',
-    include_directories: source_include,
-    c_args: [consumer_cflags, backtrace_args],
-    dependencies: [module_dependencies[module_names[-1]], backtrace_libraries],
-    build_by_default: false)
-endif
