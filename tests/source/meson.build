@@ -8,6 +8,7 @@ tls_both = openssl.found() ? [libengset_tls.get_shared_lib(), libengset_tls.get_
 source_tests = {
   'layers': [],               # no module includes from a module above it
   'opening_comments': [],     # every file says what it is for
+  'words': [],                # the newer modules and pages use standard terms
   'public_headers': [],       # compile alone in every standard, C++ too
   'compile': [],              # tests/compile: what must not compile does not
   'mistakes': [engset_command],  # tests/compile/contract, ownership: what each compiler reports
