@@ -8,31 +8,22 @@
 #include "cli/verb.h"
 #include "contract/compiler/spelling.h"
 
+#define LOCAL_ROW(name, summary)     {#name, esi_verb_##name, summary},
+#define NODE_ROW(name, summary, ...) {#name, esi_verb_of_node, summary},
+
 static const struct {
     const char *name;
     int (*run)(int argc, char **argv);
     const char *what;
-} verbs[] = {
-    {"admit", esi_verb_of_node, "let a node take a peer again that has made too many atoms"},
-    {"certs", esi_verb_certs, "make the certificates of nodes with encrypted connections"},
-    {"contract", esi_verb_contract, "write the C files of a contract between two processes"},
-    {"load", esi_verb_of_node, "check a version of a node's release folder, and load it"},
-    {"promote", esi_verb_of_node, "make the version that a node runs its known good one"},
-    {"purge", esi_verb_of_node, "unload a node's old versions, or list what holds them"},
-    {"rollback", esi_verb_of_node, "take a node back to its known good version"},
-    {"run", esi_verb_of_node, "start an application from its release folder"},
-    {"status", esi_verb_of_node, "show the versions of a node"},
-    {"test", esi_verb_test, "run a program under many seeds, and find the few faults that make one fail"},
-    {"upgrade", esi_verb_of_node, "change a node to another version while it runs"},
-};
+} verbs[] = {ESI_SUBCOMMANDS(LOCAL_ROW, NODE_ROW)};
 enum { VERBS = sizeof verbs / sizeof verbs[0] };
 
 static void help(FILE *to)
 {
-    fputs("Use:  engset VERB ...\n\n", to);
+    fputs("Usage: engset SUBCOMMAND ...\n\n", to);
     for (int i = 0; i < VERBS; i++)
         fprintf(to, "  %-8s %s\n", verbs[i].name, verbs[i].what);
-    fputs("\nengset VERB --help tells more. engset --version: the version.\n"
+    fputs("\nengset SUBCOMMAND --help tells more. engset --version: the version.\n"
           "Exit status: 0 done, 1 what was asked for failed, 2 misuse, 70 a bug in engset.\n",
           to);
 }

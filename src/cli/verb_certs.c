@@ -20,8 +20,8 @@
 enum { PATH = 1024, NODE_MOST = 255 };
 
 static const char help[] =
-    "Use:  engset certs [--folder FOLDER] NODE...\n"
-    "      engset certs exchange@10.0.0.1 web@10.0.0.2\n\n"
+    "Usage: engset certs [--folder FOLDER] NODE...\n"
+    "       engset certs exchange@10.0.0.1 web@10.0.0.2\n\n"
     "Makes what nodes need for encrypted connections: a private authority, and for each NODE, name@host, a\n"
     "certificate that only this authority signs. The authority is kept, so that nodes can be added later.\n\n"
     "  --folder FOLDER   where the files are (certs)\n"

@@ -13,8 +13,8 @@
 enum { PATH = 4096, STEM = 200 };
 
 static const char help[] =
-    "Use:  engset contract [-o FOLDER] [--dot] [--check] [--erlang] [--elixir] FILE...\n"
-    "      engset contract tcp.contract\n\n"
+    "Usage: engset contract [-o FOLDER] [--dot] [--check] [--erlang] [--elixir] FILE...\n"
+    "       engset contract tcp.contract\n\n"
     "Checks the contracts in each FILE, NAME.contract, and writes NAME.h and NAME.c: one C type for each "
     "state\n"
     "of the conversation, so that a message in a wrong state does not compile. For an interface there is a\n"

@@ -24,8 +24,8 @@ enum {
 };
 
 static const char help[] =
-    "Use:  engset test --seeds 1000 ./program [ARGUMENTS]\n"
-    "      engset test --replay 417 ./program [ARGUMENTS]\n\n"
+    "Usage: engset test --seeds 1000 ./program [ARGUMENTS]\n"
+    "       engset test --replay 417 ./program [ARGUMENTS]\n\n"
     "Runs a program of Engset in simulated worlds, one for each seed, until one fails: by its exit status, a "
     "signal, or\n"
     "because it is not over in time. It tells how to see that seed again, then finds out which few of the "

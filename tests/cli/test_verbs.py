@@ -41,7 +41,7 @@ class Command(InFolder):
         verbs = re.findall(r'^  (\w+) ', self.engset(0, 'help')[0], re.M)
         self.assertEqual(verbs, 'admit certs contract load promote purge rollback run status test upgrade'.split())
         for verb in verbs:
-            self.assertTrue(self.engset(0, verb, '--help')[0].startswith(f'Use:  engset {verb} '), verb)
+            self.assertTrue(self.engset(0, verb, '--help')[0].startswith(f'Usage: engset {verb} '), verb)
 
     def test_an_unknown_option_is_misuse(self) -> None:
         for verb in 'certs', 'contract', 'test':
@@ -308,7 +308,7 @@ class Certificates(InFolder):
         for name in 'a', '@b', 'a@', 'a@b@c', 'x/a@b', 'a b@c', 'a@' + 'b' * 254:
             self.assertIn("is no node's name", self.engset(2, 'certs', 'right@host', name)[1])
         for line in '', '--days 0 a@b', f'--folder {"f" * 1000} a@b':
-            self.assertTrue(self.engset(2, 'certs', *line.split())[1].startswith('Use:'))
+            self.assertTrue(self.engset(2, 'certs', *line.split())[1].startswith('Usage:'))
         self.assertEqual(self.files(), [])
 
     def test_a_failure_is_told_with_its_cause(self) -> None:

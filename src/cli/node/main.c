@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 #include "cli/node/options.h"
 #include "cli/verb.h"
 #ifdef ESI_HAS_TLS
@@ -14,19 +15,19 @@ ES_ATOMS(engset, admit_node, not_refused);
 
 enum { LEAVE_MS = 1000, ADMIT_MS = 20000 };
 
-static struct esi_wish wish;
+static struct esi_command_line given;
 static int status = ESI_FAILED;
 
 /* A node that drains has another name, and the same certificate. */
 static es_err node_join(const char *name, const es_join_options *options)
 {
-    if (!wish.certs)
+    if (!given.certs)
         return es_node_join(name, options);
 #ifdef ESI_HAS_TLS
     char authority[PATH_MAX], certificate[PATH_MAX], key[PATH_MAX];
-    snprintf(authority, sizeof authority, "%s/ca.pem", wish.certs);
-    snprintf(certificate, sizeof certificate, "%s/%s.pem", wish.certs, wish.certified);
-    snprintf(key, sizeof key, "%s/%s.key", wish.certs, wish.certified);
+    snprintf(authority, sizeof authority, "%s/ca.pem", given.certs);
+    snprintf(certificate, sizeof certificate, "%s/%s.pem", given.certs, given.certified);
+    snprintf(key, sizeof key, "%s/%s.key", given.certs, given.certified);
     return es_tls_node_join(
         name, options,
         &(es_tls_options){.ca_file = authority, .certificate_file = certificate, .key_file = key});
@@ -47,10 +48,15 @@ static void print_line(FILE *to, const char *start, const char *text)
     (void)fflush(to); /* main() looks at the errors */
 }
 
+/* Scripts read "runs version 2 since 5 s" in the status, so only a terminal gets the right word. */
 static void say(const char *line, void *unused)
 {
+    char start[256] = "";
+    int length = 0;
     (void)unused;
-    print_line(stdout, "", line);
+    if (isatty(STDOUT_FILENO) && sscanf(line, "%*s runs version %*s since%n", &length) == 0 && length > 0)
+        snprintf(start, sizeof start, "%.*sfor", length - (int)strlen("since"), line);
+    print_line(stdout, start, line + length);
 }
 
 static es_err admit(void)
@@ -58,33 +64,33 @@ static es_err admit(void)
     es_atom node;
     es_term answer = es_none();
     char text[200] = "no answer";
-    es_err error = es_atom_make(wish.node, strlen(wish.node), &node);
+    es_err error = es_atom_make(given.node, strlen(given.node), &node);
     if (error != ES_OK)
         return error;
-    error = es_rpc(node, engset, admit_node, ES_LIST(wish.admitted), ADMIT_MS, &answer);
+    error = es_rpc(node, engset, admit_node, ES_LIST(given.admitted), ADMIT_MS, &answer);
     if (error == ES_OK && es_is(answer, es_am_ok)) {
-        print_line(stdout, wish.admitted, " is admitted again");
+        print_line(stdout, given.admitted, " is admitted again");
         return ES_OK;
     }
     if (es_match(answer, ES_TUPLE(es_am_error, not_refused)))
-        return es_fail(ES_EINVAL, "%s does not refuse %s", wish.node, wish.admitted);
+        return es_fail(ES_EINVAL, "%s does not refuse %s", given.node, given.admitted);
     if (es_match(answer, ES_TUPLE(es_am_error, es_am_connected)))
-        return es_fail(ES_EBUSY, "%s is still connected to %s", wish.admitted, wish.node);
+        return es_fail(ES_EBUSY, "%s is still connected to %s", given.admitted, given.node);
     if (!es_is_none(answer))
         es_print(text, sizeof text, answer);
-    return es_fail(ES_ECLOSED, "%s has not admitted %s: %s", wish.node, wish.admitted, text);
+    return es_fail(ES_ECLOSED, "%s has not admitted %s: %s", given.node, given.admitted, text);
 }
 
 static void give_command(void *unused)
 {
     (void)unused;
-    wish.join.hidden = true;
+    given.join.hidden = true;
     /* After --restart the node calls this command, and another host may have no port mapper to find it by. */
-    wish.join.never_mapper =
-        !wish.command.restart || strcmp(strchr(wish.name, '@'), strchr(wish.node, '@')) == 0;
-    wish.command.say = say;
-    if (node_join(wish.name, &wish.join) == ES_OK &&
-        (wish.admitted ? admit() : es_release_do(&wish.command)) == ES_OK)
+    given.join.never_mapper =
+        !given.command.restart || strcmp(strchr(given.name, '@'), strchr(given.node, '@')) == 0;
+    given.command.say = say;
+    if (node_join(given.name, &given.join) == ES_OK &&
+        (given.admitted ? admit() : es_release_do(&given.command)) == ES_OK)
         status = ESI_DONE;
     else
         print_line(stderr, "error: ", es_last_detail());
@@ -93,15 +99,15 @@ static void give_command(void *unused)
 
 int main(int argc, char **argv)
 {
-    esi_wish_read(argc, argv, &wish);
-    if (!wish.is_run) {
+    esi_command_line_read(argc, argv, &given);
+    if (!given.is_run) {
         (void)unsetenv("ENGSET_NODE"); /* that name belongs to the node that gets the command */
         return es_run(give_command, NULL, &(es_options){.schedulers = 1}) == 0 && !ferror(stdout)
                    ? status
                    : ESI_FAILED;
     }
-    wish.release.node = wish.name;
-    wish.release.join = &wish.join;
-    wish.release.join_by = node_join;
-    return es_release_run(&wish.release, wish.settings, NULL);
+    given.release.node = given.name;
+    given.release.join = &given.join;
+    given.release.join_by = node_join;
+    return es_release_run(&given.release, given.settings, NULL);
 }

@@ -1,4 +1,4 @@
-/* options.c - see options.h. */
+/* options.c - reads the options and operands of a subcommand, and prints its help. */
 #include "cli/node/options.h"
 
 #include <ctype.h>
@@ -10,52 +10,18 @@
 #include <unistd.h>
 #include "cli/verb.h"
 
-enum { RUN = ES_RELEASE_PURGE + 1, ADMIT, VERBS };
-#define OF(verb) (1u << (verb))
-#define CHANGES  (OF(ES_RELEASE_UPGRADE) | OF(ES_RELEASE_ROLLBACK))
-#define UPGRADE  OF(ES_RELEASE_UPGRADE)
-#define ALL      (OF(VERBS) - 1)
+#define NUMBER(name, ...) IS_##name,
+enum { ESI_SUBCOMMANDS(ESI_NO_ROW, NUMBER) SUBCOMMANDS };
+#define OF(name) (1u << IS_##name)
+#define CHANGES  (OF(upgrade) | OF(rollback))
+#define UPGRADE  OF(upgrade)
+#define ALL      ((1u << SUBCOMMANDS) - 1)
 
+#define ROW(name, summary, command, operands, help) {#name, operands, help, command},
 static const struct {
-    const char *name, *operands, *what;
-    int least, most;
-} verbs[VERBS] = {
-    [ES_RELEASE_STATUS] = {"status", "NODE",
-                           "Shows which versions the node has loaded, and which are good or refused.", 1, 1},
-    [ES_RELEASE_LOAD] = {"load", "NODE VERSION",
-                         "Checks a version in the node's release folder, and loads it. Nothing runs it yet.",
-                         2, 2},
-    [ES_RELEASE_UPGRADE] =
-        {"upgrade", "NODE VERSION",
-         "Changes the node to a version in its release folder: all processes, or none. The version is on\n"
-         "trial then: if it crashes, hangs or fails its health check, the node goes back by itself.",
-         2, 2},
-    [ES_RELEASE_PROMOTE] =
-        {"promote", "NODE [VERSION]",
-         "Ends the trial: the version that runs is the known good one, in which the node starts.", 1, 2},
-    [ES_RELEASE_ROLLBACK] =
-        {"rollback", "NODE [VERSION]",
-         "Takes the node back to its known good version, or from that to the one before. The version that\n"
-         "it leaves is refused from then on. With VERSION it leaves only that one: if another one runs,\n"
-         "that one stays, and the status is 0.",
-         1, 2},
-    [ES_RELEASE_PURGE] =
-        {"purge", "NODE [VERSION]",
-         "Unloads old and retired versions, or lists what still holds them. You vouch that no thread,\n"
-         "signal handler, library or memory of malloc() still refers to their code or variables.",
-         1, 2},
-    [RUN] =
-        {"run", "FOLDER",
-         "Starts the application of a release folder in its known good version. Each version is a folder\n"
-         "in FOLDER, with its module and a file SHA256SUMS:\n\n"
-         "  cc -o release/1/app.so app.c $(pkg-config --cflags --libs engset-module)\n"
-         "  (cd release/1 && sha256sum app.so > SHA256SUMS)",
-         1, 1},
-    [ADMIT] = {"admit", "NODE PEER",
-               "Lets NODE take connections of PEER again, which it refuses since PEER has sent too many new\n"
-               "atoms. The atoms stay, and PEER may send as many again.",
-               2, 2},
-};
+    const char *name, *operands, *what; /* at most two operands; the second may be [optional] */
+    es_release_verb command;
+} subcommands[] = {ESI_SUBCOMMANDS(ESI_NO_ROW, ROW)};
 
 enum option {
     NAME,
@@ -92,7 +58,7 @@ enum option {
 
 static const struct {
     const char *name, *value; /* value NULL: it has none */
-    unsigned verbs;
+    unsigned subcommands;
     const char *what;
 } options[OPTIONS] = {
     [NAME] = {"--name", "NAME", ALL, "the name of this node (run: the folder's; otherwise engset_PID)"},
@@ -101,20 +67,20 @@ static const struct {
                "encrypts, with the files of engset certs for NAME, or else for NODE"},
     [CLEARTEXT] = {"--insecure-cleartext", NULL, ALL, "lets other hosts connect without encryption"},
     [LISTEN] = {"--listen", "ADDRESS", ALL, "where this node listens (at the addresses of its host's name)"},
-    [PORT] = {"--port", "N", ALL & ~OF(RUN), "where NODE listens, if it has no port mapper"},
-    [VERSION] = {"--version", "VERSION", OF(RUN),
+    [PORT] = {"--port", "N", ALL & ~OF(run), "where NODE listens, if it has no port mapper"},
+    [VERSION] = {"--version", "VERSION", OF(run),
                  "the version for the very first start, if there are several"},
-    [OPERATOR] = {"--operator", "NODE", OF(RUN),
+    [OPERATOR] = {"--operator", "NODE", OF(run),
                   "a node that may give commands; repeat it (those with this host in their name)"},
-    [TRIAL] = {"--trial-seconds", "N|never", OF(RUN), "the least time until a version is known good (600)"},
-    [TRIAL_REDUCTIONS] = {"--trial-reductions", "N", OF(RUN),
+    [TRIAL] = {"--trial-seconds", "N|never", OF(run), "the least time until a version is known good (600)"},
+    [TRIAL_REDUCTIONS] = {"--trial-reductions", "N", OF(run),
                           "the least work until then, about one a message (10000)"},
-    [INSECURE_FILES] = {"--insecure-files", NULL, OF(RUN),
+    [INSECURE_FILES] = {"--insecure-files", NULL, OF(run),
                         "loads files of other users, and files that everyone may write"},
-    [AUTO_PURGE] = {"--auto-purge", NULL, OF(RUN),
+    [AUTO_PURGE] = {"--auto-purge", NULL, OF(run),
                     "unloads old versions: you vouch that no thread or library refers to them"},
-    [SET] = {"--set", "APP.KEY=TERM", OF(RUN), "a setting of an application"},
-    [CONFIG] = {"--config", "FILE", OF(RUN), "a file with settings"},
+    [SET] = {"--set", "APP.KEY=TERM", OF(run), "a setting of an application"},
+    [CONFIG] = {"--config", "FILE", OF(run), "a file with settings"},
     [DRY_RUN] = {"--dry-run", NULL, CHANGES, "converts copies of the live states, and changes nothing"},
     [EXTRA] = {"--extra", "TERM", CHANGES, "what the conversions get ([])"},
     [TIMEOUT] = {"--timeout", "SECONDS", CHANGES,
@@ -133,11 +99,10 @@ static const struct {
     [KEY] = {"--key", "N", UPGRADE, "element N of a request names its conversation (its caller does)"},
     [RANDOM] = {"--random", NULL, UPGRADE, "chance decides which version gets a conversation (its key does)"},
     [IDLE] = {"--idle-seconds", "N", UPGRADE, "a conversation ends after this silence (30)"},
-    [KILL] = {"--kill", NULL, OF(ES_RELEASE_PURGE) | OF(ES_RELEASE_ROLLBACK),
-              "ends the processes that hold the version"},
+    [KILL] = {"--kill", NULL, OF(purge) | OF(rollback), "ends the processes that hold the version"},
 };
 
-static int verb;
+static int subcommand;
 
 static _Noreturn void __attribute__((format(printf, 1, 2))) refuse(const char *format, ...)
 {
@@ -146,16 +111,16 @@ static _Noreturn void __attribute__((format(printf, 1, 2))) refuse(const char *f
     va_start(arguments, format);
     (void)vfprintf(stderr, format, arguments); /* the status tells it, too */
     va_end(arguments);
-    fprintf(stderr, ". engset %s --help tells more.\n", verbs[verb].name);
+    fprintf(stderr, ". engset %s --help tells more.\n", subcommands[subcommand].name);
     exit(ESI_MISUSED);
 }
 
 static _Noreturn void help(void)
 {
-    printf("Use:  engset %s %s [OPTION]...\n\n%s\n\n", verbs[verb].name, verbs[verb].operands,
-           verbs[verb].what);
+    printf("Usage: engset %s %s [OPTION]...\n\n%s\n\n", subcommands[subcommand].name,
+           subcommands[subcommand].operands, subcommands[subcommand].what);
     for (int i = 0; i < OPTIONS; i++)
-        if (options[i].verbs & OF(verb))
+        if (options[i].subcommands & 1u << subcommand)
             printf("  %s %-*s %s\n", options[i].name, 26 - (int)strlen(options[i].name),
                    options[i].value ? options[i].value : "", options[i].what);
     puts("\nA node's name without @HOST is at 127.0.0.1.");
@@ -173,13 +138,13 @@ static int64_t scaled(enum option option, const char *text, double scale)
     return (int64_t)value;
 }
 
-static void read_steps(const char *text, struct esi_wish *w)
+static void read_steps(const char *text, struct esi_command_line *w)
 {
     char *end = NULL;
     memset(w->steps, 0, sizeof w->steps); /* the option may come twice */
     for (int i = 0; !end || *end; i++, text = end + 1) {
         const long share = strtol(text, &end, 10);
-        if (i == ESI_LIST_MOST || share < 1 || share > 100 || (*end && *end != ',') ||
+        if (i == ESI_LIST_MAX || share < 1 || share > 100 || (*end && *end != ',') ||
             (i > 0 && share <= w->steps[i - 1]))
             refuse("--steps needs rising numbers from 1 to 100, as in 10,50,100");
         w->steps[i] = (int)share;
@@ -196,20 +161,20 @@ static const char *whole_name(const char *name, char *out)
     return out;
 }
 
-static void add_operator(const char *name, struct esi_wish *w)
+static void add_operator(const char *name, struct esi_command_line *w)
 {
-    static char names[ESI_LIST_MOST][ESI_NODE_TEXT];
+    static char names[ESI_LIST_MAX][ESI_NODE_TEXT];
     int count = 0;
     while (w->operators[count])
         count++;
-    if (count == ESI_LIST_MOST)
-        refuse("there are more than %d operators", ESI_LIST_MOST);
+    if (count == ESI_LIST_MAX)
+        refuse("there are more than %d operators", ESI_LIST_MAX);
     w->operators[count] = whole_name(name, names[count]);
     w->release.operators = w->operators;
 }
 
 /* clang-format off */
-static void take_option(enum option option, const char *value, struct esi_wish *w)
+static void take_option(enum option option, const char *value, struct esi_command_line *w)
 {
     es_release_command *c = &w->command;
     switch (option) {
@@ -248,18 +213,19 @@ static void take_option(enum option option, const char *value, struct esi_wish *
 /* ---- the command line ---- */
 
 /* Returns how many arguments it has used. */
-static int read_option(char **argv, struct esi_wish *w, unsigned *seen)
+static int read_option(char **argv, struct esi_command_line *w, unsigned *seen)
 {
     const size_t length = strcspn(argv[0], "=");
     const bool is_joined = argv[0][length];
     int option = 0;
     if (strcmp(argv[0], "--help") == 0)
         help();
-    while (option < OPTIONS && (strncmp(argv[0], options[option].name, length) != 0 ||
-                                options[option].name[length] || !(options[option].verbs & OF(verb))))
+    while (option < OPTIONS &&
+           (strncmp(argv[0], options[option].name, length) != 0 || options[option].name[length] ||
+            !(options[option].subcommands & 1u << subcommand)))
         option++;
     if (option == OPTIONS)
-        refuse("%s has no option %s", verbs[verb].name, argv[0]);
+        refuse("%s has no option %s", subcommands[subcommand].name, argv[0]);
     if (is_joined && !options[option].value)
         refuse("%s takes no value", options[option].name);
     const char *value = is_joined ? argv[0] + length + 1 : argv[1];
@@ -274,7 +240,7 @@ static int read_option(char **argv, struct esi_wish *w, unsigned *seen)
 }
 
 /* A release is named after its folder, and a command runs on the host of its node. */
-static void choose_name(struct esi_wish *w)
+static void choose_name(struct esi_command_line *w)
 {
     char path[PATH_MAX], name[ESI_NODE_TEXT];
     if (!w->is_run) {
@@ -289,39 +255,41 @@ static void choose_name(struct esi_wish *w)
     whole_name(name, w->name);
 }
 
-void esi_wish_read(int argc, char **argv, struct esi_wish *w)
+void esi_command_line_read(int argc, char **argv, struct esi_command_line *w)
 {
     const unsigned of_proxy =
         1u << STEPS | 1u << STEP_SECONDS | 1u << STEP_CALLS | 1u << KEY | 1u << RANDOM | 1u << IDLE;
     const char *operands[2] = {NULL, NULL};
     unsigned seen = 0;
     int count = 0;
-    verb = 0;
-    while (verb < VERBS && (argc < 2 || strcmp(argv[1], verbs[verb].name) != 0))
-        verb++;
-    if (verb == VERBS || !(w->settings.values = (char **)calloc((size_t)argc + 1, sizeof(char *)))) {
+    subcommand = 0;
+    while (subcommand < SUBCOMMANDS && (argc < 2 || strcmp(argv[1], subcommands[subcommand].name) != 0))
+        subcommand++;
+    if (subcommand == SUBCOMMANDS ||
+        !(w->settings.values = (char **)calloc((size_t)argc + 1, sizeof(char *)))) {
         fputs("error: this program is a part of engset: see engset --help.\n", stderr);
         exit(ESI_MISUSED);
     }
     w->settings.values[w->settings.count++] = argv[0];
+    const int operands_max = strchr(subcommands[subcommand].operands, ' ') ? 2 : 1;
     for (int i = 2; i < argc;) {
         if (argv[i][0] == '-')
             i += read_option(argv + i, w, &seen);
-        else if (count < verbs[verb].most)
+        else if (count < operands_max)
             operands[count++] = argv[i++];
         else
             refuse("'%s' is one argument too many", argv[i]);
     }
-    if (count < verbs[verb].least || !operands[0])
-        refuse("%s needs %s", verbs[verb].name, verbs[verb].operands);
+    if (count < operands_max - (strchr(subcommands[subcommand].operands, '[') != NULL) || !operands[0])
+        refuse("%s needs %s", subcommands[subcommand].name, subcommands[subcommand].operands);
     if ((seen & of_proxy) && !w->command.proxy.service)
         refuse("the options of a proxy need --proxy SERVICE");
-    w->is_run = verb == RUN;
+    w->is_run = subcommand == IS_run;
     w->release.folder = operands[0];
-    w->command.verb = (es_release_verb)verb;
+    w->command.verb = subcommands[subcommand].command;
     w->command.node = w->is_run ? NULL : whole_name(operands[0], w->node);
     w->command.version = operands[1];
-    if (verb == ADMIT && operands[1]) {
+    if (subcommand == IS_admit && operands[1]) {
         static char peer[ESI_NODE_TEXT];
         w->admitted = whole_name(operands[1], peer);
     }

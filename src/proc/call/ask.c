@@ -68,7 +68,7 @@ static struct esi_process *enter_caller(void)
     struct esi_process *self = esi_enter();
     if (!self) {
         fprintf(stderr,
-                "engset: es_ask() was called in a thread that is no process; es_try_ask() works there\n");
+                "engset: es_ask() was called in a thread outside the runtime; es_try_ask() works there\n");
         abort();
     }
     return self;

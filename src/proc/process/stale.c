@@ -15,7 +15,7 @@ static ES_NORETURN void end_user(es_atom what, const char *why)
 {
     struct esi_process *self = esi_enter();
     if (!self) {
-        fprintf(stderr, "engset: %s in a thread that is no process: %s\n", es_atom_text(what), why);
+        fprintf(stderr, "engset: %s in a thread outside the runtime: %s\n", es_atom_text(what), why);
         abort();
     }
     self->is_faulted = true;
