@@ -66,6 +66,10 @@ if cc.get_id() == 'gcc' and cc.get_linker_id() == 'ld.bfd'
   test_link_args = cc.get_supported_link_arguments('-fuse-ld=gold', '-Wl,--build-id=none')
 endif
 if cmocka.found()
+  cmocka = declare_dependency(dependencies: cmocka, link_whole: static_library('only', 'support/only.c', dependencies: cmocka))
+  test('support', find_program('support/test_support.py'), suite: 'story', env: test_env,
+    args: executable('failing', 'support/failing.c', include_directories: test_support_include, dependencies: [engset_dep, cmocka],
+      override_options: unoptimized))
   # Each module's tests link that module and the layers below it alone, so a call to a higher layer does not link. What stands in
   # the folders after the modules plays with all modules, or adds its tests by itself (fuzz).
   # libengset-tls stands beside the modules, on the public interface.

@@ -1,0 +1,27 @@
+/* failing.c - stories that fail on purpose, for test_support.py. */
+#include "expect.h"
+
+STORY(number, "")
+{
+    EXPECT_INT(2, 2), EXPECT_INT(1 + 1, 3);
+}
+
+STORY(text, "")
+{
+    EXPECT_TEXT("a", "a"), EXPECT_TEXT(es_atom_text(go), "stop");
+}
+
+STORY(term, "")
+{
+    EXPECT_TERM(go, go), EXPECT_TERM(ES_TUPLE(go, 1), ES_LIST(2));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(number),
+        cmocka_unit_test(text),
+        cmocka_unit_test(term),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
