@@ -44,6 +44,7 @@ subdir('src')
 subdir('cmake')
 # A subproject builds the library only.
 if is_main_project
+  subdir('man')
   subdir('tests')
   if cmocka.found() or not get_option('examples').disabled()
     subdir('apps/exchange')

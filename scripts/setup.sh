@@ -42,6 +42,8 @@ test-all|patch|cmd patch|required|puts in the bugs that the tests must find
 test-all|gcc-aarch64-linux-gnu|cmd aarch64-linux-gnu-gcc|optional|compiles the library for aarch64
 test-all|libc6-dev-arm64-cross|file /usr/aarch64-linux-gnu/include/stdio.h|optional|the headers of the C library for aarch64
 test-all|qemu-user|cmd qemu-aarch64|optional|runs what was compiled for aarch64
+test-all|groff-base|cmd groff|optional|checks the man pages
+test-all|zsh|cmd zsh|optional|runs its completion
 test-all|shellcheck|cmd shellcheck|optional|checks the scripts
 test-all|spin|cmd spin|optional|checks the models of the lock-free parts
 test-all|tcc|cmd tcc|optional|compiles the search for a bug in a model, in a twentieth of the time

@@ -33,3 +33,6 @@ if libdw.found()
     install: true)
 endif
 alias_target('commands', engset_command, engset_node, engset_types)
+
+install_data('completion/engset', install_dir: get_option('datadir') / 'bash-completion/completions')
+install_data('completion/_engset', install_dir: get_option('datadir') / 'zsh/site-functions')

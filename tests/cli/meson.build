@@ -19,6 +19,7 @@ if get_option('b_sanitize') == 'none'
   test('cli/verbs', find_program('test_verbs.py'),
     args: [engset_command, command_modules[0]], depends: engset_node,
     suite: 'cli', env: test_env, timeout: 300)
+  test('cli/manual', find_program('test_manual.py'), args: [engset_command, man_pages], suite: 'cli', env: test_env, timeout: 300)
   test('cli/tutorial', find_program('test_tutorial.py'),
     args: [engset_command, libengset.get_shared_lib(), files('../../docs/tutorial/9-seeds.md')],
     suite: 'cli', env: test_env, timeout: 300)
