@@ -78,14 +78,19 @@ CASE(a_flood_is_dropped_and_counted_and_no_process_waits_for_it, rounds(10000000
 {
     int ends[2];
     pthread_t reader;
-    es_log_counts counts, after;
+    es_log_counts counts, warnings, after;
     assert_int_equal(pipe2(ends, O_CLOEXEC), 0);
     assert_int_equal(es_log_add_descriptor("pipe", ES_LOG_NOTICE, ES_LOG_TEXT, ends[1]), ES_OK);
+    /* On a busy machine the runtime adds warnings of its own, such as E0120. */
+    assert_int_equal(es_log_add_descriptor("warnings", ES_LOG_WARNING, ES_LOG_TEXT, STDERR_FILENO), ES_OK);
     long before_kib = resident_kib();
     play_real(flood);
+    assert_int_equal(es_log_handler_counts("warnings", &warnings), ES_OK);
+    assert_int_equal(es_log_remove_handler("warnings"), ES_OK);
     assert_int_equal(es_log_handler_counts("pipe", &counts), ES_OK);
     assert_true(resident_kib() - before_kib < 64 * 1024);
-    assert_int_equal(counts.handled + counts.waiting + counts.dropped, SPEAKERS * rounds(10000000));
+    assert_int_equal(counts.handled + counts.waiting + counts.dropped,
+                     SPEAKERS * rounds(10000000) + warnings.handled + warnings.waiting + warnings.dropped);
     assert_true(counts.dropped > 0 && counts.waiting > 0 && counts.waiting < 20000);
     assert_int_equal(es_log_flush(0), ES_ETIMEOUT);
     es_log(ES_LOG_ERROR, "an error has a place of its own");
