@@ -102,7 +102,7 @@ with tempfile.TemporaryDirectory() as folder:
     code, out, err = engset('contract', '-o', os.path.join(folder, 'missing'), right)
     expect(code == 1 and 'cannot write' in err, 'a folder that is not there is reported', out, err)
     code, out, err = engset('contract')
-    expect(code == 2 and err.startswith('Use:'), 'without a file it says how it is used', out, err)
+    expect(code == 2 and err.startswith('Usage:'), 'without a file it says how it is used', out, err)
 
 with tempfile.TemporaryDirectory() as folder:
     fifo = os.path.join(folder, 'fifo')

@@ -52,6 +52,15 @@ class Commands(Node):
         self.assertIn('--again', self.engset('upgrade', 'app', '3', status=1))
         self.assertIn('version 1 runs', self.engset('rollback', 'app'))
 
+    def test_status_says_for_on_a_terminal_and_since_to_a_script(self) -> None:
+        self.start()
+        self.assertRegex(self.engset('status', 'app'), r'runs version 1 since \d+ s')
+        screen, terminal = os.openpty()
+        self.addCleanup(os.close, screen)
+        subprocess.run([ENGSET, 'status', 'app'], cwd=self.home, env=self.env, stdout=terminal, timeout=PATIENCE_S, check=True)
+        os.close(terminal)
+        self.assertRegex(os.read(screen, 4096).decode(), r'runs version 1 for \d+ s')
+
     def test_a_node_that_dies_starts_in_the_known_good_version(self) -> None:
         self.start()
         self.engset('upgrade', 'app', '2')
