@@ -61,13 +61,13 @@ sudo apt-get update -qq
 prints 'Setting up libengset-dev' \
     sudo env DEBIAN_FRONTEND=noninteractive apt-get install --yes --reinstall --no-install-recommends ./*.deb
 
-block c README.md '## A program' >hello.c
-block text README.md '## A program' >expected
+block c README.md >hello.c
+block text README.md >expected
 # shellcheck disable=SC2046 # one word a flag
 cc hello.c $(pkg-config --cflags --libs engset) -o hello
 ./hello >printed 2>report || fail "the README's program failed: $(cat report)"
 diff expected printed || fail "the README's program prints something else"
-prints '(greeter) crashed: {signal,sigabrt,<<"greeter' cat report
+prints 'crashed: {signal,sigabrt,<<"count' cat report
 echo "the README's program runs"
 
 # Each library, shared and static, has what it needs to be linked.
