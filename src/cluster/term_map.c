@@ -3,6 +3,7 @@
 
 #include <engset/memory.h>
 #include <engset/process.h>
+#include "base/assert.h"
 #include "base/list.h"
 #include "term/encode.h"
 
@@ -44,6 +45,7 @@ struct esi_entry *esi_dictionary_find(const struct esi_map *map, es_term key)
 
 void esi_dictionary_add(struct esi_map *map, struct esi_entry *entry, es_term key)
 {
+    esi_check(!esi_dictionary_find(map, key));
     struct esi_key at = {hash_of(key), 1};
     entry->key = es_keep(key);
     while (!esi_map_insert(map, &entry->node, at))
@@ -52,6 +54,7 @@ void esi_dictionary_add(struct esi_map *map, struct esi_entry *entry, es_term ke
 
 void esi_dictionary_remove(struct esi_map *map, struct esi_entry *entry)
 {
+    esi_check(esi_map_find(map, entry->node.key) == &entry->node);
     esi_map_remove(map, &entry->node);
     es_drop(entry->key);
 }
@@ -61,7 +64,7 @@ struct esi_entry *esi_dictionary_first(const struct esi_map *map)
     return entry_of(esi_map_first(map));
 }
 
-struct esi_entry *esi_dictionary_next(const struct esi_map *map, const struct esi_entry *entry)
+struct esi_entry *esi_term_map_next(const struct esi_map *map, const struct esi_entry *entry)
 {
     return entry_of(esi_map_next_after(map, entry->node.key));
 }

@@ -1,7 +1,7 @@
 /* cluster/term_map.h - a map whose keys are terms, such as the names and the groups of a cluster.
  *
- * Two keys are the same if es_equal() says so. The entries are members of the mapped objects. The caller is a
- * process, and owns everything in the map. */
+ * es_equal() compares the keys. The entries are members of the mapped objects. The caller is a process, and
+ * owns everything in the map. */
 #ifndef CLUSTER_TERM_MAP_H
 #define CLUSTER_TERM_MAP_H
 
@@ -24,6 +24,6 @@ void esi_dictionary_remove(struct esi_map *map, struct esi_entry *entry);
 
 /* Returns the first entry, and the one after `entry`; NULL: there is none. */
 struct esi_entry *esi_dictionary_first(const struct esi_map *map);
-struct esi_entry *esi_dictionary_next(const struct esi_map *map, const struct esi_entry *entry);
+struct esi_entry *esi_term_map_next(const struct esi_map *map, const struct esi_entry *entry);
 
 #endif

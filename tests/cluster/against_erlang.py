@@ -43,14 +43,14 @@ def free_port() -> int:
 
 
 def with_own_pids() -> list[str]:
-    """Stands before epmd, so that it has a PID namespace of its own. Where the system refuses that, it is ended by its pid."""
+    """Returns a command prefix that gives epmd a PID namespace of its own. Where the system refuses that, it is ended by its pid."""
     command = ["unshare", *(["--user", "--map-current-user"] if os.getuid() else []), "--pid", "--fork", "--kill-child"]
     works = shutil.which("unshare") and subprocess.run([*command, "true"], stderr=subprocess.DEVNULL, check=False).returncode == 0
     return command if works else []
 
 
 def wait_for_listener(port: int) -> None:
-    """epmd does not tell when it is ready."""
+    """epmd does not report when it is ready."""
     for _ in range(POLLS):
         with socket.socket() as s:
             if s.connect_ex(("127.0.0.1", port)) == 0:

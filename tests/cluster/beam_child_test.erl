@@ -18,7 +18,7 @@ passes(Case) ->
         ok = logger:add_handler(?MODULE, ?MODULE, #{config => self()}),
         ?MODULE:Case()
     end),
-    Reason = receive {'DOWN', Ref, _, _, Why} -> Why after 2 * ?PATIENCE_MS -> exit(Pid, kill), timeout end,
+    Reason = receive {'DOWN', Ref, _, _, Cause} -> Cause after 2 * ?PATIENCE_MS -> exit(Pid, kill), timeout end,
     io:format("~s: ~p~n", [Case, if Reason =:= normal -> passed; true -> {'FAILED', Reason} end]),
     Reason =:= normal.
 
@@ -238,22 +238,22 @@ a_child_that_is_not_private_is_warned_of_once() ->
     1 = count_logged("is not private", Node),
     stop(Pid).
 
-%% far@192.0.2.3 runs. Neither VM ends the connection to a node that the other one has lost.
+%% remote@192.0.2.3 runs. Neither VM ends the connection to a node that the other one has lost.
 a_loopback_node_calls_no_host_that_it_has_only_learnt_of() ->
-    Far = 'far@192.0.2.3',
-    pong = net_adm:ping(Far),
+    Remote = 'remote@192.0.2.3',
+    pong = net_adm:ping(Remote),
     ok = global:sync(),
-    yes = global:register_name(there, rpc:call(Far, erlang, whereis, [init])),
+    yes = global:register_name(there, rpc:call(Remote, erlang, whereis, [init])),
     yes = global:register_name(here, self()),
     {Pid, Node} = start(#{name => 'near@127.0.0.1'}),
     await(fun() -> call(Node, {whereis, here}) end),
-    {warning, _} = logged("ignores far@192.0.2.3"),
+    {warning, _} = logged("ignores remote@192.0.2.3"),
     false = call(Node, {whereis, there}),
-    false = lists:member(Node, rpc:call(Far, erlang, nodes, [])),
+    false = lists:member(Node, rpc:call(Remote, erlang, nodes, [])),
     0 = count_logged("in clear text", Node),
-    ok = call(Node, {send, Far}),
-    await(fun() -> lists:member(Node, rpc:call(Far, erlang, nodes, [])) end),
-    true = rpc:call(Far, erlang, disconnect_node, [Node]),
-    await(fun() -> call(Node, {send, Far}), lists:member(Node, rpc:call(Far, erlang, nodes, [])) end),
+    ok = call(Node, {send, Remote}),
+    await(fun() -> lists:member(Node, rpc:call(Remote, erlang, nodes, [])) end),
+    true = rpc:call(Remote, erlang, disconnect_node, [Node]),
+    await(fun() -> call(Node, {send, Remote}), lists:member(Node, rpc:call(Remote, erlang, nodes, [])) end),
     1 = count_logged("in clear text", Node),
     stop(Pid).

@@ -75,19 +75,19 @@ def names() -> None:
 
 def outside() -> None:
     compile_tests()
-    near, far = (Host(f"host{i}", HOSTS, (f"192.0.2.{i}/24",)) for i in (2, 3))
+    local, remote = (Host(f"host{i}", HOSTS, (f"192.0.2.{i}/24",)) for i in (2, 3))
     tolerant = "-kernel prevent_overlapping_partitions false"
-    vm = subprocess.Popen([*far.enter, *ERL, "-name", "far@192.0.2.3", *tolerant.split(), "-eval", 'io:format("ready~n")'],
+    vm = subprocess.Popen([*remote.enter, *ERL, "-name", "remote@192.0.2.3", *tolerant.split(), "-eval", 'io:format("ready~n")'],
                           stdout=subprocess.PIPE)
     expect(vm.stdout is not None and vm.stdout.readline() == b"ready\n", "the other VM does not start")
-    run_cases(near, f"-name app@192.0.2.2 {tolerant}", ["a_loopback_node_calls_no_host_that_it_has_only_learnt_of"])
+    run_cases(local, f"-name app@192.0.2.2 {tolerant}", ["a_loopback_node_calls_no_host_that_it_has_only_learnt_of"])
 
 
 def load(command: list[str], seconds: int) -> None:
     """Runs `command`, a VM with the short name app, on each of three hosts."""
     env = os.environ | {"PROGRAM": str(PROGRAM), "PEERS": "app@host2 app@host3 app@host4", "SECONDS": str(seconds)}
     hosts = [Host(f"host{i}", HOSTS, (f"192.0.2.{i}/24",)) for i in (2, 3, 4)]
-    # grep reads on behind the result, so that no VM waits for its output.
+    # grep keeps reading after the result, so that no VM blocks on its output.
     vms = [subprocess.Popen([*host.enter, "sh", "-c", f'"$@" 2>&1 | tee vm{i}.log | grep --line-buffered ^result', "sh", *command],
                             env=env, stdout=subprocess.PIPE, text=True) for i, host in enumerate(hosts)]
     for vm in vms:

@@ -43,7 +43,7 @@ play_round(Peers, Number) ->
     Node = engset_program:node_name(c),
     Answers = [begin timer:sleep(5), call(Node, owner) end || _ <- lists:seq(1, ?CALLS_PER_KILL)],
     yes = global:re_register_name({node(), name}, self()),
-    %% The name of another VM's child means nobody here.
+    %% The name of another VM's child is not registered here.
     [failed = call(erpc:call(Peer, engset_program, node_name, [c]), owner) || Peer <- Peers],
     OsPid = call(Node, os_pid),
     "" = os:cmd(io_lib:format("kill -s ~s ~b", [element(1 + Number rem 2, {"KILL", "TERM"}), OsPid])),

@@ -1,6 +1,6 @@
 %% beam_test.erl - the client of clients/beam from Erlang.
 %%
-%%     erl ... -run beam_test main PROGRAM          prints "passed" or why not
+%%     erl ... -run beam_test main PROGRAM          prints "passed" or the reason of the failure
 %%     erl ... -run beam_test hold PROGRAM FILE     writes the program's OS pid to FILE, and goes on
 -module(beam_test).
 -export([main/1, hold/1, log/2]).
@@ -24,7 +24,7 @@ main([Program]) ->
     {ok, 1} = gen_server:call({counter, Node}, {add, 1}),
     os:cmd("kill -9 " ++ rpc:call(Node, os, getpid, [])),
     receive {'EXIT', Again, {exit_status, 137}} -> ok after 30000 -> exit(no_exit) end,
-    Fails = fun(Options) -> {error, Why} = engset_program:start_link(maps:merge(options(Program), Options)), Why end,
+    Fails = fun(Options) -> {error, Reason} = engset_program:start_link(maps:merge(options(Program), Options)), Reason end,
     {exit_status, 3} = Fails(#{program => "/bin/sh", args => ["-c", "read line; exit 3"], name => 'no@127.0.0.1'}),
     true = lists:member(Fails(#{program => "/bin/false", name => 'no@127.0.0.1'}), [{exit_status, 1}, epipe]),
     {not_started, _} = Fails(#{registered => nobody, start_timeout => 100, name => 'nameless@127.0.0.1'}),

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-ES_ATOMS(ok, error, timeout, no_process, said, link_, monitor_, seen, first, second, why);
+ES_ATOMS(ok, error, timeout, no_process, said, link_, monitor_, seen, first, second, some_reason);
 ES_ATOMS(global_name_server, get_known);
 
 enum { PATIENCE_MS = 60000 };
@@ -100,7 +100,7 @@ static es_term spawn_link_there(es_term arguments)
 }
 ES_EXPORT(caller, spawn_link, 4, spawn_link_there);
 
-/* [Object, Asker]: monitors a pid or {Name, Node}, tells the asker, and returns the DOWN. */
+/* [Object, Asker]: monitors a pid or {Name, Node}, notifies Asker, and returns the DOWN. */
 static es_term monitor(es_term arguments)
 {
     es_pid asker, pid;
@@ -123,7 +123,7 @@ static es_term monitor(es_term arguments)
 }
 ES_EXPORT(caller, monitor, 2, monitor);
 
-/* [Pid, Asker]: links to a process, tells the asker, and returns the EXIT. */
+/* [Pid, Asker]: links to a process, notifies Asker, and returns the EXIT. */
 static es_term link_there(es_term arguments)
 {
     es_pid asker, pid;
@@ -174,7 +174,7 @@ static es_term send_exit(es_term arguments)
 }
 ES_EXPORT(caller, send_exit, 2, send_exit);
 
-/* [To, Request]: asks without a wait, and takes the answer afterwards. */
+/* [To, Request]: sends the request without waiting, and receives the answer afterwards. */
 static es_term request(es_term arguments)
 {
     es_term to, what, answer = es_none();
@@ -202,7 +202,7 @@ static es_term say_and_end(es_term arguments)
 }
 ES_EXPORT(caller, say_and_end, 1, say_and_end);
 
-/* [Pid]: tells it each message that comes. */
+/* [Pid]: reports each message that arrives to Pid. */
 static es_term repeat(es_term arguments)
 {
     es_pid to;
@@ -220,15 +220,15 @@ ES_EXPORT(caller, repeat, 1, repeat);
 static es_term send_around_exit(es_term arguments)
 {
     es_pid to;
-    if (!es_match(arguments, ES_LIST(&to)) || es_send(to, first) != ES_OK || es_send_exit(to, why) != ES_OK ||
-        es_send(to, second) != ES_OK)
+    if (!es_match(arguments, ES_LIST(&to)) || es_send(to, first) != ES_OK ||
+        es_send_exit(to, some_reason) != ES_OK || es_send(to, second) != ES_OK)
         es_exit(es_am_badarg);
     return es_none();
 }
 ES_EXPORT(caller, send_around_exit, 1, send_around_exit);
 
-/* [Pid, Node, Asker]: a process that waits for the loss of a connection, and then tells what it has got, in
- * its order, to the process that asks. */
+/* [Pid, Node, Asker]: a process that waits for the loss of a connection, and then sends its messages, in
+ * the order of arrival, to Asker. */
 static es_term watch(es_term arguments)
 {
     es_pid pid, asker;
@@ -295,7 +295,7 @@ static es_term hold(es_term arguments)
 }
 ES_EXPORT(caller, hold, 0, hold);
 
-/* [Pid]: tells it {said, Self}, and returns at the next message. */
+/* [Pid]: sends {said, Self} to Pid, and returns at the next message. */
 static es_term later(es_term arguments)
 {
     say_and_end(arguments);

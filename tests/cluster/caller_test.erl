@@ -44,7 +44,7 @@ init(Asker) -> {ok, Asker}.
 handle_call({add, A, B}, _, S) -> {reply, A + B, S};
 handle_call(from, {Pid, _}, S) -> {reply, node(Pid), S};
 handle_call(silence, _, S) -> {noreply, S};
-handle_call({stop, Why}, _, S) -> {stop, Why, S}.
+handle_call({stop, Reason}, _, S) -> {stop, Reason, S}.
 handle_cast(Message, S) -> S ! {told, Message}, {noreply, S}.
 
 server() ->
@@ -101,7 +101,7 @@ rpc_to_erlang(N) ->
 
 rpc_to_erlang_that_fails(N) ->
     {ok, thrown} = ask(N, rpc, [node(), erlang, throw, [thrown], ?SHORT]),
-    {error, {'EXIT', why}} = ask(N, rpc, [node(), erlang, exit, [why], ?SHORT]),
+    {error, {'EXIT', some_reason}} = ask(N, rpc, [node(), erlang, exit, [some_reason], ?SHORT]),
     timeout = ask(N, rpc, [node(), ?MODULE, sleeps, [], 1]).
 
 %% This process stands for the shell: the group leader of the one that calls.
@@ -198,12 +198,12 @@ link_to_nobody_in_erlang(N) ->
 
 linked_process_ends_there(N) ->
     {Pid, Ref} = spawn_monitor(fun sleeps/0),
-    spawn(N, caller, link_and_end, [Pid, {far, end_}]),
-    receive {'DOWN', Ref, _, _, {far, end_}} -> ok after ?SHORT -> exit(no_exit) end,
+    spawn(N, caller, link_and_end, [Pid, {remote, end_}]),
+    receive {'DOWN', Ref, _, _, {remote, end_}} -> ok after ?SHORT -> exit(no_exit) end,
     %% As in Erlang, the process of an rpc ends with a tag around the reason.
     {Other, Second} = spawn_monitor(fun sleeps/0),
-    {badrpc, {'EXIT', {far, end_}}} = rpc:call(N, caller, link_and_end, [Other, {far, end_}]),
-    receive {'DOWN', Second, _, _, {_, exit, {far, end_}}} -> ok after ?SHORT -> exit(no_exit) end.
+    {badrpc, {'EXIT', {remote, end_}}} = rpc:call(N, caller, link_and_end, [Other, {remote, end_}]),
+    receive {'DOWN', Second, _, _, {_, exit, {remote, end_}}} -> ok after ?SHORT -> exit(no_exit) end.
 
 unlink_in_erlang(N) ->
     Pid = spawn(fun sleeps/0),
@@ -215,7 +215,7 @@ exit_of_a_process_in_erlang(N) ->
     {Pid, Ref} = spawn_monitor(fun sleeps/0),
     ok = ask(N, send_exit, [Pid, normal]),
     ok = ask(N, send_exit, [Pid, {go, "away"}]),
-    receive {'DOWN', Ref, _, _, Why} -> {go, "away"} = Why after ?SHORT -> exit(no_exit) end.
+    receive {'DOWN', Ref, _, _, Reason} -> {go, "away"} = Reason after ?SHORT -> exit(no_exit) end.
 
 %% A segmentation fault in a process there.
 fault_there(N) ->
@@ -235,7 +235,7 @@ no_message_behind_an_exit_signal(N) ->
     Self = self(),
     [begin
          {There, Ref} = spawn_monitor(N, caller, repeat, [Self]),
-         receive {said, There} -> There ! first, exit(There, why), There ! second end,
+         receive {said, There} -> There ! first, exit(There, some_reason), There ! second end,
          ends_before_second(There, Ref),
          {Here, Own} = spawn_monitor(fun Repeat() -> receive M -> Self ! {self(), M}, Repeat() end end),
          spawn(N, caller, send_around_exit, [Here]),
@@ -245,12 +245,12 @@ no_message_behind_an_exit_signal(N) ->
 ends_before_second(Pid, Ref) ->
     receive
         {Pid, Message} -> first = Message, ends_before_second(Pid, Ref);
-        {'DOWN', Ref, _, _, Why} -> why = Why
+        {'DOWN', Ref, _, _, Reason} -> some_reason = Reason
     end.
 
 %% ---- the connection ends ----
 
-%% Each link, monitor and node monitor there is told, those of the node last.
+%% Each link, monitor and node monitor at the other node fires; the node monitors fire last.
 connection_is_lost(N) ->
     Pid = spawn(fun sleeps/0),
     Watcher = watcher(N, Pid, node()),
@@ -263,7 +263,7 @@ pid_outlives_the_connection(N) ->
     disconnect(N),
     Ref = monitor(process, Pid),
     Pid ! {self(), features_request},
-    receive {features_reply, N, _} -> ok; {'DOWN', Ref, _, _, Why} -> exit(Why) after ?SHORT -> exit(nothing) end.
+    receive {features_reply, N, _} -> ok; {'DOWN', Ref, _, _, Reason} -> exit(Reason) after ?SHORT -> exit(nothing) end.
 
 other_node_is_killed(N) ->
     {ok, _, Other} = peer:start_link(#{name => victim, host => "127.0.0.1", longnames => true, wait_boot => ?SHORT,
@@ -300,7 +300,7 @@ sleeps() -> receive after infinity -> ok end.
 ask(N, Function, Arguments) ->
     rpc:call(N, caller, Function, Arguments, 2 * ?SHORT).
 
-%% Calls Then when the other node says that it is ready.
+%% Calls Then when the other node reports that it is ready.
 ask(N, Function, Arguments, Then) ->
     Key = rpc:async_call(N, caller, Function, Arguments),
     receive Ready when Ready =:= ok; is_pid(Ready) -> Then() after ?SHORT -> exit(not_ready) end,

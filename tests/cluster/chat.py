@@ -37,7 +37,7 @@ def lines_until(stream: Optional[IO[str]], wanted: str) -> None:
 
 
 def repeat(stream: Optional[IO[str]], line: str, is_heard: threading.Event) -> None:
-    """A program does not tell when it has learnt of the other members of the group."""
+    """A program does not report when it has learnt of the other members of the group."""
     print(line, file=stream, flush=True)
     while not is_heard.wait(0.1):
         print(line, file=stream, flush=True)

@@ -1,4 +1,5 @@
-/* contract_node.c - a node whose processes talk to Erlang processes by contracts: contract_test.erl is the other side. */
+/* contract_node.c - a node whose processes talk to Erlang processes by contracts: contract_test.erl is the
+ * other side. */
 #include <engset.h>
 #include <stdio.h>
 #include "../contract/pairs.h"
@@ -44,7 +45,7 @@ static void serve(tcp_server_Ready *s)
     }
 }
 
-/* Has one client after the other; each call makes a new process with the name. */
+/* Serves one client at a time; each call makes a new process with the name. */
 static void line(void)
 {
     es_term from, request;
@@ -86,7 +87,7 @@ ES_EXPORT(contract_node, start, 1, start);
 
 /* ------------------------ a client */
 
-/* [Server]: connects to an Erlang process, twice. Returns how that went. */
+/* [Server]: connects to an Erlang process, twice. Returns the results. */
 static es_term dial(es_term arguments)
 {
     es_term to;

@@ -31,7 +31,7 @@ open(N) ->
     {ok, S} = tcp:open({line, N}),
     {S, Pid, Ref}.
 
-ended(Pid, Ref) -> receive {'DOWN', Ref, process, Pid, Why} -> Why after ?PATIENCE -> exit(it_lives) end.
+ended(Pid, Ref) -> receive {'DOWN', Ref, process, Pid, Reason} -> Reason after ?PATIENCE -> exit(it_lives) end.
 
 client_of_a_c_process(N) ->
     {S1, Pid, Ref} = open(N),
@@ -73,10 +73,10 @@ a_breach_by_erlang_ends_both_sides(N) ->
 
 a_message_that_c_did_not_expect_ends_both_sides(N) ->
     {S, Pid, Ref} = open(N),
-    {talk, client, 'Ready', Talk, Peer, _, _} = S,
-    Peer ! {tcp, Talk, ok},
-    {{peer_gone, Why}, over} = tcp:recv(tcp:send_connect(S, 1, 80)),
-    {protocol, tcp, 'Ready', ['Connect', 'Close'], ok} = Why,
+    {talk, client, 'Ready', Conversation, Peer, _, _} = S,
+    Peer ! {tcp, Conversation, ok},
+    {{peer_gone, Reason}, over} = tcp:recv(tcp:send_connect(S, 1, 80)),
+    {protocol, tcp, 'Ready', ['Connect', 'Close'], ok} = Reason,
     {protocol, tcp, 'Ready', ['Connect', 'Close'], ok} = ended(Pid, Ref).
 
 a_wrong_argument_is_not_sent(N) ->
@@ -229,7 +229,7 @@ calls_from_c(N) ->
     {ok, Pid} = gen_server:start_link(?MODULE, 0, []),
     42 = rpc:call(N, contract_node, use, [Pid]).
 
-%% Elixir stands beside OTP 27 only.
+%% Elixir is installed only with OTP 27.
 calls_from_elixir(N) ->
     case code:ensure_loaded('Elixir.Screen') of
         {module, Screen} ->

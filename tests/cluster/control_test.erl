@@ -50,26 +50,26 @@ link_and_exit(N) ->
          ?W = wire:connect(N, Flags),
          Pid = pid_of(W, crasher),
          send(W, {1, Self, Pid}),
-         send(W, {2, '', Pid}, {crash, why}),
+         send(W, {2, '', Pid}, {crash, some_reason}),
          receive
-             {Name, {3, Pid, Self, why}} -> [] = Flags;
-             {Name, {24, Pid, Self}, why} -> [exit_payload] = Flags
+             {Name, {3, Pid, Self, some_reason}} -> [] = Flags;
+             {Name, {24, Pid, Self}, some_reason} -> [exit_payload] = Flags
          end
      end || Flags <- [[], [exit_payload]]].
 
 exits_of_a_link(N) ->
     W = #{self := Self} = modern(N),
-    [why = ends(W, fun(Pid) -> send(W, {1, Self, Pid}), Exit(Pid) end)
-     || Exit <- [fun(Pid) -> send(W, {3, Self, Pid, why}) end, fun(Pid) -> send(W, {13, Self, Pid, ?TOKEN, why}) end,
-                 fun(Pid) -> send(W, {24, Self, Pid}, why) end, fun(Pid) -> send(W, {25, Self, Pid, ?TOKEN}, why) end]],
+    [some_reason = ends(W, fun(Pid) -> send(W, {1, Self, Pid}), Exit(Pid) end)
+     || Exit <- [fun(Pid) -> send(W, {3, Self, Pid, some_reason}) end, fun(Pid) -> send(W, {13, Self, Pid, ?TOKEN, some_reason}) end,
+                 fun(Pid) -> send(W, {24, Self, Pid}, some_reason) end, fun(Pid) -> send(W, {25, Self, Pid, ?TOKEN}, some_reason) end]],
     kill = ends(W, fun(Pid) -> send(W, {1, Self, Pid}), send(W, {24, Self, Pid}, kill) end),
     lives = ends(W, fun(Pid) -> send(W, {24, Self, Pid}, not_linked), send(W, {2, '', Pid}, {crash, lives}) end).
 
 exit2(N) ->
     W = #{self := Self} = modern(N),
-    [why = ends(W, Exit)
-     || Exit <- [fun(Pid) -> send(W, {8, Self, Pid, why}) end, fun(Pid) -> send(W, {18, Self, Pid, ?TOKEN, why}) end,
-                 fun(Pid) -> send(W, {26, Self, Pid}, why) end, fun(Pid) -> send(W, {27, Self, Pid, ?TOKEN}, why) end]],
+    [some_reason = ends(W, Exit)
+     || Exit <- [fun(Pid) -> send(W, {8, Self, Pid, some_reason}) end, fun(Pid) -> send(W, {18, Self, Pid, ?TOKEN, some_reason}) end,
+                 fun(Pid) -> send(W, {26, Self, Pid}, some_reason) end, fun(Pid) -> send(W, {27, Self, Pid, ?TOKEN}, some_reason) end]],
     killed = ends(W, fun(Pid) -> send(W, {8, Self, Pid, kill}) end).
 
 group_leader_is_set(N) ->
@@ -88,10 +88,10 @@ monitor_and_down(N) ->
          [Taken, ByPid, ByName] = [wire:ref(W) || _ <- [1, 2, 3]],
          [send(W, Control) || Control <- [{19, Self, Pid, Taken}, {19, Self, Pid, ByPid}, {19, Self, crasher, ByName},
                                           {20, Self, Pid, Taken}]],
-         send(W, {2, '', Pid}, {crash, why}),
+         send(W, {2, '', Pid}, {crash, some_reason}),
          [receive
-              {Name, {21, Object, Self, Ref, why}} -> [] = Flags;
-              {Name, {28, Object, Self, Ref}, why} -> [exit_payload] = Flags
+              {Name, {21, Object, Self, Ref, some_reason}} -> [] = Flags;
+              {Name, {28, Object, Self, Ref}, some_reason} -> [exit_payload] = Flags
           end || {Object, Ref} <- [{Pid, ByPid}, {crasher, ByName}]],
          is_quiet(W)
      end || Flags <- [[], [exit_payload]]].
@@ -105,7 +105,7 @@ down_to_the_node(N) ->
          [Self] = Members(),
          receive {Name, {19, Scope, Self, Ref}} -> Down(Scope, Ref) end,
          node_test:is_soon([], Members)
-     end || Down <- [fun(To, Ref) -> send(W, {21, Self, To, Ref, why}) end, fun(To, Ref) -> send(W, {28, Self, To, Ref}, why) end]].
+     end || Down <- [fun(To, Ref) -> send(W, {21, Self, To, Ref, some_reason}) end, fun(To, Ref) -> send(W, {28, Self, To, Ref}, some_reason) end]].
 
 %% The reply comes before a signal of the new process. Its flags: 1 is the link, 2 the monitor.
 spawn_is_requested(N) ->
@@ -130,7 +130,7 @@ spawn_is_answered(N) ->
          receive {Name, {24, Pid, Self}, Number} -> ok end
      end || {Number, Token} <- [{31, []}, {32, [?TOKEN]}]].
 
-%% Before it tells a state, the node calls rex here for the release of Erlang: 27 wants {ok, State}.
+%% Before it replies with a state, the node calls rex here for the release of Erlang: 27 wants {ok, State}.
 alias_of_the_node(N) ->
     ?W = wire:connect(N, [altact]),
     [begin
@@ -157,12 +157,12 @@ alias_of_the_caller(N) ->
 
 unlink_id(N) ->
     ?W = modern(N),
-    why = ends(W, fun(Pid) ->
+    some_reason = ends(W, fun(Pid) ->
         send(W, {1, Self, Pid}),
         send(W, {36, 5, Self, Pid}), % the answer to no request
         send(W, {35, 1 bsl 64 - 1, Self, Pid}),
         receive {Name, {36, 1 bsl 64 - 1, Pid, Self}} -> ok end,
-        send(W, {2, '', Pid}, {crash, why})
+        send(W, {2, '', Pid}, {crash, some_reason})
     end),
     is_quiet(W).
 
@@ -176,7 +176,7 @@ altact(N) ->
          receive {Name, _, {Ref, Control}} -> ok end
      end || Control <- [{37, 0, Self, Echo}, {37, 1, Self, Echo}, {37, 2, Self, Echo, ?TOKEN}, {37, 8, Self, echo},
                         {37, 8 + 64 + (1 bsl 70), Self, echo, later, release}]],
-    why = ends(W, fun(Pid) -> send(W, {37, 16, Self, Pid}, why) end).
+    some_reason = ends(W, fun(Pid) -> send(W, {37, 16, Self, Pid}, some_reason) end).
 
 invalid(N) ->
     Pid = pid_of(modern(N), echo),
@@ -186,7 +186,7 @@ invalid(N) ->
          receive {Name, closed} -> ok end
      end || Frame <- [fun(S) -> [{4, S, Pid}] end, fun(_) -> [{5}] end, fun(S) -> [{99, S, Pid}] end,
                       fun(S) -> [[1, S, Pid]] end, fun(S) -> [{link, S, Pid}] end, fun(S) -> [{1, S, Pid, more}] end,
-                      fun(_) -> [{1, self(), Pid}] end, fun(_) -> [{8, self(), Pid, why}] end,
+                      fun(_) -> [{1, self(), Pid}] end, fun(_) -> [{8, self(), Pid, some_reason}] end,
                       fun(_) -> [{19, self(), Pid, make_ref()}] end, fun(S) -> [{1, S, echo}] end,
                       fun(S) -> [{6, S, '', "echo"}, hello] end, fun(S) -> [{35, 0, S, Pid}] end,
                       fun(S) -> [{37, 12, S, echo}, hello] end, fun(S) -> [{37, 0, S}, hello] end]],
@@ -199,7 +199,7 @@ nobody_is_silent(N) ->
     Ask = {echo, Self, wire:ref(W), hello},
     [begin
          [send(W, Control, Ask) || Control <- [{2, '', To}, {22, Self, To}, {24, Self, To}, {26, Self, To}]],
-         [send(W, Control) || Control <- [{3, Self, To, why}, {8, Self, To, why}, {36, 1, Self, To},
+         [send(W, Control) || Control <- [{3, Self, To, some_reason}, {8, Self, To, some_reason}, {36, 1, Self, To},
                                           {20, Self, To, wire:ref(W)}, {7, Self, To}]]
      end || To <- [dead(W), wire:earlier(Echo)]],
     [send(W, Control, Ask) || Control <- [{6, Self, '', no_such_name}, {33, Self, wire:ref(W)}, {2, '', Self}, {2, '', self()}]],
@@ -223,7 +223,7 @@ bad_option(N) ->
 %% The node has a low ES_PROCESS_LIMIT. Each process waits for `user`, which does not answer it.
 full_table(N) ->
     ?W = modern(N),
-    pid_of(W, crasher), % its restart needs a place in the table
+    pid_of(W, crasher), % its restart needs a slot in the process table
     Fill = fun Fill(Started) ->
         Ref = wire:ref(W),
         send(W, {29, Ref, Self, Self, {sys, get_state, 2}, [monitor]}, [user, 600000]),
@@ -245,7 +245,7 @@ ends(?W, Then) ->
     Ref = wire:ref(W),
     send(W, {19, Self, Pid, Ref}),
     Then(Pid),
-    receive {Name, {28, Pid, Self, Ref}, Why} -> Why end.
+    receive {Name, {28, Pid, Self, Ref}, Reason} -> Reason end.
 
 dead(W) ->
     ends(W, fun(Pid) -> send(W, {2, '', Pid}, {crash, normal}), put(dead, Pid) end),

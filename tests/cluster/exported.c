@@ -54,7 +54,7 @@ STORY(a_function_has_the_arity_with_which_it_is_exported, "")
     EXPECT(!esi_export_run(dashboard, processes, es_nil(), &result));
 }
 
-/* Address space that nobody uses is no memory. */
+/* Unused address space does not count as memory. */
 REAL_STORY(the_memory_of_the_node_is_what_it_uses, 1, "")
 {
     const size_t size = (size_t)1 << 40;

@@ -18,7 +18,7 @@ a_node_without_a_name_gets_one(N) ->
     ok = net_kernel:stop(),
     wait_until_nameless(node()).
 
-%% The name goes a moment after net_kernel.
+%% The name is removed shortly after net_kernel ends.
 wait_until_nameless(nonode@nohost) -> ok;
 wait_until_nameless(_) -> erlang:yield(), wait_until_nameless(node()).
 

@@ -37,7 +37,7 @@ def says(command: list[str], env: dict[str, str], status: int, text: str) -> Non
 
 
 def test(program: str, engset: str, root: Path, start: list[str]) -> None:
-    """`root` is where the Erlang node's files are; `start` stands before the name of one of Erlang's programs."""
+    """`root` is where the Erlang node's files are; `start` is the command prefix for Erlang's programs."""
     with tempfile.TemporaryDirectory(dir=root / "tmp") as folder, reserve_port() as fixed, reserve_port() as mapper:
         inside = "/" + str(Path(folder).relative_to(root))
         cookie = Path(folder, ".erlang.cookie")

@@ -57,7 +57,7 @@ a_lost_node_is_lost_to_all(N) ->
     in_sync([N, Third]),
     is_soon(true, fun() -> lists:member(Third, ask(N, erlang, nodes, [])) end),
     at_rest([N, Third]),
-    true = lists:member(ask(N, caller, disconnect, [Third]), [true, {badrpc, nodedown}]), % the loss may pass the answer
+    true = lists:member(ask(N, caller, disconnect, [Third]), [true, {badrpc, nodedown}]), % the loss may overtake the answer
     is_soon(true, fun() -> is_whole([node(), N, Third]) end),
     peer:stop(Peer),
     in_sync([N]).
@@ -70,7 +70,7 @@ is_whole(Nodes) ->
         lists:all(fun({A, B}) -> lists:all(fun(C) -> C =:= A orelse lists:member({A, C}, Connected) end,
                                            proplists:get_value(B, Lists, [])) end, Connected).
 
-%% Asks without a connection that the question would make.
+%% Queries a node without making a new connection.
 nodes_of(Node) ->
     case lists:member(Node, nodes()) of
         true -> case rpc:call(Node, erlang, nodes, []) of {badrpc, _} -> []; Of -> Of end;

@@ -43,7 +43,7 @@ greet(N, ?W) ->
     cast(W, {init_connect, {8, ?MY_TAG}, Name, {locker, no_longer_a_pid, #{}, Self}}),
     receive {Name, {6, _, '', ?G}, {init_connect_ack, N, ?MY_TAG, Tag}} -> {Tag, Locker} end.
 
-%% All steps. Returns what the node has told: its names, the changes for this side, and the nodes that it knows.
+%% All steps. Returns what the node has sent: its names, the changes for this side, and the nodes that it knows.
 meet(N, ?W, Names, Known) ->
     {Tag, Locker} = greet(N, W),
     tell(W, {init_connect_ack, Name, Tag, ?MY_TAG}),
@@ -119,7 +119,7 @@ several_nodes(N) ->
     tell(First, {remove_connection, One}),
     receive {One, closed} -> [Second] end.
 
-%% A lock ends with its process, and with the node of that.
+%% A lock ends with its process, and with the node of that process.
 locks(N) ->
     [?W, Other] = [wire:connect(N, []) || _ <- [1, 2]],
     Lock = fun(By, Requester) -> call(By, ?G, {set_lock, {resource, Requester}}) end,

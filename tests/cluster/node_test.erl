@@ -14,9 +14,9 @@
 
 %% The first two need a node to which this one is not yet connected.
 tests() ->
-    control_test:tests() ++ group_test:tests() ++ usual() ++ request_test:tests().
+    control_test:tests() ++ group_test:tests() ++ common() ++ request_test:tests().
 
-usual() ->
+common() ->
     [{ping, "", fun ping/1},
      {node_is_listed, "DST-01", fun node_is_listed/1},
      {echo, "DST-26", fun echo/1},
@@ -83,7 +83,7 @@ passes(Test, Cases, F, Node) ->
     {Pid, Ref} = spawn_monitor(fun() -> F(Node) end),
     receive
         {'DOWN', Ref, process, Pid, normal} -> note(Test, Cases, "passed"), io:format("ok ~s~n", [Test]), true;
-        {'DOWN', Ref, process, Pid, Why} -> io:format("FAILED ~s: ~tp~n", [Test, Why]), false
+        {'DOWN', Ref, process, Pid, Reason} -> io:format("FAILED ~s: ~tp~n", [Test, Reason]), false
     after 4 * ?SHORT ->
         io:format("FAILED ~s: no end after 120 s: ~0tP~n", [Test, process_info(Pid, [current_stacktrace, messages]), 40]),
         exit(Pid, kill),
@@ -231,7 +231,7 @@ gen_server_call_of_many(N) ->
 
 gen_server_call_that_is_unknown(N) ->
     {'EXIT', {{undef, what}, {gen_server, call, _}}} = (catch gen_server:call({counter, N}, what)),
-    %% In OTP 25 its tag does not name the monitor: then only a time-out ends it.
+    %% In OTP 25 its tag does not name the monitor: then only a timeout ends it.
     Timeout = case list_to_integer(erlang:system_info(otp_release)) >= 27 of true -> infinity; false -> 100 end,
     {[], [N]} = gen_server:multi_call([N], counter, what, Timeout),
     {ok, _} = gen_server:call({counter, N}, {add, 0}).
@@ -503,7 +503,7 @@ dead_pid(N) ->
     Pid.
 
 down(Ref) ->
-    receive {'DOWN', Ref, process, Object, Why} -> {Object, Why} after ?SHORT -> exit({no_down, Ref}) end.
+    receive {'DOWN', Ref, process, Object, Reason} -> {Object, Reason} after ?SHORT -> exit({no_down, Ref}) end.
 
 exit_of(Pid) ->
-    receive {'EXIT', Pid, Why} -> Why after ?SHORT -> exit({no_exit, Pid}) end.
+    receive {'EXIT', Pid, Reason} -> Reason after ?SHORT -> exit({no_exit, Pid}) end.

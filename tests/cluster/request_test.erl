@@ -1,6 +1,6 @@
 %% request_test.erl - each request that Erlang's own modules send to a node, against examples/erlang_node.
 %%
-%% The name of a test begins with the module or the process whose requests it sends. node_test.erl has the usual ones.
+%% The name of a test begins with the module or the process whose requests it sends. node_test.erl has the common ones.
 -module(request_test).
 -export([tests/0]).
 
@@ -100,7 +100,7 @@ rex_plain(N) ->
 
 %% A function in C has nothing to throw: caller_test.erl has that in the other direction.
 erpc_failures(N) ->
-    Call = fun(Node, M, F, A, Ms) -> try erpc:call(Node, M, F, A, Ms) catch Class:Why -> {Class, Why} end end,
+    Call = fun(Node, M, F, A, Ms) -> try erpc:call(Node, M, F, A, Ms) catch Class:Reason -> {Class, Reason} end end,
     {exit, {exception, badarg}} = Call(N, calculator, multiply, [six, 7], infinity),
     {error, {exception, undef, [{calculator, divide, [6, 7], []}]}} = Call(N, calculator, divide, [6, 7], infinity),
     {error, {erpc, noconnection}} = Call('nobody@127.0.0.1', erlang, node, [], infinity),
@@ -171,11 +171,11 @@ functions(N) ->
 process_info_shapes(N) ->
     Info = fun(Arguments) -> erpc:call(N, erlang, process_info, Arguments) end,
     Pid = pid_of(N, counter),
-    Usual = [current_function, initial_call, status, message_queue_len, links, dictionary, trap_exit, error_handler,
+    Defaults = [current_function, initial_call, status, message_queue_len, links, dictionary, trap_exit, error_handler,
              priority, group_leader, total_heap_size, heap_size, stack_size, reductions, garbage_collection, suspending],
-    true = lists:prefix([registered_name | Usual], [Key || {Key, _} <- Info([Pid])]),
+    true = lists:prefix([registered_name | Defaults], [Key || {Key, _} <- Info([Pid])]),
     Nameless = spawn_link(N, observer_backend, fetch_stats, [self(), 60000]),
-    true = lists:prefix(Usual, [Key || {Key, _} <- Info([Nameless])]),
+    true = lists:prefix(Defaults, [Key || {Key, _} <- Info([Nameless])]),
     [] = Info([Nameless, registered_name]),
     [{priority, normal}, {registered_name, []}] = Info([Nameless, [priority, registered_name]]),
     Nameless ! stop,

@@ -10,8 +10,8 @@
 
 ES_ATOMS(soak, hold, report, killed, friend_, hello);
 
-enum { PAIR_EACH_MS = 20, LIFE_MOST_MS = 3000, PATIENCE_MS = 30000, HOLD_MS = 40000, QUIET_MS = 500 };
-enum { NODES_MOST = 16 };
+enum { PAIR_EACH_MS = 20, LIFE_MAX_MS = 3000, PATIENCE_MS = 30000, HOLD_MS = 40000, QUIET_MS = 500 };
+enum { NODES_MAX = 16 };
 
 static _Atomic(int64_t) good, bad;
 
@@ -27,11 +27,11 @@ ES_EXPORT(soak, hold, 0, hold_here);
 /* [Node]: ends the connection, and returns whether there was one. */
 static es_term cut(es_term arguments)
 {
-    es_atom node, nodes[NODES_MOST];
-    const size_t count = es_nodes(nodes, NODES_MOST);
+    es_atom node, nodes[NODES_MAX];
+    const size_t count = es_nodes(nodes, NODES_MAX);
     if (!es_match(arguments, ES_LIST(&node)))
         es_exit(es_am_badarg);
-    for (size_t i = 0; i < count && i < NODES_MOST; i++)
+    for (size_t i = 0; i < count && i < NODES_MAX; i++)
         if (es_atom_equal(nodes[i], node) && es_disconnect_node(node) == ES_OK)
             return es_from_atom(es_am_true);
     return es_from_atom(es_am_false);
@@ -73,7 +73,7 @@ static void pair(es_term about)
     es_ref ref = es_monitor(other);
     if (es_link(other) != ES_OK)
         return;
-    es_sleep((int64_t)(es_random() % LIFE_MOST_MS));
+    es_sleep((int64_t)(es_random() % LIFE_MAX_MS));
     es_send_exit(other, es_am_kill);
     count_ends(other, ref, PATIENCE_MS, &downs, &exits);
     if (downs == 1 && exits == 1) {
@@ -87,18 +87,18 @@ static void pair(es_term about)
 
 ES_MAIN(args)
 {
-    es_atom nodes[NODES_MOST], other;
+    es_atom nodes[NODES_MAX], other;
     if (args.count < 3 || es_node_join(args.values[1], &(es_join_options){.ticktime_ms = 8000}) != ES_OK ||
         es_atom_make(args.values[2], strlen(args.values[2]), &other) != ES_OK) {
         fprintf(stderr, "%s\n", es_last_detail());
         es_halt(1);
     }
     for (;;) {
-        const size_t count = es_nodes(nodes, NODES_MOST);
+        const size_t count = es_nodes(nodes, NODES_MAX);
         if (count == 0 && !es_atom_equal(other, es_node_name()))
             es_send(ES_AT(friend_, other), hello); /* connects */
         if (count > 0)
-            es_spawn(pair, nodes[es_random() % (count < NODES_MOST ? count : NODES_MOST)]);
+            es_spawn(pair, nodes[es_random() % (count < NODES_MAX ? count : NODES_MAX)]);
         es_sleep(PAIR_EACH_MS);
     }
 }

@@ -260,7 +260,7 @@ def a_node_listens_at_16_addresses_of_its_name() -> None:
 
 
 def discovery_reads_the_name_server() -> None:
-    """No route leads to the thousand addresses before the last. c3 has no port mapper: only its record tells its port."""
+    """No route leads to the thousand addresses before the last. c3 has no port mapper: only its record gives its port."""
     surroundings_dns.serve({"many": [f"198.18.{i // 250}.{i % 250 + 1}" for i in range(1000)] + ["192.0.2.3"],
                             "six": ["2001:db8::3"], "_erl._tcp.nodes": ["4371 p3"], "p3": ["192.0.2.3"]})
     box = Host("box", DOCKER, (*ONE, "2001:db8::2/64"), has_dns=True)

@@ -41,7 +41,7 @@ other_authority_is_refused(N) ->
     true = is_refused(started("other", ["-proto_dist", "inet_tls", "-ssl_dist_optfile", os:getenv("OTHER_OPTIONS")], N)).
 
 other_host_is_refused(N) ->
-    true = is_refused(started("far", ["-proto_dist", "inet_tls", "-ssl_dist_optfile", os:getenv("OTHER_HOST_OPTIONS")], N)).
+    true = is_refused(started("remote", ["-proto_dist", "inet_tls", "-ssl_dist_optfile", os:getenv("OTHER_HOST_OPTIONS")], N)).
 
 %% The Engset node joins again and calls this one. Then this one calls it.
 only_tls_1_3_meets_erlang(N) ->

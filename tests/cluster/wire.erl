@@ -9,7 +9,7 @@
 
 flag(demanded) -> 16#4 + 16#10 + 16#80 + 16#100 + 16#200 + 16#400 + 16#800 + 16#10000 + 16#20000 + 16#40000 +
                       16#1000000 + 16#2000000 + (1 bsl 34) + (1 bsl 36);
-flag(usual) -> 16#8 + 16#20 + 16#4000 + (1 bsl 32) + (1 bsl 35); % monitors, short atoms, spawn, aliases
+flag(common) -> 16#8 + 16#20 + 16#4000 + (1 bsl 32) + (1 bsl 35); % monitors, short atoms, spawn, aliases
 flag(visible) -> 16#1;
 flag(send_sender) -> 16#80000;
 flag(exit_payload) -> 16#400000;
@@ -24,7 +24,7 @@ connect(Node, Flags) ->
     spawn(fun() ->
         monitor(process, Test),
         {ok, Socket} = gen_tcp:connect({127, 0, 0, 1}, Port, [binary, {packet, 2}, {active, false}, {nodelay, true}]),
-        shake_hands(Socket, atom_to_binary(Name), lists:sum([flag(F) || F <- [demanded, usual | Flags]])),
+        shake_hands(Socket, atom_to_binary(Name), lists:sum([flag(F) || F <- [demanded, common | Flags]])),
         ok = inet:setopts(Socket, [{packet, 4}, {active, true}]),
         W = #{name => Name, socket => Socket, reader => self(), self => pid(#{name => Name}, 1)},
         Test ! {Name, W},
@@ -81,7 +81,7 @@ ref(W) ->
 
 atom_of(#{name := Name}) -> Text = atom_to_binary(Name), <<119, (byte_size(Text)), Text/binary>>.
 
-%% The same pid in another life of its node.
+%% The same pid with another creation of its node.
 earlier(Pid) ->
     Bytes = term_to_binary(Pid),
     Size = byte_size(Bytes) - 4,

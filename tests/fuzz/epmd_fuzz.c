@@ -15,10 +15,10 @@ static void check(bool holds)
 /* What a node reads of the port mapper's answers is what `node` has registered. */
 static void check_answers(const struct esi_epmd_node *node)
 {
-    uint8_t *out = malloc(ESI_EPMD_FOUND_MOST), *line = malloc(ESI_EPMD_LINE_MOST);
+    uint8_t *out = malloc(ESI_EPMD_FOUND_MAX), *line = malloc(ESI_EPMD_LINE_MOST);
     uint32_t creation = 0;
     size_t size = esi_epmd_put_found(node, out);
-    check(size <= ESI_EPMD_FOUND_MOST && esi_epmd_take_found(out, 2) == 0);
+    check(size <= ESI_EPMD_FOUND_MAX && esi_epmd_take_found(out, 2) == 0);
     check(esi_epmd_take_found(out, size) == (node->about[0] << 8 | node->about[1]));
     check(esi_epmd_put_line(node, line) < ESI_EPMD_LINE_MOST);
     check(esi_epmd_put_found(NULL, out) == 2 && esi_epmd_take_found(out, 2) == ES_ENOTFOUND);
@@ -43,8 +43,8 @@ static void check_requests(const struct esi_epmd_node *named)
           memcmp(node.name, name, length) == 0);
     size = esi_epmd_put_register(name, 4370, length % 2, out);
     check(size <= ESI_EPMD_ASKED_MOST && size == (size_t)(out[0] << 8 | out[1]) + 2);
-    enum esi_epmd_wish wish = esi_epmd_take_request(out + 2, size - 2, &node);
-    check(wish == (length ? ESI_EPMD_REGISTER : ESI_EPMD_NOTHING));
+    enum esi_epmd_request kind = esi_epmd_take_request(out + 2, size - 2, &node);
+    check(kind == (length ? ESI_EPMD_REGISTER : ESI_EPMD_NOTHING));
     check(!length || (node.name_length == length && memcmp(node.name, name, length) == 0));
     free(out);
 }
@@ -57,13 +57,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (size == 0)
         return 0;
     bool is_mapper = *data++ & 1;
-    uint8_t *bytes = malloc(--size); /* its end is the end of a block: a read behind it is found */
+    uint8_t *bytes = malloc(--size); /* it ends with its allocation, so an overread is detected */
     memcpy(bytes, data, size);
     if (is_mapper) {
-        enum esi_epmd_wish wish = esi_epmd_take_request(bytes, size, &node);
-        if (wish == ESI_EPMD_REGISTER)
+        enum esi_epmd_request kind = esi_epmd_take_request(bytes, size, &node);
+        if (kind == ESI_EPMD_REGISTER)
             check_answers(&node);
-        if (wish == ESI_EPMD_REGISTER || wish == ESI_EPMD_FIND)
+        if (kind == ESI_EPMD_REGISTER || kind == ESI_EPMD_FIND)
             check_requests(&node);
     } else {
         int32_t port = esi_epmd_take_found(bytes, size);

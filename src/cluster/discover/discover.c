@@ -1,4 +1,4 @@
-/* discover.c - es_discover(): a process that keeps this node connected to the nodes of which it hears. */
+/* discover.c - es_discover(): a process that keeps this node connected to the nodes that its sources list. */
 #include "cluster/discover/discover.h"
 
 #include <engset/build.h>
@@ -12,45 +12,47 @@
 #include <engset/receive.h>
 #include <stdio.h>
 #include <string.h>
+#include "base/assert.h"
 #include "behaviour/retry.h"
-#include "cluster/discover/sources.h"
-#include "cluster/conn/handshake.h"
 #include "cluster/conn/connection_table.h"
+#include "cluster/conn/handshake.h"
+#include "cluster/discover/sources.h"
 #include "cluster/node/identity.h"
+#include "platform/clock.h"
 
 ES_ATOMS(net_sup, discover, port, await_sync);
 
-enum { INTERVAL_MS = 5000, PAUSE_MS = 1000, PAUSE_MOST_MS = 60000, NS_PER_MS = 1000000 };
+enum { INTERVAL_MS = 5000, PAUSE_MS = 1000, PAUSE_MAX_MS = 60000 };
 
-/* Each call needs a descriptor until it ends, and a program often has only 1,024. */
-enum { CALLS_MAX = 256, CALLS_CHECK_MS = 100 };
+/* Each connection attempt needs a descriptor until it ends, and a program often has only 1,024. */
+enum { ATTEMPTS_MAX = 256, ATTEMPTS_CHECK_MS = 100 };
 
-/* A node of which a source has told. */
+/* A node that a source has listed. */
 struct known {
     es_atom name;
-    bool is_named;   /* by a source, at the last look */
-    bool is_watched; /* it is connected, or called just now: `nodedown` comes when it is not */
-    bool is_called;  /* and the connection was not up at the last check */
-    bool is_tried;   /* its first call has ended */
-    uint16_t port;   /* of its SRV record, or 0 */
-    int64_t called_ns, next_ns;
+    bool is_listed;     /* by a source, at the last poll */
+    bool is_monitored;  /* connected or connecting: `nodedown` comes when that ends */
+    bool is_connecting; /* monitored, and the connection was not up at the last check */
+    bool is_tried;      /* the first attempt has ended */
+    uint16_t port;      /* of its SRV record, or 0 */
+    int64_t attempt_ns, next_ns;
     int64_t pause_ms;
 };
 
 struct discovery {
     es_term nodes; /* a list of names */
     char *file, *dns;
-    int64_t interval_ms, pause_most_ms;
-    int64_t look_ns;              /* the next look at the file and the name server */
-    es_err file_error, dns_error; /* which the log has told */
-    bool has_wrong_name;          /* the same */
+    int64_t interval_ms, pause_max_ms;
+    int64_t poll_ns;              /* the next poll of the file and the name server */
+    es_err file_error, dns_error; /* the last results, which are logged */
+    bool has_wrong_name;          /* an invalid name has been logged */
     struct known *known;
-    int64_t count, room;
-    int64_t next_call; /* the index at which call_nodes() goes on, so that each node gets its turn */
-    int64_t check_ns;  /* the next check of the calls */
+    int64_t count, capacity;
+    int64_t next_attempt; /* the index at which connect_nodes() continues, so that each node gets its turn */
+    int64_t check_ns;     /* the next check of the attempts */
 };
 
-/* ---- which nodes there are ---- */
+/* ---- the sources ---- */
 
 static void find_node(void *state, const char *name, uint16_t srv_port)
 {
@@ -58,8 +60,7 @@ static void find_node(void *state, const char *name, uint16_t srv_port)
     es_atom atom;
     if (!esi_node_name_is_valid(name, strlen(name))) {
         if (!d->has_wrong_name)
-            es_log(ES_LOG_WARNING, "discover: \"%s\" is no name of a node: it has not the form name@host",
-                   name);
+            es_log(ES_LOG_WARNING, "discover: \"%s\" is no name of the form name@host", name);
         d->has_wrong_name = true;
         return;
     }
@@ -67,52 +68,54 @@ static void find_node(void *state, const char *name, uint16_t srv_port)
         return;
     for (int64_t i = 0; i < d->count; i++)
         if (es_atom_equal(d->known[i].name, atom)) {
-            d->known[i].is_named = true;
+            d->known[i].is_listed = true;
             d->known[i].port = srv_port;
             return;
         }
-    if (d->count == d->room) {
-        struct known *larger = es_alloc((size_t)(d->room = 2 * d->room + 16) * sizeof *larger);
+    if (d->count == d->capacity) {
+        struct known *larger = es_alloc((size_t)(d->capacity = 2 * d->capacity + 16) * sizeof *larger);
         if (d->count)
             memcpy(larger, d->known, (size_t)d->count * sizeof *larger);
         es_free(d->known);
         d->known = larger;
     }
+    esi_assert(d->count < d->capacity);
     d->known[d->count++] =
         (struct known){.name = atom,
-                       .is_named = true,
+                       .is_listed = true,
                        .port = srv_port,
-                       .pause_ms = PAUSE_MS < d->pause_most_ms ? PAUSE_MS : d->pause_most_ms};
+                       .pause_ms = PAUSE_MS < d->pause_max_ms ? PAUSE_MS : d->pause_max_ms};
 }
 
-/* Says once what is wrong with a source, and once that it is right again. */
-static void note_source(const char *what, es_err error, es_err *told)
+/* Logs once that a source has failed, and once that it has recovered. */
+static void note_source(const char *what, es_err error, es_err *logged)
 {
-    char why[256];
-    snprintf(why, sizeof why, "%s", es_last_detail());
-    if (error != ES_OK && *told == ES_OK)
-        es_log(ES_LOG_WARNING, "discover: %s: %s; the nodes that are known stay", what, why);
-    else if (error == ES_OK && *told != ES_OK)
+    char detail[256];
+    snprintf(detail, sizeof detail, "%s", es_last_detail());
+    if (error != ES_OK && *logged == ES_OK)
+        es_log(ES_LOG_WARNING, "discover: %s: %s; the nodes that are known stay", what, detail);
+    else if (error == ES_OK && *logged != ES_OK)
         es_log(ES_LOG_NOTICE, "discover: %s can be read again", what);
-    *told = error;
+    *logged = error;
 }
 
-/* Addresses come and go for years. */
-static void forget_unnamed(struct discovery *d)
+/* Removes the nodes that are neither listed nor monitored. Otherwise the list would grow as addresses
+ * change. */
+static void forget_unlisted(struct discovery *d)
 {
     int64_t kept = 0;
     for (int64_t i = 0; i < d->count; i++)
-        if (d->known[i].is_named || d->known[i].is_watched)
+        if (d->known[i].is_listed || d->known[i].is_monitored)
             d->known[kept++] = d->known[i];
     d->count = kept;
 }
 
-static void look(struct discovery *d)
+static void poll_sources(struct discovery *d)
 {
     es_bin name;
     char text[ESI_NODE_NAME_MOST + 1];
     for (int64_t i = 0; i < d->count; i++)
-        d->known[i].is_named = false;
+        d->known[i].is_listed = false;
     for (es_term first, rest = d->nodes; es_get_cons(rest, &first, &rest) && es_get_bin(first, &name);) {
         snprintf(text, sizeof text, "%.*s", (int)name.size, (const char *)name.data);
         find_node(d, text, 0);
@@ -124,50 +127,52 @@ static void look(struct discovery *d)
     if (d->dns)
         note_source(d->dns, dns_error, &d->dns_error);
     for (int64_t i = 0; (file_error != ES_OK || dns_error != ES_OK) && i < d->count; i++)
-        d->known[i].is_named = true; /* a source that cannot be read takes nothing away */
-    forget_unnamed(d);
-    d->look_ns = es_now_ns() + d->interval_ms * NS_PER_MS;
+        d->known[i].is_listed = true; /* a source that cannot be read removes no node */
+    forget_unlisted(d);
+    d->poll_ns = es_now_ns() + d->interval_ms * (int64_t)ESI_NS_PER_MS;
 }
 
 /* ---- the connections ---- */
 
-/* Returns how many calls go on. */
-static int64_t count_calls(struct discovery *d, int64_t now_ns)
+/* Returns the number of connection attempts in progress. */
+static int64_t count_attempts(struct discovery *d, int64_t now_ns)
 {
     const bool checks = now_ns >= d->check_ns;
-    int64_t calls = 0;
+    int64_t attempts = 0;
     for (int64_t i = 0; i < d->count; i++) {
         struct known *node = &d->known[i];
-        if (node->is_called && checks && esi_route_is_up(node->name)) {
-            node->is_called = false;
+        esi_assert(!node->is_connecting || node->is_monitored);
+        if (node->is_connecting && checks && esi_route_is_up(node->name)) {
+            node->is_connecting = false;
             node->is_tried = true;
         }
-        calls += node->is_called;
+        attempts += node->is_connecting;
     }
+    esi_assert(attempts <= ATTEMPTS_MAX);
     if (checks)
-        d->check_ns = now_ns + CALLS_CHECK_MS * (int64_t)NS_PER_MS;
-    return calls;
+        d->check_ns = now_ns + ATTEMPTS_CHECK_MS * (int64_t)ESI_NS_PER_MS;
+    return attempts;
 }
 
-/* False: further nodes may be due. */
-static bool call_nodes(struct discovery *d)
+/* Connects to the nodes that are due. Returns false at the limit of attempts: further nodes may be due. */
+static bool connect_nodes(struct discovery *d)
 {
-    int64_t now = es_now_ns(), calls = count_calls(d, now);
-    for (int64_t i = 0; i < d->count && calls < CALLS_MAX; i++) {
-        struct known *node = &d->known[d->next_call++ % d->count];
-        if (node->is_watched || !node->is_named || node->next_ns > now)
+    int64_t now = es_now_ns(), attempts = count_attempts(d, now);
+    for (int64_t i = 0; i < d->count && attempts < ATTEMPTS_MAX; i++) {
+        struct known *node = &d->known[d->next_attempt++ % d->count];
+        if (node->is_monitored || !node->is_listed || node->next_ns > now)
             continue;
-        node->is_called = node->is_watched = es_monitor_node(node->name, true) == ES_OK;
-        node->called_ns = now;
-        calls++;
+        node->is_connecting = node->is_monitored = es_monitor_node(node->name, true) == ES_OK;
+        node->attempt_ns = now;
+        attempts++;
     }
-    return calls < CALLS_MAX;
+    return attempts < ATTEMPTS_MAX;
 }
 
 static bool are_all_tried(const struct discovery *d)
 {
     for (int64_t i = 0; i < d->count; i++)
-        if (d->known[i].is_named && !d->known[i].is_tried)
+        if (d->known[i].is_listed && !d->known[i].is_tried)
             return false;
     return true;
 }
@@ -185,7 +190,8 @@ static int port_of(const struct discovery *d, es_atom name)
     return 0;
 }
 
-/* A connection that was up for longer than the longest pause begins with the shortest one again. */
+/* Schedules the next attempt. The backoff is reset if the connection was up for longer than the longest
+ * pause. */
 static void note_down(struct discovery *d, es_atom name)
 {
     for (int64_t i = 0; i < d->count; i++) {
@@ -193,24 +199,24 @@ static void note_down(struct discovery *d, es_atom name)
         if (!es_atom_equal(node->name, name))
             continue;
         int64_t now = es_now_ns();
-        if (now - node->called_ns > d->pause_most_ms * NS_PER_MS)
-            node->pause_ms = PAUSE_MS < d->pause_most_ms ? PAUSE_MS : d->pause_most_ms;
-        int64_t pause_ns = node->pause_ms * NS_PER_MS;
+        if (now - node->attempt_ns > d->pause_max_ms * (int64_t)ESI_NS_PER_MS)
+            node->pause_ms = PAUSE_MS < d->pause_max_ms ? PAUSE_MS : d->pause_max_ms;
+        int64_t pause_ns = node->pause_ms * (int64_t)ESI_NS_PER_MS;
         node->next_ns = now + pause_ns - (int64_t)(es_random() % (uint64_t)(pause_ns / 4 + 1));
-        node->pause_ms = 2 * node->pause_ms < d->pause_most_ms ? 2 * node->pause_ms : d->pause_most_ms;
-        node->is_called = node->is_watched = false;
+        node->pause_ms = 2 * node->pause_ms < d->pause_max_ms ? 2 * node->pause_ms : d->pause_max_ms;
+        node->is_connecting = node->is_monitored = false;
         node->is_tried = true;
     }
 }
 
-/* When there is something to do next. */
+/* Returns the time until the next poll or attempt. */
 static int64_t next_ms(const struct discovery *d)
 {
-    int64_t next_ns = d->look_ns, now = es_now_ns();
+    int64_t next_ns = d->poll_ns, now = es_now_ns();
     for (int64_t i = 0; i < d->count; i++)
-        if (d->known[i].is_named && !d->known[i].is_watched && d->known[i].next_ns < next_ns)
+        if (d->known[i].is_listed && !d->known[i].is_monitored && d->known[i].next_ns < next_ns)
             next_ns = d->known[i].next_ns;
-    return next_ns > now ? (next_ns - now + NS_PER_MS - 1) / NS_PER_MS : 0;
+    return next_ns > now ? (next_ns - now + (int64_t)ESI_NS_PER_MS - 1) / (int64_t)ESI_NS_PER_MS : 0;
 }
 
 static char *discover_text(es_term term)
@@ -223,21 +229,21 @@ static char *discover_text(es_term term)
     return copy;
 }
 
-void esi_discovery_main(es_term about)
+void esi_discovery_main(es_term argument)
 {
     struct discovery d = {0};
     es_term file, dns;
-    if (!es_match(about, ES_TUPLE(&d.nodes, &file, &dns, &d.interval_ms, &d.pause_most_ms)))
+    if (!es_match(argument, ES_TUPLE(&d.nodes, &file, &dns, &d.interval_ms, &d.pause_max_ms)))
         es_exit(es_am_badarg);
     d.file = discover_text(file);
     d.dns = discover_text(dns);
     for (;;) {
         es_atom node;
         es_term from, other;
-        if (es_now_ns() >= d.look_ns)
-            look(&d);
-        const bool has_called_all = call_nodes(&d), is_settled = are_all_tried(&d);
-        const int64_t wait_ms = has_called_all && is_settled ? next_ms(&d) : CALLS_CHECK_MS;
+        if (es_now_ns() >= d.poll_ns)
+            poll_sources(&d);
+        const bool has_started_all = connect_nodes(&d), is_settled = are_all_tried(&d);
+        const int64_t wait_ms = has_started_all && is_settled ? next_ms(&d) : ATTEMPTS_CHECK_MS;
         es_receive {
             es_case(ES_TUPLE(es_am_nodedown, &node))
                 note_down(&d, node);
@@ -258,33 +264,32 @@ void esi_discovery_main(es_term about)
 static es_err discover_check(const es_discovery *where)
 {
     if (!where->nodes && !where->file && !where->dns)
-        return es_fail(ES_EINVAL, "discover: no field says where the nodes are");
+        return es_fail(ES_EINVAL, "discover: no source is given: set .nodes, .file or .dns");
     for (const char *const *name = where->nodes; name && *name; name++)
         if (!esi_node_name_is_valid(*name, strlen(*name)))
-            return es_fail(ES_EINVAL, "discover: \"%s\" has not the form name@host", *name);
+            return es_fail(ES_EINVAL, "discover: \"%s\" does not have the form name@host", *name);
     if (where->dns && (!strchr(where->dns, '@') || !esi_node_name_is_valid(where->dns, strlen(where->dns))))
-        return es_fail(ES_EINVAL, "discover: \"%s\" has not the form name@host", where->dns);
+        return es_fail(ES_EINVAL, "discover: \"%s\" does not have the form name@host", where->dns);
     if (where->interval_ms < 0 || where->pause_most_ms < 0)
         return es_fail(ES_EINVAL, "discover: a time is negative");
     return ES_OK;
 }
 
-/* At most a hundred years, whose nanoseconds fit into 63 bits. */
+/* Limits a time to a hundred years, whose nanoseconds fit into 63 bits. */
 static int64_t discover_time_ms(int64_t given_ms, int64_t default_ms)
 {
     const int64_t limit_ms = INT64_C(100) * 365 * 24 * 3600 * 1000;
     return given_ms == 0 ? default_ms : given_ms < limit_ms ? given_ms : limit_ms;
 }
 
-static es_err discover_ask(es_literal about)
+static es_err discover_ask(es_literal argument)
 {
     int result = ES_OK;
-    es_err error = esi_is_member ? es_try_ask(net_sup, ES_TUPLE(discover, esi_self()->token, about),
+    es_err error = esi_is_member ? es_try_ask(net_sup, ES_TUPLE(discover, esi_self()->token, argument),
                                               ES_INFINITY, &result)
                                  : ES_ECLOSED;
     if (error == ES_ECLOSED)
-        return es_fail(ES_ECLOSED,
-                       "discover: this node has not joined a cluster: call es_node_join() before");
+        return es_fail(ES_ECLOSED, "discover: this node has not joined a cluster: call es_node_join() first");
     if (error == ES_OK && result != ES_OK)
         return es_fail((es_err)result, "discover: its process cannot be started: %s",
                        es_strerror((es_err)result));
@@ -306,7 +311,7 @@ es_err es_discover(const es_discovery *where)
     es_term nodes = es_builder_finish(list);
     error = discover_ask(ES_TUPLE(nodes, where->file ? where->file : "", where->dns ? where->dns : "",
                                   discover_time_ms(where->interval_ms, INTERVAL_MS),
-                                  discover_time_ms(where->pause_most_ms, PAUSE_MOST_MS)));
+                                  discover_time_ms(where->pause_most_ms, PAUSE_MAX_MS)));
     es_drop(nodes);
     return error;
 }

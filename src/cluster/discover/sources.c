@@ -1,4 +1,4 @@
-/* sources.c - the names of nodes in a file, and those that the name server knows. */
+/* sources.c - reads node names from a file and from DNS. */
 #include "cluster/discover/sources.h"
 
 #include <arpa/inet.h>
@@ -10,10 +10,11 @@
 #include <stdio.h>
 #include <string.h>
 #include "cluster/discover/srv.h"
+#include "platform/clock.h"
 
-enum { FIRST_ANSWERS = 64, DNS_MS = 5000, NS_PER_MS = 1000000, NAME_BYTES = 2 * ESI_HOST_BYTES };
+enum { FIRST_ANSWERS = 64, DNS_MS = 5000, NAME_BYTES = 2 * ESI_HOST_BYTES };
 
-/* One line without its comment and the blanks around it. */
+/* Passes one line to `found`, without its comment and the blanks around it. */
 static void take_line(const char *line, size_t length, esi_found_node *found, void *state)
 {
     static const char blanks[] = " \t\r";
@@ -35,7 +36,7 @@ static void take_line(const char *line, size_t length, esi_found_node *found, vo
 
 es_err esi_names_in_file(const char *path, esi_found_node *found, void *state)
 {
-    static const char mark[] = "\xef\xbb\xbf"; /* some editors write it in front of the text */
+    static const char mark[] = "\xef\xbb\xbf"; /* the byte order mark that some editors write */
     es_term content = es_none();
     es_bin text = {0};
     es_err error = es_file_read_all(path, &content);
@@ -53,7 +54,7 @@ es_err esi_names_in_file(const char *path, esi_found_node *found, void *state)
     return ES_OK;
 }
 
-/* Makes the names of nodes of the hosts that the name server knows. */
+/* The state for turning the hosts in a DNS answer into node names. */
 struct query {
     const char *what; /* name@host */
     int host_at;
@@ -86,11 +87,11 @@ static int64_t take_addresses(struct query *q, const es_address *addresses, int6
     return taken;
 }
 
-/* A node with addresses of both families has only one of them in its name. It is taken to be of the family in
- * the name of this node. */
+/* A node with addresses of both families has only one of them in its name. This function assumes the family
+ * in the name of the local node. */
 static es_err ask_for_addresses(struct query *q)
 {
-    const int64_t deadline_ns = es_now_ns() + DNS_MS * (int64_t)NS_PER_MS;
+    const int64_t deadline_ns = es_now_ns() + DNS_MS * (int64_t)ESI_NS_PER_MS;
     es_address *addresses = NULL;
     int64_t capacity = 0, count = FIRST_ANSWERS / 2;
     while (count > capacity) {

@@ -1,11 +1,10 @@
-/* cluster/discover/sources.h - the names of other nodes in a file, and those that the name server knows. */
+/* cluster/discover/sources.h - reads node names from a file and from DNS. */
 #ifndef CLUSTER_DISCOVER_SOURCES_H
 #define CLUSTER_DISCOVER_SOURCES_H
 
 #include <engset/term.h>
 
-/* Gets the name of each node that a source has. `port` is that of an SRV record, or 0. `state` is the
- * caller's. */
+/* A source calls this for each node name. `port` is that of an SRV record, or 0. `state` is the caller's. */
 typedef void esi_found_node(void *state, const char *name, uint16_t port);
 
 /* Reads the file. A file that cannot be read has no names; the result is the error. */

@@ -1,4 +1,4 @@
-/* srv.c - SRV records, by the C library's resolver, in a thread of its own. */
+/* srv.c - queries SRV records with the resolver of the C library, in a separate thread. */
 #include "cluster/discover/srv.h"
 
 #include <arpa/nameser.h>
@@ -8,13 +8,14 @@
 #include <resolv.h>
 #include <stdio.h>
 #include <string.h>
+#include "base/assert.h"
 
 enum {
     ANSWER_BYTES = 65536,
     HEAD = 12,
-    BEHIND_QUESTION = 4,
+    AFTER_QUESTION = 4,
     BEFORE_DATA = 10,
-    SRV_PORT = 4, /* behind priority and weight */
+    SRV_PORT = 4, /* after priority and weight */
     SRV_HOST = 6
 };
 
@@ -41,7 +42,7 @@ static void srv_ask(void *block)
     }
     q->length = res_nsearch(&state, q->service, ns_c_in, ns_t_srv, q->answer, sizeof q->answer);
     if (q->length > ANSWER_BYTES)
-        q->length = ANSWER_BYTES; /* the end is missing */
+        q->length = ANSWER_BYTES; /* the answer is truncated */
     q->error = state.res_h_errno;
     res_nclose(&state);
 }
@@ -51,16 +52,18 @@ static size_t u16_at(const unsigned char *at)
     return (size_t)at[0] << 8 | at[1];
 }
 
-/* The answer has a head, the question, and the records. Each record has a name, then its type, class and
- * time, then its data behind their length. */
+/* The answer has a header, the question, and the records. Each record has a name, type, class, TTL, data
+ * length and data. */
 static void read_hosts(const struct question *q, void (*found)(void *, const char *, uint16_t), void *state)
 {
+    esi_assert(q->length >= HEAD);
+    esi_assert(q->length <= ANSWER_BYTES);
     const unsigned char *start = q->answer, *end = start + q->length, *at = start + HEAD;
     size_t questions = u16_at(start + 4), records = u16_at(start + 6);
     char host[ESI_HOST_BYTES];
     int name;
     for (; questions > 0 && (name = dn_skipname(at, end)) >= 0; questions--)
-        at += name + BEHIND_QUESTION;
+        at += name + AFTER_QUESTION;
     for (; questions == 0 && records > 0; records--) {
         name = dn_skipname(at, end);
         if (name < 0 || end - at < name + BEFORE_DATA)

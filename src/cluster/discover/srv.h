@@ -1,4 +1,4 @@
-/* cluster/discover/srv.h - the hosts of a service, by the SRV records of the name server. */
+/* cluster/discover/srv.h - finds the hosts of a service by its SRV records. */
 #ifndef CLUSTER_DISCOVER_SRV_H
 #define CLUSTER_DISCOVER_SRV_H
 

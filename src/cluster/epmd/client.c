@@ -1,15 +1,15 @@
-/* client.c - asks Erlang's port mapper. */
+/* client.c - registers this node at a port mapper, and queries the ports of other nodes. */
 #include "cluster/epmd/client.h"
 
 #include <errno.h>
 #include <stdlib.h>
-#include "cluster/node/address.h"
 #include "cluster/epmd/codec.h"
+#include "cluster/node/address.h"
 #include "platform/platform.h"
 
 enum { PORT_MAPPER = 4369 };
 
-static const char no_mapper[] = "what answers at the port of the port mapper is none";
+static const char no_mapper[] = "the program at the port of the port mapper is not a port mapper";
 
 uint16_t esi_epmd_port(void)
 {

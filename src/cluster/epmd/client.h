@@ -1,4 +1,4 @@
-/* cluster/epmd/client.h - asks Erlang's port mapper, which tells at which port a node listens.
+/* cluster/epmd/client.h - registers this node at a port mapper, and queries the ports of other nodes.
  *
  * Call from: processes. Source: "Erlang Distribution Protocol", section "EPMD Protocol". */
 #ifndef CLUSTER_EPMD_CLIENT_H
@@ -6,14 +6,16 @@
 
 #include <engset/port.h>
 
-/* The port of port mappers: ERL_EPMD_PORT in the environment, or 4369; 0: that is no port. */
+/* Returns the port of port mappers: ERL_EPMD_PORT in the environment, or 4369; 0 if the variable is
+ * invalid. */
 uint16_t esi_epmd_port(void);
 
-/* Where the nodes of this host register: that port at 127.0.0.1, or at ::1 if the host has no IPv4. */
+/* Returns where the nodes of this host register: that port at 127.0.0.1, or at ::1 if the host has no
+ * IPv4. */
 es_address esi_epmd_local(void);
 
 /* Registers this node, by its name without the host, and returns the connection that keeps it registered.
- * Writes the number of this life of the node to `*creation`.
+ * Writes the creation that the port mapper has assigned to `*creation`.
  *   ES_ETAKEN   another node has the name
  *   ES_ECLOSED  the port mapper has ended before it answered
  *   and the errors of es_connect() */

@@ -1,4 +1,4 @@
-/* codec.c - the messages between a node and a port mapper, as bytes. */
+/* codec.c - encodes and decodes the messages between a node and a port mapper. */
 #include "cluster/epmd/codec.h"
 
 #include <stdio.h>
@@ -13,7 +13,7 @@ enum {
     PORT2 = 119,
     HIDDEN = 'H',
     VISIBLE = 'M',
-    VERSION = 6,           /* of the protocol: from this one on nodes have creations of 4 bytes */
+    VERSION = 6,           /* the first protocol version with creations of 4 bytes */
     REFUSED_CREATION = 99, /* as epmd */
 };
 
@@ -32,7 +32,7 @@ static uint8_t *put_number(uint8_t *to, size_t number)
 /* ---- the port mapper's side ---- */
 
 /* Port:2 Type:1 Proto:1 High:2 Low:2 NLen:2 Name ELen:2 Extra */
-static enum esi_epmd_wish take_register(const uint8_t *about, size_t size, struct esi_epmd_node *node)
+static enum esi_epmd_request take_register(const uint8_t *about, size_t size, struct esi_epmd_node *node)
 {
     const uint8_t *name = about + ESI_EPMD_ABOUT + 2;
     size_t length = size < ESI_EPMD_ABOUT + 2 ? 0 : number_at(about + ESI_EPMD_ABOUT);
@@ -44,7 +44,7 @@ static enum esi_epmd_wish take_register(const uint8_t *about, size_t size, struc
     return ESI_EPMD_REGISTER;
 }
 
-enum esi_epmd_wish esi_epmd_take_request(const uint8_t *request, size_t size, struct esi_epmd_node *node)
+enum esi_epmd_request esi_epmd_take_request(const uint8_t *request, size_t size, struct esi_epmd_node *node)
 {
     if (size == 0)
         return ESI_EPMD_NOTHING;
@@ -61,15 +61,15 @@ enum esi_epmd_wish esi_epmd_take_request(const uint8_t *request, size_t size, st
 size_t esi_epmd_put_registered(const struct esi_epmd_node *node, uint32_t creation, uint8_t *out)
 {
     enum { HIGHEST_VERSION = 4 };
-    uint32_t told = creation ? creation : REFUSED_CREATION;
+    uint32_t encoded = creation ? creation : REFUSED_CREATION;
     bool is_long = number_at(node->about + HIGHEST_VERSION) >= VERSION;
     out[0] = is_long ? ALIVE2_X : ALIVE2_OLD;
     out[1] = creation == 0;
     if (!is_long) {
-        put_number(out + 2, told % 3 + 1);
+        put_number(out + 2, encoded % 3 + 1);
         return 4;
     }
-    put_number(put_number(out + 2, told >> 16), told);
+    put_number(put_number(out + 2, encoded >> 16), encoded);
     return 6;
 }
 

@@ -13,7 +13,7 @@
 
 enum { START_MS = 4000, PROBE_AGAIN_MS = 5 };
 
-/* The daemon does not report that it listens, nor that it has failed. */
+/* Polls the port, since the daemon reports neither that it listens nor that it has failed. */
 static es_err epmd_await(es_child child, int64_t deadline_ns)
 {
     const es_address local = esi_epmd_local();

@@ -11,12 +11,14 @@
 #include <engset/spawn.h>
 #include <errno.h>
 #include <string.h>
-#include "cluster/node/address.h"
+#include "base/assert.h"
 #include "cluster/epmd/client.h"
 #include "cluster/epmd/daemon.h"
 #include "cluster/epmd/server.h"
 #include "cluster/epmd/server_addresses.h"
+#include "cluster/node/address.h"
 #include "cluster/node/identity.h"
+#include "platform/clock.h"
 
 ES_ATOMS(registered, not_registered);
 
@@ -24,19 +26,18 @@ enum {
     REGISTER_MS = 5000,
     PAUSE_MS = 2000,
     TRIES = 100 /* 2 s: a node that ends may still have the name */,
-    TRY_AGAIN_MS = 20,
-    NS_PER_MS = 1000000
+    TRY_AGAIN_MS = 20
 };
 
 static int64_t register_deadline(void)
 {
-    return es_now_ns() + REGISTER_MS * (int64_t)NS_PER_MS;
+    return es_now_ns() + REGISTER_MS * (int64_t)ESI_NS_PER_MS;
 }
 
 /* The port mapper in this node; count 0: it runs elsewhere. */
-static struct esi_mapper_listeners mapper, mapper_loopback;
-/* For this node's addresses, while it is registered at a port mapper in a node. */
-static struct esi_mapper_listeners own_addresses;
+static struct esi_epmd_listeners mapper, mapper_loopback;
+/* The listeners at this node's addresses, while it is registered at a port mapper that runs in a node. */
+static struct esi_epmd_listeners node_listeners;
 
 /* The connection to the port mapper; -1: none. */
 static _Atomic(int) registration = -1;
@@ -45,7 +46,7 @@ static _Atomic(bool) is_ending;
 /* Starts a port mapper in this node. False: another one has taken the port. */
 static bool start_mapper(void)
 {
-    const es_address first = esi_mapper_first_address();
+    const es_address first = esi_epmd_first_address();
     struct esi_addresses loopback = {0};
     int64_t fd = es_listen(&first, NULL);
     if (fd < 0)
@@ -55,27 +56,27 @@ static bool start_mapper(void)
         es_close((int)fd);
         return false;
     }
-    mapper = (struct esi_mapper_listeners){.count = 1, .pids = {pid}};
-    esi_mapper_loopback_addresses(&loopback);
-    esi_mapper_listeners_start(&loopback, false, &mapper_loopback);
+    mapper = (struct esi_epmd_listeners){.count = 1, .pids = {pid}};
+    esi_epmd_loopback_addresses(&loopback);
+    esi_epmd_listeners_start(&loopback, false, &mapper_loopback);
     es_log(ES_LOG_INFO, "no port mapper runs at port %d: this node is the port mapper of its host",
            esi_epmd_port());
     return true;
 }
 
-/* Afterwards its port is free. */
+/* Stops the port mapper in this node, and waits until its port is free. */
 static void stop_mapper(void)
 {
-    esi_mapper_listeners_stop(&mapper_loopback);
-    esi_mapper_listeners_stop(&mapper);
+    esi_epmd_listeners_stop(&mapper_loopback);
+    esi_epmd_listeners_stop(&mapper);
 }
 
-/* Is the port mapper that of an Engset node? It is asked again if the question fails. */
+/* Returns true if the port mapper runs in an Engset node. Repeats a query that fails. */
 static bool is_mapper_in_node(void)
 {
     int64_t port = 0;
     for (int tries = 0; tries < TRIES && !is_ending; tries++) {
-        port = esi_epmd_find(esi_epmd_local(), ESI_MAPPER_MARK, register_deadline());
+        port = esi_epmd_find(esi_epmd_local(), ESI_EPMD_MARK, register_deadline());
         if (port > 0 || port == ES_ENOTFOUND || port == ES_ETIMEOUT)
             break;
         es_sleep(TRY_AGAIN_MS);
@@ -83,16 +84,17 @@ static bool is_mapper_in_node(void)
     return port > 0;
 }
 
-/* epmd listens where its administrator wants it to, so no proxy stands before it. */
-static void serve_own_addresses(void)
+/* Serves the port mapper at this node's addresses. epmd gets no proxy: it listens where its administrator
+ * wants it to. */
+static void serve_node_addresses(void)
 {
     struct esi_addresses addresses;
-    const es_address first = esi_mapper_first_address();
+    const es_address first = esi_epmd_first_address();
     if (esi_self()->never_mapper || (mapper.count > 0 && esi_address_is_any(&first)))
         return;
-    esi_mapper_own_addresses(&addresses);
+    esi_epmd_node_addresses(&addresses);
     if (addresses.count > 0 && (mapper.count > 0 || is_mapper_in_node()))
-        esi_mapper_listeners_start(&addresses, mapper.count == 0, &own_addresses);
+        esi_epmd_listeners_start(&addresses, mapper.count == 0, &node_listeners);
 }
 
 /* Returns the connection that keeps the node registered; < 0: an es_err. ES_ENOTFOUND: no port mapper runs,
@@ -105,15 +107,15 @@ static int64_t register_here(const char *name, uint16_t port, uint32_t *creation
         int code = fd == ES_EOS ? *es_errno() : 0;
         bool is_gone = fd == ES_ECLOSED || code == ECONNREFUSED || code == ECONNRESET;
         if (fd >= 0)
-            serve_own_addresses();
+            serve_node_addresses();
         if (is_gone && esi_self()->never_mapper)
             return ES_ENOTFOUND;
         if ((!is_gone && fd != ES_ETAKEN) || tries == TRIES || is_ending)
             return fd;
         const bool is_started = is_gone && ((may_start_epmd && esi_epmd_start()) || start_mapper());
         may_start_epmd &= !is_gone;
-        /* Another node of this host is starting one, or the one before is ending, or the node that had the
-         * name. */
+        /* If nothing was started, another node of this host is starting a port mapper, or the previous port
+         * mapper is ending, or the node that had the name is ending. */
         if (!is_started)
             es_sleep(TRY_AGAIN_MS);
     }
@@ -123,17 +125,18 @@ static int64_t register_here(const char *name, uint16_t port, uint32_t *creation
 static void wait_for_loss(int fd)
 {
     uint8_t rest[64];
+    esi_assert(fd >= 0);
     registration = fd;
-    if (is_ending) /* esi_registrar_end() has not seen the connection */
+    if (is_ending) /* esi_registration_end() has not seen the connection */
         es_shutdown(fd, SHUT_WR);
     while (es_read(fd, rest, sizeof rest, ES_INFINITY) > 0) {
     }
     registration = -1;
     es_close(fd);
-    esi_mapper_listeners_stop(&own_addresses); /* they would keep epmd from listening */
+    esi_epmd_listeners_stop(&node_listeners); /* they would keep epmd from listening */
 }
 
-void esi_registrar_end(void)
+void esi_registration_end(void)
 {
     is_ending = true;
     int fd = registration;
@@ -141,29 +144,29 @@ void esi_registrar_end(void)
         es_shutdown(fd, SHUT_WR);
 }
 
-void esi_registrar_main(es_term about)
+void esi_registration_main(es_term argument)
 {
     char name[ESI_NODE_NAME_MOST + 1] = "";
     es_bin text;
     int port = 0;
-    es_pid asker;
+    es_pid caller;
     uint32_t creation, later_creation;
-    if (!es_match(about, ES_TUPLE(&text, &port, &asker)))
+    if (!es_match(argument, ES_TUPLE(&text, &port, &caller)))
         return;
     memcpy(name, text.data, text.size);
     is_ending = false;
-    mapper.count = mapper_loopback.count = own_addresses.count = 0;
+    mapper.count = mapper_loopback.count = node_listeners.count = 0;
     int64_t fd = register_here(name, (uint16_t)port, &creation);
     if (fd == ES_ENOTFOUND) {
         creation = esi_creation_new();
     } else if (fd < 0) {
-        char why[256];
-        snprintf(why, sizeof why, "%s", es_last_detail());
+        char detail[256];
+        snprintf(detail, sizeof detail, "%s", es_last_detail());
         stop_mapper();
-        es_send(asker, ES_TUPLE(not_registered, fd, why));
+        es_send(caller, ES_TUPLE(not_registered, fd, detail));
         return;
     }
-    es_send(asker, ES_TUPLE(registered, creation));
+    es_send(caller, ES_TUPLE(registered, creation));
     for (;;) {
         if (fd >= 0)
             wait_for_loss((int)fd);
@@ -173,12 +176,12 @@ void esi_registrar_main(es_term about)
             stop_mapper();
             return;
         }
-        fd = register_here(name, (uint16_t)port,
-                           &later_creation); /* the pids of this node keep the first one */
+        /* The pids of this node keep the first creation. */
+        fd = register_here(name, (uint16_t)port, &later_creation);
         if (fd < 0 && fd != ES_ENOTFOUND && !is_ending) {
-            char why[256];
-            snprintf(why, sizeof why, "%s", es_last_detail());
-            es_log(ES_LOG_WARNING, "%s cannot be registered again: %s", esi_self()->name, why);
+            char detail[256];
+            snprintf(detail, sizeof detail, "%s", es_last_detail());
+            es_log(ES_LOG_WARNING, "%s cannot be registered again: %s", esi_self()->name, detail);
         }
     }
 }

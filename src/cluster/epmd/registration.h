@@ -4,14 +4,15 @@
 
 #include <engset/term.h>
 
-/* The function of that process. `about` is {Name, Port, Asker}, and Name has no host. The Asker gets
- * {registered, Creation}, or {not_registered, Error, Text}, and then the process ends. Afterwards it
- * registers the node again whenever the connection to the port mapper is lost. If no port mapper runs on this
- * host, this process starts epmd (daemon.h), or else one in this node (server.h). With .never_mapper it
- * waits for one, and the Asker does not. */
-void esi_registrar_main(es_term about);
+/* The main function of the registrar. `argument` is {Name, Port, Caller}; Name has no host. Caller gets
+ * {registered, Creation}; or it gets {not_registered, Error, Text}, and the registrar ends. The registrar
+ * registers the node again whenever the connection to the port mapper is lost.
+ *
+ * If no port mapper runs on this host, the registrar starts epmd (daemon.h), or else one in this node
+ * (server.h). With .never_mapper it waits for one, but answers Caller at once. */
+void esi_registration_main(es_term argument);
 
-/* The registrar removes this node from the port mapper, and ends. */
-void esi_registrar_end(void);
+/* Asks the registrar to remove this node from the port mapper, and to end. */
+void esi_registration_end(void);
 
 #endif

@@ -1,6 +1,5 @@
 /* server.c - Erlang's port mapper: each connection has a process, and a name is registered as long as its
  * connection lasts. */
-#include "behaviour/retry.h"
 #include "cluster/epmd/server.h"
 
 #include <engset/libc.h>
@@ -17,15 +16,18 @@
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
+#include "base/assert.h"
 #include "base/list.h"
 #include "base/uninterrupted.h"
-#include "cluster/node/address.h"
+#include "behaviour/retry.h"
 #include "cluster/epmd/client.h"
 #include "cluster/epmd/codec.h"
 #include "cluster/epmd/server_addresses.h"
+#include "cluster/node/address.h"
 #include "cluster/node/identity.h"
+#include "platform/clock.h"
 
-enum { REQUEST_MS = 60000 /* as epmd */, PAUSE_MIN_MS = 5, PAUSE_MAX_MS = 2000, NS_PER_MS = 1000000 };
+enum { REQUEST_MS = 60000 /* as epmd */, PAUSE_MIN_MS = 5, PAUSE_MAX_MS = 2000 };
 
 /* A registered node. It belongs to its connection's process. */
 struct entry {
@@ -38,7 +40,7 @@ static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct esi_list names = {&names, &names};
 static uint32_t last_creation;
 
-/* Under the lock. */
+/* The caller holds the lock. */
 static struct entry *entry_of(const struct esi_epmd_node *node)
 {
     for (struct esi_list *at = names.next; at != &names; at = at->next) {
@@ -50,21 +52,23 @@ static struct entry *entry_of(const struct esi_epmd_node *node)
     return NULL;
 }
 
-/* Differs from those of an earlier mapper of this host, which may have ended a moment ago. The clock alone
- * begins again with the machine, and the random numbers alone repeat in a simulated one. */
+/* Returns a creation that differs from those of an earlier port mapper of this host, which may have ended a
+ * moment ago. The clock alone restarts at boot, and the random numbers alone repeat in a simulation. */
 static uint32_t first_creation(void)
 {
-    return 4 + (uint32_t)((es_random() + (uint64_t)es_now_ns() / NS_PER_MS) % (1U << 30));
+    return 4 + (uint32_t)((es_random() + (uint64_t)es_now_ns() / ESI_NS_PER_MS) % (1U << 30));
 }
 
 /* Returns the creation of the node; 0: the name is taken. */
-static uint32_t enter(struct entry *entry)
+static uint32_t entry_insert(struct entry *entry)
 {
+    esi_assert(entry->node.name_length > 0);
+    esi_assert(entry->node.name_length <= sizeof entry->node.name);
     const uint32_t first = first_creation();
     uint32_t before = esi_uninterrupted_lock(&lock), creation = 0;
     if (!entry_of(&entry->node)) {
         esi_list_push_back(&names, &entry->in_names);
-        if (last_creation < 4) /* 0 to 3 have a meaning of their own */
+        if (last_creation < 4) /* 0 to 3 are reserved */
             last_creation = first;
         creation = ++last_creation;
     }
@@ -72,7 +76,7 @@ static uint32_t enter(struct entry *entry)
     return creation;
 }
 
-static void leave_and_free(void *entry)
+static void entry_free(void *entry)
 {
     uint32_t before = esi_uninterrupted_lock(&lock);
     esi_list_remove(&((struct entry *)entry)->in_names);
@@ -84,7 +88,7 @@ static void leave_and_free(void *entry)
 
 static int64_t request_deadline(void)
 {
-    return es_now_ns() + REQUEST_MS * (int64_t)NS_PER_MS;
+    return es_now_ns() + REQUEST_MS * (int64_t)ESI_NS_PER_MS;
 }
 
 static void wait_for_close(int fd)
@@ -94,9 +98,9 @@ static void wait_for_close(int fd)
     }
 }
 
-/* Enters a node for the calling process, until that ends. Returns its creation; 0: the name is taken, or
- * there is no memory. */
-static uint32_t enter_for_caller(const struct esi_epmd_node *node)
+/* Registers a node until the calling process ends. Returns its creation; 0: the name is taken, or there is no
+ * memory. */
+static uint32_t entry_add_for_caller(const struct esi_epmd_node *node)
 {
     struct entry *entry = malloc(sizeof *entry);
     if (!entry)
@@ -104,34 +108,35 @@ static uint32_t enter_for_caller(const struct esi_epmd_node *node)
     entry->node = *node;
     esi_list_init(&entry->in_names);
     /* The process owns the entry first: if it were killed in between, the name would stay taken. */
-    if (es_own(entry, leave_and_free) == ES_OK)
-        return enter(entry);
+    if (es_own(entry, entry_free) == ES_OK)
+        return entry_insert(entry);
     free(entry);
     return 0;
 }
 
-/* Registers the node until its connection ends. An Erlang node does not serve its own addresses, and does not
- * tell them: a port mapper for the network finds them by the node's port. */
+/* Registers the node until its connection ends. An Erlang node neither serves the port mapper at its
+ * addresses nor reports them, so a port mapper that other hosts reach finds them by probing the node's
+ * port. */
 static void register_node(int fd, const struct esi_epmd_node *node)
 {
     uint8_t answer[ESI_EPMD_REGISTERED_MOST];
     struct esi_addresses addresses = {0};
-    struct esi_mapper_listeners listeners;
-    uint32_t creation = enter_for_caller(node);
+    struct esi_epmd_listeners listeners;
+    uint32_t creation = entry_add_for_caller(node);
     size_t length = esi_epmd_put_registered(node, creation, answer);
     if (creation && esi_self()->is_wide)
-        esi_mapper_addresses_of((uint16_t)(node->about[0] << 8 | node->about[1]), &addresses);
-    esi_mapper_listeners_start(&addresses, false, &listeners);
+        esi_epmd_addresses_of((uint16_t)(node->about[0] << 8 | node->about[1]), &addresses);
+    esi_epmd_listeners_start(&addresses, false, &listeners);
     if (es_write(fd, answer, length, request_deadline()) == (int64_t)length)
         wait_for_close(fd);
-    esi_mapper_listeners_stop(&listeners);
+    esi_epmd_listeners_stop(&listeners);
 }
 
 static size_t describe(const struct esi_epmd_node *wanted, uint8_t *out)
 {
     static const struct esi_epmd_node mark = {.about = {0, 1}}; /* at port 1 */
-    if (wanted->name_length == strlen(ESI_MAPPER_MARK) &&
-        memcmp(wanted->name, ESI_MAPPER_MARK, wanted->name_length) == 0)
+    if (wanted->name_length == strlen(ESI_EPMD_MARK) &&
+        memcmp(wanted->name, ESI_EPMD_MARK, wanted->name_length) == 0)
         return esi_epmd_put_found(&mark, out);
     uint32_t before = esi_uninterrupted_lock(&lock);
     const struct entry *entry = entry_of(wanted);
@@ -140,16 +145,18 @@ static size_t describe(const struct esi_epmd_node *wanted, uint8_t *out)
     return size;
 }
 
-/* This mapper's port, and a line for each node. */
-static size_t list_names(uint8_t *out, size_t room)
+/* Writes the port of this port mapper, and a line for each node. */
+static size_t list_names(uint8_t *out, size_t capacity)
 {
     uint16_t port = esi_epmd_port();
     size_t size = 4;
     memcpy(out, (uint8_t[]){0, 0, (uint8_t)(port >> 8), (uint8_t)port}, 4);
     uint32_t before = esi_uninterrupted_lock(&lock);
-    for (struct esi_list *at = names.next; at != &names && room - size >= ESI_EPMD_LINE_MOST; at = at->next)
+    for (struct esi_list *at = names.next; at != &names && capacity - size >= ESI_EPMD_LINE_MOST;
+         at = at->next)
         size += esi_epmd_put_line(&ESI_CONTAINER_OF(at, struct entry, in_names)->node, out + size);
     esi_uninterrupted_unlock(&lock, before);
+    esi_assert(size <= capacity);
     return size;
 }
 
@@ -158,24 +165,25 @@ static void answer_request(int fd, const uint8_t *request, size_t size, bool is_
     uint8_t answer[16384];
     struct esi_epmd_node node;
     size_t length = 0;
-    enum esi_epmd_wish wish = esi_epmd_take_request(request, size, &node);
-    if (wish == ESI_EPMD_REGISTER && is_local)
+    enum esi_epmd_request kind = esi_epmd_take_request(request, size, &node);
+    if (kind == ESI_EPMD_REGISTER && is_local)
         register_node(fd, &node);
-    else if (wish == ESI_EPMD_FIND)
+    else if (kind == ESI_EPMD_FIND)
         length = describe(&node, answer);
-    else if (wish == ESI_EPMD_LIST)
+    else if (kind == ESI_EPMD_LIST)
         length = list_names(answer, sizeof answer);
     if (length) /* a node that has gone needs no answer */
         (void)es_write(fd, answer, length, request_deadline());
 }
 
-/* Passes a question to the node that keeps the names, and its answer back. `request` begins with its length.
- * Other requests are dropped: that node would take them for local ones. */
+/* Forwards a query to the node that keeps the names, and relays its answer. `request` begins with its length.
+ * Other requests are dropped, since that node would treat them as local. */
 static void forward_request(int fd, const uint8_t *request, size_t size)
 {
+    esi_assert(size > 2);
     uint8_t answer[1024];
     struct esi_epmd_node node;
-    const enum esi_epmd_wish kind = esi_epmd_take_request(request + 2, size - 2, &node);
+    const enum esi_epmd_request kind = esi_epmd_take_request(request + 2, size - 2, &node);
     if (kind != ESI_EPMD_FIND && kind != ESI_EPMD_LIST)
         return;
     const es_address local = esi_epmd_local();
@@ -187,18 +195,18 @@ static void forward_request(int fd, const uint8_t *request, size_t size)
 
 /* ---- connections ---- */
 
-/* `about` is {Fd, IsLocal, IsProxy}. */
-static void connection_main(es_term about)
+/* `argument` is {Fd, IsLocal, IsProxy}. */
+static void connection_main(es_term argument)
 {
     int fd = 0;
     bool is_local = false, is_proxy = false;
-    uint8_t request[2 + ESI_EPMD_REQUEST_MOST];
+    uint8_t request[2 + ESI_EPMD_REQUEST_MAX];
     const int64_t deadline_ns = request_deadline();
-    if (!es_match(about, ES_TUPLE(&fd, &is_local, &is_proxy)) ||
+    if (!es_match(argument, ES_TUPLE(&fd, &is_local, &is_proxy)) ||
         es_read_exactly(fd, request, 2, deadline_ns) != 2)
         return;
     const size_t size = (size_t)request[0] << 8 | request[1];
-    if (size == 0 || size > ESI_EPMD_REQUEST_MOST ||
+    if (size == 0 || size > ESI_EPMD_REQUEST_MAX ||
         es_read_exactly(fd, request + 2, size, deadline_ns) != (int64_t)size)
         return;
     if (is_proxy)
@@ -230,8 +238,8 @@ void esi_mapper_main(es_term listener)
 
 /* ---- more addresses ---- */
 
-/* Returns a listener at the address. While another program listens there, a silent connection to it shows
- * when it ends. The pauses grow while that does not work. */
+/* Returns a listener at the address. While another program listens there, an idle connection to that program
+ * detects its end. If that fails, the retries back off. */
 static int listener_await(const es_address *address)
 {
     int64_t fd;
@@ -242,7 +250,7 @@ static int listener_await(const es_address *address)
             wait_for_close((int)fd);
             es_close((int)fd);
         }
-        if (es_now_ns() - from_ns > pause_ms * NS_PER_MS)
+        if (es_now_ns() - from_ns > pause_ms * (int64_t)ESI_NS_PER_MS)
             pause_ms = PAUSE_MIN_MS;
         es_sleep(pause_ms);
         pause_ms = pause_ms < PAUSE_MAX_MS / 2 ? 2 * pause_ms : PAUSE_MAX_MS;
@@ -250,22 +258,23 @@ static int listener_await(const es_address *address)
     return (int)fd;
 }
 
-/* `about` is {Address, Fd, IsProxy}. Fd < 0: there is no listener yet. */
-static void listener_main(es_term about)
+/* `argument` is {Address, Fd, IsProxy}. Fd < 0: there is no listener yet. */
+static void listener_main(es_term argument)
 {
     es_address address;
     es_bin bytes;
     int fd = -1;
     bool is_proxy = false;
-    if (!es_match(about, ES_TUPLE(&bytes, &fd, &is_proxy)))
+    if (!es_match(argument, ES_TUPLE(&bytes, &fd, &is_proxy)))
         return;
     memcpy(&address, bytes.data, sizeof address);
     mapper_accept(fd >= 0 ? fd : listener_await(&address), is_proxy);
 }
 
-void esi_mapper_listeners_start(const struct esi_addresses *addresses, bool is_proxy,
-                                struct esi_mapper_listeners *out)
+void esi_epmd_listeners_start(const struct esi_addresses *addresses, bool is_proxy,
+                              struct esi_epmd_listeners *out)
 {
+    esi_assert(addresses->count <= ESI_ADDRESSES_MAX);
     out->count = 0;
     for (int i = 0; i < addresses->count; i++) {
         const es_address *address = &addresses->all[i];
@@ -280,7 +289,7 @@ void esi_mapper_listeners_start(const struct esi_addresses *addresses, bool is_p
     }
 }
 
-void esi_mapper_listeners_stop(struct esi_mapper_listeners *listeners)
+void esi_epmd_listeners_stop(struct esi_epmd_listeners *listeners)
 {
     while (listeners->count > 0) {
         const es_pid pid = listeners->pids[--listeners->count];

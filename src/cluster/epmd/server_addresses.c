@@ -45,7 +45,7 @@ static void addresses_add_allowed(struct esi_addresses *list, es_address address
         esi_addresses_add(list, &address);
 }
 
-es_address esi_mapper_first_address(void)
+es_address esi_epmd_first_address(void)
 {
     es_address address = esi_self()->addresses.all[0];
     if (!esi_address_is_any(&address) || !address_is_allowed(&address))
@@ -54,7 +54,7 @@ es_address esi_mapper_first_address(void)
     return address;
 }
 
-void esi_mapper_loopback_addresses(struct esi_addresses *out)
+void esi_epmd_loopback_addresses(struct esi_addresses *out)
 {
     const es_address local = esi_epmd_local();
     es_address address;
@@ -98,21 +98,21 @@ static bool addresses_add_listening(struct esi_addresses *list, uint16_t port)
     return true;
 }
 
-void esi_mapper_own_addresses(struct esi_addresses *out)
+void esi_epmd_node_addresses(struct esi_addresses *out)
 {
-    const struct esi_addresses *own = &esi_self()->addresses;
+    const struct esi_addresses *local = &esi_self()->addresses;
     out->count = 0;
-    for (int i = 0; i < own->count; i++) {
-        if (!esi_address_is_any(&own->all[i]))
-            addresses_add_allowed(out, own->all[i]);
-        else if (!addresses_add_listening(out, esi_address_port(&own->all[i])))
+    for (int i = 0; i < local->count; i++) {
+        if (!esi_address_is_any(&local->all[i]))
+            addresses_add_allowed(out, local->all[i]);
+        else if (!addresses_add_listening(out, esi_address_port(&local->all[i])))
             es_log(ES_LOG_WARNING,
                    "other hosts may not find this node, since it cannot list the addresses of "
                    "its machine: allow sockets of AF_NETLINK, or start epmd first");
     }
 }
 
-void esi_mapper_addresses_of(uint16_t port, struct esi_addresses *out)
+void esi_epmd_addresses_of(uint16_t port, struct esi_addresses *out)
 {
     out->count = 0;
     (void)addresses_add_listening(out, port); /* without the list, nodes are served at Engset's addresses */

@@ -7,17 +7,18 @@
 
 #include "cluster/node/address.h"
 
-/* Only one program can listen here, and that makes it the port mapper. It is esi_epmd_local(), or 0.0.0.0 or
- * :: if this node listens there. */
-es_address esi_mapper_first_address(void);
+/* Returns esi_epmd_local(), or 0.0.0.0 or :: if this node listens there. Only one program can listen at this
+ * address, and that program is the port mapper. */
+es_address esi_epmd_first_address(void);
 
-/* The loopback addresses that the port mapper serves besides esi_epmd_local(): 127.0.1.1 and ::1. */
-void esi_mapper_loopback_addresses(struct esi_addresses *out);
+/* Writes the loopback addresses that the port mapper serves besides esi_epmd_local(): 127.0.1.1 and ::1. */
+void esi_epmd_loopback_addresses(struct esi_addresses *out);
 
-/* The addresses at which this node listens, without those three. */
-void esi_mapper_own_addresses(struct esi_addresses *out);
+/* Writes the addresses at which this node listens, except those three loopback addresses. */
+void esi_epmd_node_addresses(struct esi_addresses *out);
 
-/* The addresses of this machine's interfaces at which a program listens at `port`, without those three. */
-void esi_mapper_addresses_of(uint16_t port, struct esi_addresses *out);
+/* Writes the addresses of this machine's interfaces at which a program listens at `port`, except the same
+ * three. */
+void esi_epmd_addresses_of(uint16_t port, struct esi_addresses *out);
 
 #endif

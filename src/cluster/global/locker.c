@@ -11,21 +11,22 @@
 #include <engset/process.h>
 #include <engset/receive.h>
 #include <engset/send.h>
+#include "base/assert.h"
 #include "behaviour/retry.h"
-#include "cluster/global/transaction.h"
 #include "cluster/conn/connection_table.h"
+#include "cluster/global/transaction.h"
 #include "term/atom.h"
 
 ES_ATOMS(global, global_name_server, partner, cancel, lock_set, lock_is_set);
 
 /* After a failure the locker waits longer than this, so that the other one can begin. */
-enum { FIRST_MS = 200, PAUSE_MS = 1000, PAUSE_MOST_MS = 3000 };
+enum { FIRST_MS = 200, PAUSE_MS = 1000, PAUSE_MAX_MS = 3000 };
 
 struct partner {
     struct partner *next;
     es_atom node;
     es_pid locker;
-    int64_t his_tag, my_tag;
+    int64_t peer_tag, local_tag;
 };
 
 struct locker {
@@ -42,10 +43,10 @@ static struct partner *partner_of(const struct locker *l, es_atom node)
     return p;
 }
 
-static void partner_remove(struct locker *l, es_atom node, int64_t my_tag)
+static void partner_remove(struct locker *l, es_atom node, int64_t local_tag)
 {
     struct partner **at = &l->partners;
-    while (*at && !(es_atom_equal((*at)->node, node) && (*at)->my_tag == my_tag))
+    while (*at && !(es_atom_equal((*at)->node, node) && (*at)->local_tag == local_tag))
         at = &(*at)->next;
     if (*at) {
         struct partner *gone = *at;
@@ -63,11 +64,11 @@ static void partner_add(struct locker *l, struct partner values)
     l->pause_ms = FIRST_MS;
 }
 
-/* Tells the other locker, through global_name_server at its node, whether this part is locked. */
-static void tell_partner(const struct partner *p, bool is_set)
+/* Notifies the peer's locker, through its global_name_server, whether this part is locked. */
+static void notify_partner(const struct partner *p, bool is_set)
 {
     ESI_RETRY(es_send(ES_AT(global_name_server, p->node),
-                      ES_TUPLE(es_am_gen_cast, ES_TUPLE(lock_set, es_self(), is_set, ES_NIL, p->his_tag))));
+                      ES_TUPLE(es_am_gen_cast, ES_TUPLE(lock_set, es_self(), is_set, ES_NIL, p->peer_tag))));
 }
 
 static void send_all(es_term nodes, es_term message)
@@ -79,20 +80,20 @@ static void send_all(es_term nodes, es_term message)
             ESI_RETRY(es_send(at, ES_TUPLE(es_am_gen_cast, message)));
 }
 
-/* Both parts are locked: the names are exchanged, until global_name_server says that it is done. */
+/* Both parts are locked. Waits until global_name_server has exchanged the names, and releases the lock. */
 static void wait_for_end(struct locker *l, const struct partner *p, es_term id, es_term nodes)
 {
     es_term message, others;
     es_atom node = p->node;
-    int64_t my_tag = p->my_tag;
-    ESI_RETRY(es_send(l->server, ES_TUPLE(es_am_gen_cast, ES_TUPLE(lock_is_set, node, my_tag, id))));
+    int64_t local_tag = p->local_tag;
+    ESI_RETRY(es_send(l->server, ES_TUPLE(es_am_gen_cast, ES_TUPLE(lock_is_set, node, local_tag, id))));
     es_receive
-        es_case(ES_TUPLE(cancel, node, my_tag, &message, &others)) {
+        es_case(ES_TUPLE(cancel, node, local_tag, &message, &others)) {
             if (!es_is(message, es_am_none))
                 send_all(others, message);
         }
     esi_transaction_end(id, nodes);
-    partner_remove(l, node, my_tag);
+    partner_remove(l, node, local_tag);
     l->pause_ms = 0;
 }
 
@@ -100,22 +101,22 @@ static void wait_for_end(struct locker *l, const struct partner *p, es_term id, 
 #define LOCK_ID(a, b) \
     ES_TUPLE(global, es_compare(es_lend(a), es_lend(b)) < 0 ? ES_LIST((a), (b)) : ES_LIST((b), (a)))
 
-/* This locker begins: waits for the answer of the other one. */
+/* Locks this part first, and waits for the answer of the peer's locker. */
 static void begin_with(struct locker *l, struct partner *p)
 {
     es_pid self = es_self();
     es_term id = es_keep(LOCK_ID(self, p->locker)), nodes;
     es_atom node = p->node;
-    int64_t my_tag = p->my_tag;
+    int64_t local_tag = p->local_tag;
     bool is_set = false, is_cancelled = false;
     if (esi_transaction_begin(id, node, &nodes)) {
-        tell_partner(p, true);
+        notify_partner(p, true);
         es_receive {
-            es_case(ES_TUPLE(lock_set, p->locker, &is_set, ES_ANY, my_tag)) {
+            es_case(ES_TUPLE(lock_set, p->locker, &is_set, ES_ANY, local_tag)) {
             }
-            es_case(ES_TUPLE(lock_set, p->locker, false, ES_ANY)) { /* it knows nothing of the exchange */
+            es_case(ES_TUPLE(lock_set, p->locker, false, ES_ANY)) { /* the peer does not know the exchange */
             }
-            es_case(ES_TUPLE(cancel, node, my_tag, ES_ANY, ES_ANY))
+            es_case(ES_TUPLE(cancel, node, local_tag, ES_ANY, ES_ANY))
                 is_cancelled = true;
         }
         if (is_set)
@@ -123,38 +124,39 @@ static void begin_with(struct locker *l, struct partner *p)
         else
             esi_transaction_end(id, nodes);
         if (is_cancelled)
-            partner_remove(l, node, my_tag);
+            partner_remove(l, node, local_tag);
     }
     es_drop(id);
 }
 
 /* The other locker has locked its part. */
-static void answer(struct locker *l, es_pid other, int64_t my_tag)
+static void answer(struct locker *l, es_pid other, int64_t local_tag)
 {
     es_pid self = es_self();
     struct partner *p = partner_of(l, esi_atom_of_index(other.node));
-    if (!p || p->my_tag != my_tag) { /* an old exchange */
+    if (!p || p->local_tag != local_tag) { /* an old exchange */
         ESI_RETRY(es_send(other, ES_TUPLE(lock_set, self, false, ES_NIL)));
         return;
     }
     es_term id = es_keep(LOCK_ID(self, other)), nodes;
     bool is_set = esi_transaction_begin(id, (es_atom){0}, &nodes);
-    tell_partner(p, is_set);
+    notify_partner(p, is_set);
     if (is_set)
         wait_for_end(l, p, id, nodes);
     es_drop(id);
 }
 
-/* Begins with any of the partners: all nodes choose differently. */
+/* Begins with a random partner, so that the nodes choose differently. */
 static void begin(struct locker *l)
 {
     uint64_t count = 0;
     for (const struct partner *p = l->partners; p; p = p->next)
         count++;
+    esi_assert(count > 0);
     struct partner *p = l->partners;
     for (uint64_t skip = es_random() % count; skip > 0; skip--)
         p = p->next;
-    l->pause_ms = PAUSE_MS + (int64_t)(es_random() % (PAUSE_MOST_MS - PAUSE_MS));
+    l->pause_ms = PAUSE_MS + (int64_t)(es_random() % (PAUSE_MAX_MS - PAUSE_MS));
     begin_with(l, p);
 }
 
@@ -164,16 +166,16 @@ void esi_locker_main(es_term server)
     struct partner new = {0};
     es_atom node;
     es_pid other;
-    int64_t my_tag;
+    int64_t local_tag;
     es_get_pid(server, &l.server);
     for (;;)
         es_receive {
-            es_case(ES_TUPLE(partner, &new.node, &new.locker, &new.his_tag, &new.my_tag))
+            es_case(ES_TUPLE(partner, &new.node, &new.locker, &new.peer_tag, &new.local_tag))
                 partner_add(&l, new);
-            es_case(ES_TUPLE(cancel, &node, &my_tag, ES_ANY, ES_ANY))
-                partner_remove(&l, node, my_tag);
-            es_case(ES_TUPLE(lock_set, &other, true, ES_ANY, &my_tag))
-                answer(&l, other, my_tag);
+            es_case(ES_TUPLE(cancel, &node, &local_tag, ES_ANY, ES_ANY))
+                partner_remove(&l, node, local_tag);
+            es_case(ES_TUPLE(lock_set, &other, true, ES_ANY, &local_tag))
+                answer(&l, other, local_tag);
             es_case(ES_ANY) {
             }
             es_after(l.partners ? l.pause_ms : ES_INFINITY)

@@ -4,6 +4,7 @@
 #include <engset/link.h>
 #include <engset/match.h>
 #include <engset/memory.h>
+#include "base/assert.h"
 #include "base/list.h"
 
 struct holder {
@@ -15,10 +16,11 @@ struct holder {
 };
 
 struct lock {
-    struct esi_entry resource; /* the first member */
+    struct esi_entry resource;
     es_term requester;
     struct holder *holders;
 };
+_Static_assert(offsetof(struct lock, resource) == 0, "an entry is cast to its lock");
 
 static struct lock *lock_of(const struct esi_locks *locks, es_term resource)
 {
@@ -31,10 +33,11 @@ bool esi_locks_admit(const struct esi_locks *locks, es_term id)
     if (!es_match(id, ES_TUPLE(&resource, &requester)))
         return false;
     const struct lock *lock = lock_of(locks, resource);
+    esi_assert(!lock || lock->holders);
     return !lock || es_equal(lock->requester, requester);
 }
 
-static struct holder **place_of(struct lock *lock, es_pid pid)
+static struct holder **holder_slot(struct lock *lock, es_pid pid)
 {
     struct holder **at = &lock->holders;
     while (*at && !es_pid_equal((*at)->pid, pid))
@@ -52,7 +55,7 @@ bool esi_locks_set(struct esi_locks *locks, es_term id, es_pid pid)
         lock->requester = es_keep(es_tuple_get(id, 1));
         esi_dictionary_add(&locks->by_resource, &lock->resource, es_tuple_get(id, 0));
     }
-    if (*place_of(lock, pid))
+    if (*holder_slot(lock, pid))
         return true;
     struct holder *holder = es_alloc(sizeof *holder);
     *holder = (struct holder){.next = lock->holders, .lock = lock, .pid = pid, .monitor = es_monitor(pid)};
@@ -65,7 +68,7 @@ bool esi_locks_set(struct esi_locks *locks, es_term id, es_pid pid)
 bool esi_locks_has(const struct esi_locks *locks, es_term resource, es_pid pid)
 {
     struct lock *lock = lock_of(locks, resource);
-    return lock && *place_of(lock, pid);
+    return lock && *holder_slot(lock, pid);
 }
 
 bool esi_locks_is_set(const struct esi_locks *locks, es_term id)
@@ -93,7 +96,7 @@ void esi_locks_release(struct esi_locks *locks, es_term id, es_pid pid)
     if (!esi_locks_admit(locks, id))
         return;
     struct lock *lock = lock_of(locks, es_tuple_get(id, 0));
-    struct holder **at = lock ? place_of(lock, pid) : NULL;
+    struct holder **at = lock ? holder_slot(lock, pid) : NULL;
     if (at && *at)
         holder_remove(locks, at);
 }
@@ -104,5 +107,7 @@ void esi_locks_down(struct esi_locks *locks, es_ref monitor)
     if (!node)
         return;
     struct holder *holder = ESI_CONTAINER_OF(node, struct holder, monitor_node);
-    holder_remove(locks, place_of(holder->lock, holder->pid));
+    struct holder **at = holder_slot(holder->lock, holder->pid);
+    esi_assert(*at == holder);
+    holder_remove(locks, at);
 }

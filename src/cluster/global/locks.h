@@ -12,22 +12,22 @@ struct esi_locks {
     struct esi_map by_resource, by_monitor;
 };
 
-/* Could a process set the lock now? False also if `id` is not a lock. */
+/* Returns true if a process could set the lock now; false also if `id` is malformed. */
 bool esi_locks_admit(const struct esi_locks *locks, es_term id);
 
 /* Sets the lock for `pid`. False: another requester has it. */
 bool esi_locks_set(struct esi_locks *locks, es_term id, es_pid pid);
 
-/* Does `pid` hold a lock of `resource`? */
+/* Returns true if `pid` holds a lock of `resource`. */
 bool esi_locks_has(const struct esi_locks *locks, es_term resource, es_pid pid);
 
-/* Is the lock `id` set? */
+/* Returns true if the lock `id` is set. */
 bool esi_locks_is_set(const struct esi_locks *locks, es_term id);
 
 /* `pid` releases the lock, if it holds it. */
 void esi_locks_release(struct esi_locks *locks, es_term id, es_pid pid);
 
-/* The monitor of a process has fired: it releases its locks. */
+/* Handles a DOWN message: releases the lock that the monitored process held. */
 void esi_locks_down(struct esi_locks *locks, es_ref monitor);
 
 #endif

@@ -4,17 +4,19 @@
 #include <engset/link.h>
 #include <engset/match.h>
 #include <engset/memory.h>
+#include "base/assert.h"
 #include "base/list.h"
 #include "term/atom.h"
 
 struct name {
-    struct esi_entry entry; /* the first member */
+    struct esi_entry entry;
     struct esi_map_node monitor_node, pid_node;
     es_pid pid;
     es_term method;
     es_ref monitor;
     bool is_by_pid; /* false: the process has another name, which another node has registered */
 };
+_Static_assert(offsetof(struct name, entry) == 0, "an entry is cast to its name");
 
 static struct esi_key key_of_ref(es_ref ref)
 {
@@ -28,6 +30,7 @@ static struct esi_key key_of_pid(es_pid pid)
 
 static void name_remove(struct esi_names *names, struct name *name)
 {
+    esi_check(name->is_by_pid == (esi_map_find(&names->by_pid, key_of_pid(name->pid)) == &name->pid_node));
     esi_dictionary_remove(&names->by_name, &name->entry);
     esi_map_remove(&names->by_monitor, &name->monitor_node);
     if (name->is_by_pid)
@@ -41,7 +44,7 @@ void esi_names_insert(struct esi_names *names, es_term key, es_pid pid, es_term 
 {
     esi_names_delete(names, key);
     if (pid.node && esi_cleartext_ignores(&names->outside, esi_atom_of_index(pid.node)))
-        return; /* the monitor would call it */
+        return; /* a monitor would connect to that node */
     struct name *name = es_alloc(sizeof *name);
     name->pid = pid;
     name->method = es_keep(method);
@@ -82,7 +85,7 @@ void esi_names_build(const struct esi_names *names, es_builder *b)
 {
     es_build_list(b);
     for (const struct esi_entry *e = esi_dictionary_first(&names->by_name); e;
-         e = esi_dictionary_next(&names->by_name, e)) {
+         e = esi_term_map_next(&names->by_name, e)) {
         const struct name *name = (const struct name *)(const void *)e;
         es_build(b, ES_TUPLE(e->key, name->pid, name->method));
     }

@@ -1,5 +1,5 @@
-/* cluster/global/names.h - the global names that this node knows. They belong to the process global_name_server.
- */
+/* cluster/global/names.h - the global names that this node knows. They belong to the process
+ * global_name_server. */
 #ifndef CLUSTER_GLOBAL_NAMES_H
 #define CLUSTER_GLOBAL_NAMES_H
 
@@ -21,10 +21,10 @@ void esi_names_delete(struct esi_names *names, es_term name);
  * none. */
 es_pid esi_names_find(const struct esi_names *names, es_term name, es_term *method);
 
-/* Has the process a global name? */
+/* Returns true if the process has a global name. */
 bool esi_names_has(const struct esi_names *names, es_pid pid);
 
-/* The monitor of a process has fired: it loses its names. */
+/* Handles a DOWN message: removes the name of the monitored process. */
 void esi_names_down(struct esi_names *names, es_ref monitor);
 
 /* Adds [{Name, Pid, Method}]. */

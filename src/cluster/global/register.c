@@ -1,4 +1,4 @@
-/* register.c - registers global names at all nodes: es_global_register() and the functions beside it. */
+/* register.c - registers, unregisters and finds global names, and implements es_global_sync(). */
 #include "cluster/global/register.h"
 
 #include <engset/call.h>
@@ -12,31 +12,31 @@
 #include <engset/send.h>
 #include "behaviour/retry.h"
 #include "cluster/global/transaction.h"
+#include "platform/clock.h"
 
 ES_ATOMS(global, global_name_server, global_registrar, register_, unregister, where, random_exit_name,
          withdraw, await_sync, node_discovery);
 
-enum { NS_PER_MS = 1000000 };
-
 /* ---- the process global_registrar ---- */
 
-/* Locks the names at all nodes. Another node may have them locked: tries again after a random time, which
- * grows. False: the time is over. */
+/* Locks the names at all nodes. While another node holds the lock, retries with random, growing pauses.
+ * Returns false at the deadline. */
 static bool begin(es_term id, int64_t deadline_ns, es_term *nodes)
 {
-    enum { FIRST_MS = 125, MOST_MS = 8000 };
-    for (int64_t most_ms = FIRST_MS; es_now_ns() < deadline_ns;
-         most_ms = most_ms < MOST_MS ? 2 * most_ms : most_ms) {
+    enum { FIRST_MS = 125, BACKOFF_MAX_MS = 8000 };
+    for (int64_t backoff_ms = FIRST_MS; es_now_ns() < deadline_ns;
+         backoff_ms = backoff_ms < BACKOFF_MAX_MS ? 2 * backoff_ms : backoff_ms) {
         if (esi_transaction_begin(id, (es_atom){0}, nodes))
             return true;
-        const int64_t pause_ms = 1 + (int64_t)(es_random() % (uint64_t)most_ms),
-                      left_ms = (deadline_ns - es_now_ns()) / NS_PER_MS;
+        const int64_t pause_ms = 1 + (int64_t)(es_random() % (uint64_t)backoff_ms),
+                      left_ms = (deadline_ns - es_now_ns()) / (int64_t)ESI_NS_PER_MS;
         es_sleep(pause_ms < left_ms ? pause_ms : left_ms > 0 ? left_ms : 1);
     }
     return false;
 }
 
-/* Makes a change at all nodes. `*is_made`: the names allow it. False: the time is over. */
+/* Makes a change at all nodes. `*is_made` is false if the name is taken, or the process has another. Returns
+ * false at the deadline. */
 static bool change(es_term request, int64_t deadline_ns, bool *is_made)
 {
     es_literal id = ES_TUPLE(global, es_self());
@@ -53,8 +53,8 @@ static bool change(es_term request, int64_t deadline_ns, bool *is_made)
     return true;
 }
 
-/* The caller of the registration `request` has got ES_ETIMEOUT. */
-static void take_back(es_term request)
+/* Undoes the registration `request`, whose caller has got ES_ETIMEOUT. */
+static void undo_registration(es_term request)
 {
     es_term name;
     es_pid pid;
@@ -64,7 +64,7 @@ static void take_back(es_term request)
         change(es_lend(ES_TUPLE(unregister, name)), INT64_MAX, &is_made);
 }
 
-void esi_registrar_of_names_main(es_term unused)
+void esi_global_registrar_main(es_term unused)
 {
     es_term from, request;
     int64_t deadline_ns, made_ns = 0; /* the deadline of the last timed change, which identifies it */
@@ -78,12 +78,12 @@ void esi_registrar_of_names_main(es_term unused)
                 if (is_done && !is_late)
                     ESI_RETRY(es_reply_to(from, is_made));
                 if (is_done && is_made && is_late)
-                    take_back(request);
+                    undo_registration(request);
                 else if (is_done && is_made && deadline_ns != INT64_MAX)
                     made_ns = deadline_ns;
             }
             es_case(ES_TUPLE(withdraw, &request, made_ns)) /* the answer was on its way at the deadline */
-                take_back(request);
+                undo_registration(request);
             es_case(ES_ANY) {
             }
         }
@@ -91,13 +91,13 @@ void esi_registrar_of_names_main(es_term unused)
 
 /* ---- the public functions ---- */
 
-/* INT64_MAX: there is none. */
+/* Returns INT64_MAX if there is no deadline. */
 static int64_t register_deadline(int64_t timeout_ms)
 {
     const int64_t now_ns = es_now_ns();
-    return timeout_ms == ES_INFINITY || timeout_ms > (INT64_MAX - now_ns) / NS_PER_MS
+    return timeout_ms == ES_INFINITY || timeout_ms > (INT64_MAX - now_ns) / (int64_t)ESI_NS_PER_MS
                ? INT64_MAX
-               : now_ns + timeout_ms * NS_PER_MS;
+               : now_ns + timeout_ms * (int64_t)ESI_NS_PER_MS;
 }
 
 /* Sends {Request, DeadlineNs}. */
@@ -105,7 +105,7 @@ static es_err ask(es_atom server, es_term request, int64_t deadline_ns, bool *ma
 {
     const int64_t left_ns = deadline_ns - es_now_ns();
     const int64_t timeout_ms = deadline_ns == INT64_MAX ? ES_INFINITY
-                               : left_ns > 0            ? left_ns / NS_PER_MS + 1
+                               : left_ns > 0            ? left_ns / (int64_t)ESI_NS_PER_MS + 1
                                                         : 1;
     es_err error = es_try_ask(server, ES_TUPLE(request, deadline_ns), timeout_ms, may);
     if (error == ES_ETIMEOUT)

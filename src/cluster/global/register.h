@@ -4,8 +4,8 @@
 
 #include <engset/term.h>
 
-/* The function of the process global_registrar, which does that for all processes of this node, one after the
- * other. */
-void esi_registrar_of_names_main(es_term unused);
+/* The main function of the process global_registrar, which handles the registrations of this node one at a
+ * time. */
+void esi_global_registrar_main(es_term unused);
 
 #endif

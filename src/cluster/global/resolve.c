@@ -1,4 +1,4 @@
-/* resolve.c - decides what becomes of the names that two parts of a cluster have. */
+/* resolve.c - merges the global names of two parts of a cluster, and resolves conflicts. */
 #include "cluster/global/resolve.h"
 
 #include <engset/cluster.h>
@@ -19,26 +19,26 @@ ES_ATOMS(exchange_ops, insert, delete_, global, resolve_it, none_, random_exit_n
 
 enum { RESOLVE_MS = 60000 };
 
-/* ---- the process that asks ---- */
+/* ---- the resolver process ---- */
 
 static es_atom node_of(es_pid pid)
 {
     return pid.node ? esi_atom_of_index(pid.node) : es_node_name();
 }
 
-/* The method of the process here decides, at its node. */
+/* Runs the method that is registered in the local part of the cluster, at the node of its process. */
 static void decide(es_builder *ops, es_builder *resolved, es_term conflict)
 {
-    es_term name, his_method, own_method, answer = es_none();
-    es_pid his, own;
-    if (!es_match(conflict, ES_TUPLE(&name, &his, &his_method, &own, &own_method)))
+    es_term name, peer_method, local_method, answer = es_none();
+    es_pid peer, local;
+    if (!es_match(conflict, ES_TUPLE(&name, &peer, &peer_method, &local, &local_method)))
         return;
-    es_err error =
-        es_rpc(node_of(own), global, resolve_it, ES_LIST(own_method, name, his, own), RESOLVE_MS, &answer);
-    if (error != ES_OK || es_equal(answer, es_lend(his))) {
-        es_build(ops, ES_TUPLE(insert, ES_TUPLE(name, his, his_method)));
-    } else if (es_equal(answer, es_lend(own))) {
-        es_build(resolved, ES_TUPLE(insert, ES_TUPLE(name, own, own_method)));
+    es_err error = es_rpc(node_of(local), global, resolve_it, ES_LIST(local_method, name, peer, local),
+                          RESOLVE_MS, &answer);
+    if (error != ES_OK || es_equal(answer, es_lend(peer))) {
+        es_build(ops, ES_TUPLE(insert, ES_TUPLE(name, peer, peer_method)));
+    } else if (es_equal(answer, es_lend(local))) {
+        es_build(resolved, ES_TUPLE(insert, ES_TUPLE(name, local, local_method)));
     } else {
         es_build(ops, ES_TUPLE(delete_, name));
         es_build(resolved, ES_TUPLE(delete_, name));
@@ -47,43 +47,44 @@ static void decide(es_builder *ops, es_builder *resolved, es_term conflict)
 }
 
 /* {Server, Node, Tag, Ops, Conflicts} */
-static void resolver(es_term about)
+static void resolver(es_term argument)
 {
     es_pid server;
     es_atom node;
     int64_t tag;
     es_term op, ops, conflicts;
-    es_builder *own = es_builder_new(), *his = es_builder_new();
-    if (!es_match(about, ES_TUPLE(&server, &node, &tag, &ops, &conflicts)))
+    es_builder *local = es_builder_new(), *peer = es_builder_new();
+    if (!es_match(argument, ES_TUPLE(&server, &node, &tag, &ops, &conflicts)))
         return;
-    es_build_list(own);
-    es_build_list(his);
+    es_build_list(local);
+    es_build_list(peer);
     while (es_get_cons(ops, &op, &ops))
-        es_build(own, op);
+        es_build(local, op);
     while (es_get_cons(conflicts, &op, &conflicts))
-        decide(own, his, op);
-    es_build_end(own);
-    es_build_end(his);
-    es_term own_ops = es_builder_finish(own), his_ops = es_builder_finish(his);
-    ESI_RETRY(es_send(server, ES_TUPLE(es_am_gen_cast, ES_TUPLE(exchange_ops, node, tag, own_ops, his_ops))));
+        decide(local, peer, op);
+    es_build_end(local);
+    es_build_end(peer);
+    es_term local_ops = es_builder_finish(local), peer_ops = es_builder_finish(peer);
+    ESI_RETRY(
+        es_send(server, ES_TUPLE(es_am_gen_cast, ES_TUPLE(exchange_ops, node, tag, local_ops, peer_ops))));
 }
 
-es_pid esi_resolve_start(const struct esi_names *names, es_atom node, int64_t tag, es_term his_names)
+es_pid esi_resolve_start(const struct esi_names *names, es_atom node, int64_t tag, es_term peer_names)
 {
     es_builder *ops = es_builder_new(), *conflicts = es_builder_new();
     bool decides = es_compare(es_from_atom(es_node_name()), es_from_atom(node)) < 0;
-    es_term entry, name, method, own_method = es_none();
-    es_pid his;
+    es_term entry, name, method, local_method = es_none();
+    es_pid peer;
     es_build_list(ops);
     es_build_list(conflicts);
-    while (es_get_cons(his_names, &entry, &his_names)) {
-        if (!es_match(entry, ES_TUPLE(&name, &his, &method)))
+    while (es_get_cons(peer_names, &entry, &peer_names)) {
+        if (!es_match(entry, ES_TUPLE(&name, &peer, &method)))
             continue;
-        es_pid own = esi_names_find(names, name, &own_method);
-        if (es_pid_is_none(own))
+        es_pid local = esi_names_find(names, name, &local_method);
+        if (es_pid_is_none(local))
             es_build(ops, ES_TUPLE(insert, entry));
-        else if (!es_pid_equal(own, his) && decides)
-            es_build(conflicts, ES_TUPLE(name, his, method, own, own_method));
+        else if (!es_pid_equal(local, peer) && decides)
+            es_build(conflicts, ES_TUPLE(name, peer, method, local, local_method));
     }
     es_build_end(ops);
     es_build_end(conflicts);
@@ -98,7 +99,7 @@ es_pid esi_resolve_start(const struct esi_names *names, es_atom node, int64_t ta
 
 /* ---- the methods ---- */
 
-/* Runs the method of an exported function: its result is the pid that keeps the name, or `none`. */
+/* Runs an exported function as the method. Its result is the pid that keeps the name, or `none`. */
 static es_term run_method(es_term module, es_term function, es_term name, es_pid a, es_pid b)
 {
     es_atom module_name, function_name;
@@ -110,7 +111,7 @@ static es_term run_method(es_term module, es_term function, es_term name, es_pid
 }
 
 /* [Method, Name, Pid, Pid]. Erlang's own methods keep the process whose node is first in the order of terms.
- * Its name is in the log of the other one. */
+ * If the other process is killed, the name is logged. */
 static es_term resolve(es_term arguments)
 {
     es_term method, name;
@@ -120,11 +121,11 @@ static es_term resolve(es_term arguments)
     const uint64_t *words = esi_box(method.w);
     es_term module = {words[1]}, function = {words[2]};
     bool is_in_order = es_compare(es_from_atom(node_of(a)), es_from_atom(node_of(b))) < 0;
-    es_pid stays = is_in_order ? a : b, goes = is_in_order ? b : a;
+    es_pid winner = is_in_order ? a : b, loser = is_in_order ? b : a;
     if (!es_is(module, global))
         return run_method(module, function, name, a, b);
     if (es_is(function, random_notify_name)) {
-        es_send(goes, ES_TUPLE(global_name_conflict, name));
+        es_send(loser, ES_TUPLE(global_name_conflict, name));
     } else if (es_is(function, notify_all_name)) {
         es_send(a, ES_TUPLE(global_name_conflict, name, b));
         es_send(b, ES_TUPLE(global_name_conflict, name, a));
@@ -133,8 +134,8 @@ static es_term resolve(es_term arguments)
         char text[128];
         es_print(text, sizeof text, name);
         es_log(ES_LOG_WARNING, "two parts of the cluster have the global name %s: one process ends", text);
-        es_send_exit(goes, es_am_kill);
+        es_send_exit(loser, es_am_kill);
     }
-    return es_keep(stays);
+    return es_keep(winner);
 }
 ES_EXPORT(global, resolve_it, 4, resolve);

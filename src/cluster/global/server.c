@@ -1,4 +1,5 @@
-/* server.c - the process global_name_server. */
+/* server.c - the process global_name_server, which owns the names and locks of this node and dispatches
+ * requests. */
 #include "cluster/global/server.h"
 
 #include <engset/call.h>
@@ -39,7 +40,7 @@ static es_pid pid_of(es_term from)
     return pid;
 }
 
-static void tell_where(const struct server *s, es_term name, es_term from)
+static void reply_whereis(const struct server *s, es_term name, es_term from)
 {
     es_pid pid = esi_names_find(&s->names, name, NULL);
     if (es_pid_is_none(pid))
@@ -48,7 +49,7 @@ static void tell_where(const struct server *s, es_term name, es_term from)
         ESI_RETRY(es_reply_to(from, pid));
 }
 
-/* Answers the waiters if the names are the same everywhere, and forgets those whose time is over. */
+/* Answers the waiters if the names are the same everywhere, and drops those whose deadline has passed. */
 static void answer_waiters(struct server *s)
 {
     const bool is_done = esi_sync_is_done(&s->sync);
@@ -66,8 +67,8 @@ static void answer_waiters(struct server *s)
     }
 }
 
-/* What processes of this node ask. */
-static void take_own_call(struct server *s, es_term from, es_term request)
+/* Handles the calls that only processes of this node make. */
+static void take_local_call(struct server *s, es_term from, es_term request)
 {
     es_term what;
     es_pid pid;
@@ -79,7 +80,7 @@ static void take_own_call(struct server *s, es_term from, es_term request)
     } else if (es_match(request, ES_TUPLE(can_lock, &what))) {
         ESI_RETRY(es_reply_to(from, esi_locks_admit(&s->locks, what)));
     } else if (es_match(request, ES_TUPLE(where, &what))) {
-        tell_where(s, what, from);
+        reply_whereis(s, what, from);
     } else if (es_match(request, ES_TUPLE(where, &what, &pid))) { /* may `pid` get the name? */
         bool may = es_pid_is_none(esi_names_find(&s->names, what, NULL)) && !esi_names_has(&s->names, pid);
         ESI_RETRY(es_reply_to(from, may));
@@ -97,7 +98,7 @@ static void take_call(struct server *s, es_term from, es_term request)
         ESI_RETRY(es_reply_to(from, true));
     } else if (es_match(request, ES_TUPLE(register_, &id, &pid, &method)) ||
                es_match(request, ES_TUPLE(register_ext, &id, &pid, &method, ES_ANY))) {
-        /* Otherwise the caller has lost its lock with the connection, and this request has made a new one. */
+        /* A caller without the lock has lost it with its connection, and has reconnected for this request. */
         if (esi_locks_has(&s->locks, es_from_atom(global), pid_of(from)))
             esi_names_insert(&s->names, id, pid, method);
         ESI_RETRY(es_reply_to(from, es_am_yes));
@@ -112,17 +113,18 @@ static void take_call(struct server *s, es_term from, es_term request)
         ESI_RETRY(es_reply_to(from, known));
         es_drop(known);
     } else {
-        take_own_call(s, from, request); /* an unknown request gets no answer, as from Erlang's */
+        take_local_call(s, from, request); /* as in Erlang, an unknown request gets no answer */
     }
 }
 
-/* After a crash of this process the other nodes know names that this one does not: they begin again. */
+/* After a crash of this process the other nodes know names that this node does not. A new connection
+ * exchanges them again. */
 static void disconnect_all(void)
 {
-    enum { MOST = 1024 };
-    es_atom *nodes = es_alloc(MOST * sizeof *nodes);
-    size_t count = es_nodes(nodes, MOST);
-    for (size_t i = 0; i < count && i < MOST; i++)
+    enum { NODES_MAX = 1024 };
+    es_atom *nodes = es_alloc(NODES_MAX * sizeof *nodes);
+    size_t count = es_nodes(nodes, NODES_MAX);
+    for (size_t i = 0; i < count && i < NODES_MAX; i++)
         es_disconnect_node(nodes[i]);
     es_free(nodes);
 }
@@ -134,14 +136,14 @@ void esi_global_main(es_term starter)
     s.sync.locker = es_spawn_link(esi_locker_main, es_self());
     if (es_pid_is_none(s.sync.locker) ||
         es_pid_is_none(es_spawn_opt(ES_WITH(.name = "global_registrar", .link = true),
-                                    esi_registrar_of_names_main, es_am_ok)) ||
-        esi_node_events_with_carriers() != ES_OK)
+                                    esi_global_registrar_main, es_am_ok)) ||
+        esi_node_events_with_connections() != ES_OK)
         es_exit(es_am_system_limit);
     disconnect_all();
     ESI_RETRY(es_send(starter, ready));
     for (;;) {
         es_atom node;
-        es_pid carrier;
+        es_pid connection;
         es_ref monitor;
         es_term from, what;
         es_receive {
@@ -149,8 +151,8 @@ void esi_global_main(es_term starter)
                 take_call(&s, from, what);
             es_case(ES_TUPLE(es_am_gen_cast, &what))
                 esi_sync_take(&s.sync, what);
-            es_case(ES_TUPLE(es_am_nodeup, &node, &carrier))
-                esi_sync_up(&s.sync, node, carrier);
+            es_case(ES_TUPLE(es_am_nodeup, &node, &connection))
+                esi_sync_up(&s.sync, node, connection);
             es_case(ES_TUPLE(es_am_nodedown, &node))
                 esi_sync_down(&s.sync, node);
             es_case(ES_TUPLE(es_am_DOWN, &monitor, ES_ANY, ES_ANY, &what)) {
@@ -159,7 +161,7 @@ void esi_global_main(es_term starter)
                 esi_locks_down(&s.locks, monitor);
             }
             es_case(ES_TUPLE(whereis, &what, &from))
-                tell_where(&s, what, from);
+                reply_whereis(&s, what, from);
             es_case(&what)
                 esi_sync_take(&s.sync, what);
         }

@@ -5,8 +5,8 @@
 
 #include <engset/term.h>
 
-/* The function of that process. It starts the others that global names need, and is linked to them. It sends
- * `ready` to the process `starter` before a node can connect. */
+/* The main function of global_name_server. It starts the locker and global_registrar, linked to itself. It
+ * sends `ready` to the process `starter` before a node can connect. */
 void esi_global_main(es_term starter);
 
 #endif

@@ -9,11 +9,13 @@
 #include <engset/process.h>
 #include <engset/send.h>
 #include <engset/spawn.h>
+#include "base/assert.h"
 #include "behaviour/retry.h"
-#include "cluster/global/resolve.h"
 #include "cluster/conn/connection_table.h"
-#include "cluster/node/identity.h"
 #include "cluster/conn/writer.h"
+#include "cluster/global/resolve.h"
+#include "cluster/node/identity.h"
+#include "platform/clock.h"
 #include "proc/schedule/worker.h"
 
 ES_ATOMS(global_name_server, init_connect, init_connect_ack, cancel_connect, locker, no_longer_a_pid,
@@ -25,22 +27,22 @@ enum { VERSION = 8, LOSS_KEPT_S = 3600 };
 struct esi_partner {
     struct esi_partner *next;
     es_atom node;
-    es_pid carrier; /* of the connection; ES_NO_PID: there is none yet */
+    es_pid connection; /* the connection process; ES_NO_PID: there is none yet */
     int64_t version;
-    int64_t my_tag, his_tag; /* of the exchange that goes on; 0: none */
-    bool is_known;           /* its names are the same as ours */
-    bool is_pending;         /* it has begun an exchange, too */
-    bool is_removing;        /* this node has decided to lose it */
+    int64_t local_tag, peer_tag; /* of the running exchange; 0: none */
+    bool is_known;               /* the peer has the same names as this node */
+    bool is_pending;             /* the peer has begun an exchange, too */
+    bool is_removing;            /* this node has decided to disconnect from the peer */
     es_pid resolver;
     es_ref resolver_monitor;
-    es_term lock_id; /* the names are locked; es_none(): not yet */
-    es_term names;   /* its names */
-    es_term own_ops; /* what the resolver has found */
-    es_term his_ops; /* what its resolver has found, if that came first */
-    es_term his_known;
+    es_term lock_id;   /* the names are locked; es_none(): not yet */
+    es_term names;     /* the peer's names */
+    es_term local_ops; /* the result of the local resolver */
+    es_term peer_ops;  /* the result of the peer's resolver, if that came first */
+    es_term peer_known;
 };
 
-/* A loss that another node has told of. */
+/* A lost connection that another node has reported. */
 struct esi_sync_loss {
     struct esi_sync_loss *next;
     es_atom reporter, lost;
@@ -60,6 +62,7 @@ static struct esi_partner *partner_of(const struct esi_sync *s, es_atom node)
 
 static struct esi_partner *partner_add(struct esi_sync *s, es_atom node)
 {
+    esi_assert(!partner_of(s, node));
     struct esi_partner *partner = es_alloc(sizeof *partner);
     *partner = (struct esi_partner){.next = s->partners, .node = node};
     return s->partners = partner;
@@ -71,7 +74,7 @@ static void drop(es_term *term)
     *term = es_none();
 }
 
-/* Forgets the exchange that went on. */
+/* Discards the state of the running exchange. */
 static void partner_reset(struct esi_partner *partner)
 {
     if (!es_pid_is_none(partner->resolver)) {
@@ -79,17 +82,19 @@ static void partner_reset(struct esi_partner *partner)
         es_send_exit(partner->resolver, es_am_kill);
     }
     partner->resolver = ES_NO_PID;
-    partner->my_tag = partner->his_tag = 0;
+    partner->local_tag = partner->peer_tag = 0;
     partner->is_pending = false;
     drop(&partner->lock_id);
     drop(&partner->names);
-    drop(&partner->own_ops);
-    drop(&partner->his_ops);
-    drop(&partner->his_known);
+    drop(&partner->local_ops);
+    drop(&partner->peer_ops);
+    drop(&partner->peer_known);
 }
 
 static void partner_free(struct esi_sync *s, struct esi_partner *partner)
 {
+    esi_assert(partner->local_tag == 0);
+    esi_assert(es_pid_is_none(partner->resolver));
     struct esi_partner **at = &s->partners;
     while (*at != partner)
         at = &(*at)->next;
@@ -99,88 +104,90 @@ static void partner_free(struct esi_sync *s, struct esi_partner *partner)
 
 /* ---- messages ---- */
 
-/* Sends a message over the connection of the partner. If that is lost, so is the message: it means nothing to
- * a later one. */
-static void tell(const struct esi_partner *partner, es_literal message)
+/* Sends a message over the current connection to the partner. If the connection is lost, the message is
+ * dropped: it has no meaning on a later connection. */
+static void partner_send(const struct esi_partner *partner, es_literal message)
 {
-    if (!es_pid_is_none(partner->carrier))
-        ESI_RETRY(esi_carrier_send(partner->carrier, global_name_server, message));
+    if (!es_pid_is_none(partner->connection))
+        ESI_RETRY(esi_carrier_send(partner->connection, global_name_server, message));
 }
 
 static void cast(const struct esi_partner *partner, es_literal message)
 {
-    tell(partner, ES_TUPLE(es_am_gen_cast, message));
+    partner_send(partner, ES_TUPLE(es_am_gen_cast, message));
 }
 
-/* To all nodes that know this one, except `node`. */
-static void tell_others(const struct esi_sync *s, es_atom node, es_literal message)
+/* Sends to all nodes that know this one, except `node`. */
+static void send_to_others(const struct esi_sync *s, es_atom node, es_literal message)
 {
     for (const struct esi_partner *p = s->partners; p; p = p->next)
         if ((p->is_known || p->is_pending) && !es_atom_equal(p->node, node))
-            tell(p, message);
+            partner_send(p, message);
 }
 
 /* Ends the work of the locker for an exchange. Before it releases its lock, it casts `message` to `nodes`. */
-static void cancel_lock(const struct esi_sync *s, es_atom node, int64_t my_tag, es_literal message,
+static void cancel_lock(const struct esi_sync *s, es_atom node, int64_t local_tag, es_literal message,
                         es_term nodes)
 {
-    ESI_RETRY(es_send(s->locker, ES_TUPLE(cancel, node, my_tag, message, nodes)));
+    ESI_RETRY(es_send(s->locker, ES_TUPLE(cancel, node, local_tag, message, nodes)));
 }
 
 /* ---- an exchange begins ---- */
 
 static void partner_begin(struct esi_sync *s, struct esi_partner *partner)
 {
-    if (partner->is_known || partner->my_tag)
+    if (partner->is_known || partner->local_tag)
         return;
-    partner->my_tag = ++s->tags;
-    cast(partner, ES_TUPLE(init_connect, ES_TUPLE(VERSION, partner->my_tag), es_node_name(),
+    esi_assert(!partner->is_pending);
+    partner->local_tag = ++s->tags;
+    cast(partner, ES_TUPLE(init_connect, ES_TUPLE(VERSION, partner->local_tag), es_node_name(),
                            ES_TUPLE(locker, no_longer_a_pid, ES_NIL, s->locker)));
 }
 
 static void partner_begin_again(struct esi_sync *s, struct esi_partner *partner)
 {
-    cancel_lock(s, partner->node, partner->my_tag, ES_T(es_am_none), es_nil());
+    cancel_lock(s, partner->node, partner->local_tag, ES_T(es_am_none), es_nil());
     partner_reset(partner);
     partner_begin(s, partner);
 }
 
-void esi_sync_up(struct esi_sync *s, es_atom node, es_pid carrier)
+void esi_sync_up(struct esi_sync *s, es_atom node, es_pid connection)
 {
     struct esi_partner *partner = partner_of(s, node);
     if (!partner)
         partner = partner_add(s, node);
-    partner->carrier = carrier;
+    partner->connection = connection;
     partner_begin(s, partner);
 }
 
-static void take_init(struct esi_sync *s, struct esi_partner *partner, es_term version, es_pid his_locker)
+static void take_init(struct esi_sync *s, struct esi_partner *partner, es_term version, es_pid peer_locker)
 {
-    int64_t his_tag = 0;
+    int64_t peer_tag = 0;
     if (!es_get_int64(es_tuple_get(version, 0), &partner->version) || partner->version < VERSION ||
-        !es_get_int64(es_tuple_get(version, 1), &his_tag)) {
+        !es_get_int64(es_tuple_get(version, 1), &peer_tag)) {
         es_log(ES_LOG_WARNING, "%s is too old to share global names", es_atom_text(partner->node));
         return;
     }
-    if (!partner->my_tag)
+    if (!partner->local_tag)
         return;
-    if (partner->is_pending) { /* it has begun again */
-        tell(partner, ES_TUPLE(cancel_connect, es_node_name(), his_tag));
+    if (partner->is_pending) { /* the peer has begun again */
+        partner_send(partner, ES_TUPLE(cancel_connect, es_node_name(), peer_tag));
         partner_begin_again(s, partner);
         return;
     }
-    partner->his_tag = his_tag;
+    partner->peer_tag = peer_tag;
     partner->is_pending = true;
-    ESI_RETRY(es_send(s->locker, ES_TUPLE(partner_, partner->node, his_locker, his_tag, partner->my_tag)));
-    tell(partner, ES_TUPLE(init_connect_ack, es_node_name(), his_tag, partner->my_tag));
+    ESI_RETRY(
+        es_send(s->locker, ES_TUPLE(partner_, partner->node, peer_locker, peer_tag, partner->local_tag)));
+    partner_send(partner, ES_TUPLE(init_connect_ack, es_node_name(), peer_tag, partner->local_tag));
 }
 
 /* Both nodes must mean the same exchange. An answer to an earlier one may still come. */
-static void take_ack(struct esi_sync *s, struct esi_partner *partner, int64_t my_tag, int64_t his_tag)
+static void take_ack(struct esi_sync *s, struct esi_partner *partner, int64_t local_tag, int64_t peer_tag)
 {
-    if (partner->my_tag != my_tag || partner->his_tag == his_tag)
+    if (partner->local_tag != local_tag || partner->peer_tag == peer_tag)
         return;
-    tell(partner, ES_TUPLE(cancel_connect, es_node_name(), his_tag));
+    partner_send(partner, ES_TUPLE(cancel_connect, es_node_name(), peer_tag));
     partner_begin_again(s, partner);
 }
 
@@ -188,7 +195,10 @@ static void take_ack(struct esi_sync *s, struct esi_partner *partner, int64_t my
 
 static void partner_resolve(const struct esi_sync *s, struct esi_partner *partner)
 {
-    partner->resolver = esi_resolve_start(s->names, partner->node, partner->my_tag, partner->names);
+    esi_assert(partner->local_tag != 0);
+    esi_assert(!es_is_none(partner->lock_id));
+    esi_assert(!es_is_none(partner->names));
+    partner->resolver = esi_resolve_start(s->names, partner->node, partner->local_tag, partner->names);
     partner->resolver_monitor = es_monitor(partner->resolver);
 }
 
@@ -197,7 +207,7 @@ void esi_sync_process_ended(struct esi_sync *s, es_ref monitor, es_term reason)
     char text[128];
     for (struct esi_partner *p = s->partners; p; p = p->next) {
         if (es_pid_is_none(p->resolver) || !es_ref_equal(p->resolver_monitor, monitor) ||
-            !es_is_none(p->own_ops))
+            !es_is_none(p->local_ops))
             continue;
         es_print(text, sizeof text, reason);
         es_log(ES_LOG_WARNING,
@@ -212,9 +222,9 @@ static void take_lock(const struct esi_sync *s, struct esi_partner *partner, es_
 {
     es_builder *b = es_builder_new();
     esi_names_build(s->names, b);
-    es_term own_names = es_builder_finish(b);
-    cast(partner, ES_TUPLE(exchange, es_node_name(), own_names, ES_NIL, partner->his_tag));
-    es_drop(own_names);
+    es_term local_names = es_builder_finish(b);
+    cast(partner, ES_TUPLE(exchange, es_node_name(), local_names, ES_NIL, partner->peer_tag));
+    es_drop(local_names);
     partner->lock_id = es_keep(lock_id);
     if (!es_is_none(partner->names))
         partner_resolve(s, partner);
@@ -241,7 +251,7 @@ static void apply(const struct esi_sync *s, es_term ops)
             esi_names_delete(s->names, name);
 }
 
-/* Another node knows `node`, so this one connects to it. If it cannot, esi_sync_down() follows. */
+/* Connects to a partner that another node knows. If that fails, esi_sync_down() follows. */
 static void partner_connect(struct esi_partner *partner)
 {
     ESI_RETRY(es_monitor_node(partner->node, true));
@@ -249,7 +259,8 @@ static void partner_connect(struct esi_partner *partner)
                       ES_TUPLE(es_am_gen_cast, ES_TUPLE(in_sync, es_node_name(), true))));
 }
 
-/* `nodes` is a list of {Node, Version}. `ends`: an exchange with one of them that goes on is not needed. */
+/* Marks `nodes`, a list of {Node, Version}, as known. `ends`: also cancels a running exchange with any of
+ * them. */
 static void learn(struct esi_sync *s, es_term nodes, es_atom except, bool ends)
 {
     es_term entry;
@@ -263,8 +274,8 @@ static void learn(struct esi_sync *s, es_term nodes, es_atom except, bool ends)
         bool is_new = !partner || !partner->is_known;
         if (!partner)
             partner = partner_add(s, node);
-        if (ends && partner->my_tag) {
-            cancel_lock(s, node, partner->my_tag, ES_T(es_am_none), es_nil());
+        if (ends && partner->local_tag) {
+            cancel_lock(s, node, partner->local_tag, ES_T(es_am_none), es_nil());
             partner_reset(partner);
         }
         partner->is_known = true;
@@ -296,29 +307,31 @@ bool esi_sync_is_done(const struct esi_sync *s)
 {
     size_t known = 0;
     for (const struct esi_partner *p = s->partners; p; p = p->next) {
-        if (p->my_tag)
+        if (p->local_tag)
             return false;
         known += p->is_known && esi_route_is_up(p->node);
     }
     return known >= es_nodes(NULL, 0); /* a `nodeup` may still be on its way */
 }
 
-/* The names of both sides are the same: tells the nodes of this side. */
-static void partner_finish(struct esi_sync *s, struct esi_partner *partner, es_term his_ops,
-                           es_term his_known)
+/* Applies the results of both resolvers, and notifies the nodes of the local part. */
+static void partner_finish(struct esi_sync *s, struct esi_partner *partner, es_term peer_ops,
+                           es_term peer_known)
 {
+    esi_assert(partner->local_tag != 0);
+    esi_assert(!es_is_none(partner->local_ops));
     es_builder *b = es_builder_new();
     es_build_tuple(b);
     es_build(b, new_nodes);
     es_build(b, es_node_name());
     es_build_list(b);
-    build_all(b, partner->own_ops);
-    build_all(b, his_ops);
+    build_all(b, partner->local_ops);
+    build_all(b, peer_ops);
     es_build_end(b);
     es_build(b, ES_NIL);
     es_build_list(b);
     es_build(b, ES_TUPLE(partner->node, partner->version));
-    build_all(b, his_known);
+    build_all(b, peer_known);
     es_build_end(b);
     es_build(b, ES_LIST(ES_TUPLE(vsn, VERSION), ES_TUPLE(lock_, partner->lock_id)));
     es_build_end(b);
@@ -327,44 +340,44 @@ static void partner_finish(struct esi_sync *s, struct esi_partner *partner, es_t
     esi_sync_build_known(s, b, false);
     es_term known = es_builder_finish(b);
     apply(s, es_tuple_get(news, 2));
-    cancel_lock(s, partner->node, partner->my_tag, ES_T(news), known);
-    learn(s, his_known, partner->node, true);
+    cancel_lock(s, partner->node, partner->local_tag, ES_T(news), known);
+    learn(s, peer_known, partner->node, true);
     es_drop(news);
     es_drop(known);
     partner_reset(partner);
     partner->is_known = true;
 }
 
-static void take_own_ops(struct esi_sync *s, struct esi_partner *partner, es_term own, es_term his)
+static void take_local_ops(struct esi_sync *s, struct esi_partner *partner, es_term local, es_term peer)
 {
     es_builder *b = es_builder_new();
     esi_sync_build_known(s, b, true);
     es_term known = es_builder_finish(b);
-    cast(partner, ES_TUPLE(resolved, es_node_name(), his, known, unused, ES_NIL, partner->his_tag));
+    cast(partner, ES_TUPLE(resolved, es_node_name(), peer, known, unused, ES_NIL, partner->peer_tag));
     es_drop(known);
-    partner->own_ops = es_keep(own);
+    partner->local_ops = es_keep(local);
     if (!es_pid_is_none(partner->resolver))
         es_demonitor(partner->resolver_monitor, ES_DEMONITOR_FLUSH);
-    if (!es_is_none(partner->his_ops))
-        partner_finish(s, partner, partner->his_ops, partner->his_known);
+    if (!es_is_none(partner->peer_ops))
+        partner_finish(s, partner, partner->peer_ops, partner->peer_known);
 }
 
-static void take_his_ops(struct esi_sync *s, struct esi_partner *partner, es_term ops, es_term his_known)
+static void take_peer_ops(struct esi_sync *s, struct esi_partner *partner, es_term ops, es_term peer_known)
 {
-    if (!es_is_none(partner->own_ops)) {
-        partner_finish(s, partner, ops, his_known);
+    if (!es_is_none(partner->local_ops)) {
+        partner_finish(s, partner, ops, peer_known);
         return;
     }
-    partner->his_ops = es_keep(ops);
-    partner->his_known = es_keep(his_known);
+    partner->peer_ops = es_keep(ops);
+    partner->peer_known = es_keep(peer_known);
 }
 
 /* ---- losses ---- */
 
-/* This node will lose the other one on purpose, and tells nobody of it. */
+/* Marks the coming loss of the partner as intended, so that it is not reported to other nodes. */
 static void partner_remove(const struct esi_sync *s, struct esi_partner *partner)
 {
-    cancel_lock(s, partner->node, partner->my_tag, ES_T(es_am_none), es_nil());
+    cancel_lock(s, partner->node, partner->local_tag, ES_T(es_am_none), es_nil());
     partner_reset(partner);
     partner->is_known = false;
     partner->is_removing = true;
@@ -375,14 +388,14 @@ void esi_sync_down(struct esi_sync *s, es_atom node)
     struct esi_partner *partner = partner_of(s, node);
     if (!partner)
         return;
-    bool tells = !partner->is_removing && esi_is_member && esi_node.state == ESI_NODE_UP;
+    bool reports = !partner->is_removing && esi_is_member && esi_node.state == ESI_NODE_UP;
     partner_remove(s, partner);
     partner_free(s, partner);
-    if (tells)
-        tell_others(s, node, ES_TUPLE(lost_connection, es_node_name(), s->life, ++s->loss_count, node));
+    if (reports)
+        send_to_others(s, node, ES_TUPLE(lost_connection, es_node_name(), s->life, ++s->loss_count, node));
 }
 
-/* Is the loss new? Then it is noted. */
+/* Records a loss. Returns false if it was known. */
 static bool loss_note(struct esi_sync *s, es_atom reporter, es_term life, int64_t number, es_atom lost)
 {
     struct esi_sync_loss **at = &s->losses;
@@ -407,11 +420,11 @@ static bool loss_note(struct esi_sync *s, es_atom reporter, es_term life, int64_
     es_drop(loss->life);
     loss->life = es_keep(life);
     loss->number = number;
-    loss->until_ns = now_ns + LOSS_KEPT_S * INT64_C(1000000000);
+    loss->until_ns = now_ns + LOSS_KEPT_S * (int64_t)ESI_NS_PER_S;
     return true;
 }
 
-static void say_that_it_goes(es_atom node)
+static void log_disconnect(es_atom node)
 {
     es_log(ES_LOG_WARNING, "disconnects from %s, which other nodes have lost: a node is in one cluster only",
            es_atom_text(node));
@@ -425,12 +438,12 @@ static void take_loss(struct esi_sync *s, es_term message)
     if (!es_match(message, ES_TUPLE(lost_connection, &reporter, &life, &number, &lost)) ||
         !loss_note(s, reporter, life, number, lost))
         return;
-    tell_others(s, reporter, ES_T(message));
+    send_to_others(s, reporter, ES_T(message));
     struct esi_partner *partner = partner_of(s, es_atom_equal(lost, es_node_name()) ? reporter : lost);
     if (!partner || !(partner->is_known || partner->is_pending))
         return;
-    say_that_it_goes(partner->node);
-    tell(partner, ES_TUPLE(remove_connection, es_node_name()));
+    log_disconnect(partner->node);
+    partner_send(partner, ES_TUPLE(remove_connection, es_node_name()));
     partner_remove(s, partner);
 }
 
@@ -438,7 +451,7 @@ static void take_removal(const struct esi_sync *s, struct esi_partner *partner)
 {
     if (!partner->is_known && !partner->is_pending)
         return;
-    say_that_it_goes(partner->node);
+    log_disconnect(partner->node);
     es_disconnect_node(partner->node);
     partner_remove(s, partner);
 }
@@ -447,12 +460,12 @@ static void take_removal(const struct esi_sync *s, struct esi_partner *partner)
 
 /* A message of an exchange ends with the tag of this node. Returns the partner; NULL: the exchange is an old
  * one, whose lock may still be set. */
-static struct esi_partner *partner_in_exchange(const struct esi_sync *s, es_atom node, int64_t my_tag)
+static struct esi_partner *partner_in_exchange(const struct esi_sync *s, es_atom node, int64_t local_tag)
 {
     struct esi_partner *partner = partner_of(s, node);
-    if (partner && partner->my_tag == my_tag && my_tag)
+    if (partner && partner->local_tag == local_tag && local_tag)
         return partner;
-    cancel_lock(s, node, my_tag, ES_T(es_am_none), es_nil());
+    cancel_lock(s, node, local_tag, ES_T(es_am_none), es_nil());
     return NULL;
 }
 
@@ -470,31 +483,31 @@ static void take_in_exchange(struct esi_sync *s, es_term message)
             take_names(s, partner, a);
     } else if (es_match(message, ES_TUPLE(exchange_ops, &node, &tag, &a, &b))) {
         if ((partner = partner_in_exchange(s, node, tag)))
-            take_own_ops(s, partner, a, b);
+            take_local_ops(s, partner, a, b);
     } else if (es_match(message, ES_TUPLE(resolved, &node, &a, &b, ES_ANY, ES_ANY, &tag))) {
         if ((partner = partner_in_exchange(s, node, tag)))
-            take_his_ops(s, partner, a, b);
+            take_peer_ops(s, partner, a, b);
     }
 }
 
-bool esi_sync_take(struct esi_sync *s, es_term message)
+void esi_sync_take(struct esi_sync *s, es_term message)
 {
     es_atom node, label;
     es_term version, ops, nodes, lock_id;
     es_pid pid;
-    int64_t my_tag, his_tag;
+    int64_t local_tag, peer_tag;
     struct esi_partner *partner;
     if (es_match(message, ES_TUPLE(init_connect, &version, &node, ES_TUPLE(locker, ES_ANY, ES_ANY, &pid)))) {
         if ((partner = partner_of(s, node)))
             take_init(s, partner, version, pid);
-    } else if (es_match(message, ES_TUPLE(init_connect_ack, &node, &my_tag, &his_tag))) {
+    } else if (es_match(message, ES_TUPLE(init_connect_ack, &node, &local_tag, &peer_tag))) {
         if ((partner = partner_of(s, node)))
-            take_ack(s, partner, my_tag, his_tag);
-    } else if (es_match(message, ES_TUPLE(cancel_connect, &node, &my_tag))) {
-        if ((partner = partner_of(s, node)) && partner->my_tag == my_tag)
+            take_ack(s, partner, local_tag, peer_tag);
+    } else if (es_match(message, ES_TUPLE(cancel_connect, &node, &local_tag))) {
+        if ((partner = partner_of(s, node)) && partner->local_tag == local_tag)
             partner_begin_again(s, partner);
-    } else if (es_match(message, ES_TUPLE(lock_set, &pid, ES_ANY, ES_ANY, &my_tag))) {
-        ESI_RETRY(es_send(s->locker, message)); /* from the locker of another node: that one speaks to ours */
+    } else if (es_match(message, ES_TUPLE(lock_set, &pid, ES_ANY, ES_ANY, &local_tag))) {
+        ESI_RETRY(es_send(s->locker, message)); /* from the peer's locker to the local one */
     } else if (es_match(message, ES_TUPLE(new_nodes, ES_ANY, &ops, ES_ANY, &nodes,
                                           ES_LIST(ES_ANY, ES_TUPLE(lock_, &lock_id))))) {
         if (esi_locks_is_set(s->locks, lock_id)) { /* otherwise the sender has lost this node meanwhile */
@@ -502,8 +515,8 @@ bool esi_sync_take(struct esi_sync *s, es_term message)
             apply(s, ops);
         }
     } else if (es_match(message, ES_TUPLE(in_sync, &node, ES_ANY))) {
-        if ((partner = partner_of(s, node)) && partner->my_tag) {
-            cancel_lock(s, node, partner->my_tag, ES_T(es_am_none), es_nil());
+        if ((partner = partner_of(s, node)) && partner->local_tag) {
+            cancel_lock(s, node, partner->local_tag, ES_T(es_am_none), es_nil());
             partner_reset(partner);
         }
     } else if (es_match(message, ES_TUPLE(remove_connection, &node))) {
@@ -513,7 +526,5 @@ bool esi_sync_take(struct esi_sync *s, es_term message)
         take_loss(s, message);
     } else {
         take_in_exchange(s, message);
-        return false;
     }
-    return true;
 }

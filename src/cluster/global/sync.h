@@ -1,13 +1,13 @@
 /* cluster/global/sync.h - keeps the global names of this node and of all other visible nodes the same.
  *
  * Two nodes that connect first lock the names at all nodes that either of them knows (locker.h). Then they
- * exchange their names, resolve conflicts, and tell the others of the new nodes, which connect too. So all
- * visible nodes are connected with one another. If one loses another, the rest disconnects from one of the
- * two: no node is ever in two clusters.
+ * exchange their names, resolve conflicts, and announce the new nodes to the others, which connect too. So
+ * the visible nodes form a full mesh. If one loses another, the rest disconnect from one of the two: no node
+ * is ever in two clusters.
  *
  * This is version 8 of the protocol of OTP's module global, which OTP 25 to 28 speak. Source: the comments in
- * lib/kernel/src/global.erl, "Connection algorithm" and "Prevent Overlapping Partitions Algorithm". All
- * functions: the process global_name_server. */
+ * lib/kernel/src/global.erl, "Connection algorithm" and "Prevent Overlapping Partitions Algorithm". Call
+ * from: the process global_name_server. */
 #ifndef CLUSTER_GLOBAL_SYNC_H
 #define CLUSTER_GLOBAL_SYNC_H
 
@@ -26,18 +26,18 @@ struct esi_sync {
     int64_t tags, life, loss_count;
 };
 
-/* Another visible node is connected, by the process `carrier`, or no longer connected. */
-void esi_sync_up(struct esi_sync *s, es_atom node, es_pid carrier);
+/* These handle `nodeup` and `nodedown` of a visible node. `connection` is its connection process. */
+void esi_sync_up(struct esi_sync *s, es_atom node, es_pid connection);
 void esi_sync_down(struct esi_sync *s, es_atom node);
 
-/* Acts on a message of the protocol, without the label of a cast. False: it is none. */
-bool esi_sync_take(struct esi_sync *s, es_term message);
+/* Handles a message of the protocol, without the label of a cast. Ignores any other message. */
+void esi_sync_take(struct esi_sync *s, es_term message);
 
-/* A monitor of the calling process has fired. If it is that of a resolver without a result, the resolver
- * starts again: the names stay locked until it is done. */
+/* Handles a DOWN message. A resolver that has ended without a result is restarted, since the names stay
+ * locked until it is done. */
 void esi_sync_process_ended(struct esi_sync *s, es_ref monitor, es_term reason);
 
-/* Have all connected visible nodes the names of this one? */
+/* Returns true if all connected visible nodes have the same names as this one. */
 bool esi_sync_is_done(const struct esi_sync *s);
 
 /* Adds the list of the known nodes; `has_versions`: of {Node, Version}. */

@@ -1,7 +1,7 @@
-/* transaction.c - locks at several nodes at once.
+/* transaction.c - sets a lock at several nodes at once.
  *
- * Each process first locks the node with the greatest name. So of several that want the lock, one gets it
- * there, and the others do not lock a part of the nodes each. */
+ * Each process first locks the node with the greatest name. So one of several competitors wins there, and
+ * they do not each lock a part of the nodes. */
 #include "cluster/global/transaction.h"
 
 #include <engset/build.h>
@@ -10,16 +10,18 @@
 #include <engset/match.h>
 #include <engset/memory.h>
 #include <engset/request.h>
+#include "base/assert.h"
 
 ES_ATOMS(global_name_server, set_lock, del_lock, can_lock, get_known);
 
-/* The node with the greatest name. */
+/* Returns the node with the greatest name. The list contains at least this node. */
 static es_term greatest(es_term nodes)
 {
     es_term found = es_none(), node;
     while (es_get_cons(nodes, &node, &nodes))
         if (es_is_none(found) || es_compare(node, found) > 0)
             found = node;
+    esi_assert(!es_is_none(found));
     return found;
 }
 
@@ -28,7 +30,7 @@ static void release(es_term id, es_literal nodes)
     es_drop(es_multi_call(nodes, global_name_server, ES_TUPLE(del_lock, id), ES_INFINITY));
 }
 
-/* Locks all nodes or none. One that cannot be reached does not matter. */
+/* Locks all nodes or none. Ignores a node that cannot be reached. */
 static bool lock_all(es_term id, es_literal nodes)
 {
     es_term both = es_multi_call(nodes, global_name_server, ES_TUPLE(set_lock, id), ES_INFINITY), reply;
@@ -50,7 +52,7 @@ static bool lock_all(es_term id, es_literal nodes)
     return is_set;
 }
 
-/* This node, those that it knows, and `other`. */
+/* Returns the list of this node, the nodes that it knows, and `other`. */
 static es_term all_nodes(es_atom other)
 {
     es_term known = es_call(global_name_server, get_known, ES_INFINITY), node;
@@ -67,8 +69,8 @@ static es_term all_nodes(es_atom other)
     return es_builder_finish(b);
 }
 
-/* A node that was lost meanwhile may have been locked over a new connection, although its names can differ.
- * */
+/* A node that was lost meanwhile may have been locked over a new connection, although its names can
+ * differ. */
 static bool knows_still(es_term nodes, es_atom other)
 {
     es_term now = all_nodes(other);

@@ -1,5 +1,6 @@
-/* cluster/global/transaction.h - locks at several nodes at once. All functions: a process, not the process
- * global_name_server, which they ask. `id` is {Resource, Requester}. */
+/* cluster/global/transaction.h - sets a lock at several nodes at once. `id` is {Resource, Requester}.
+ *
+ * Call from: a process other than global_name_server, which these functions call. */
 #ifndef CLUSTER_GLOBAL_TRANSACTION_H
 #define CLUSTER_GLOBAL_TRANSACTION_H
 

@@ -1,12 +1,13 @@
-/* format.c - the text that Erlang's io:format() would write. */
+/* format.c - formats text as Erlang's io:format() does. */
 #include "cluster/io/format.h"
 
 #include <engset/match.h>
 #include <stdlib.h>
 #include <string.h>
+#include "base/assert.h"
 #include "base/utf8.h"
 
-enum { DEPTH = 100 /* of lists in lists of characters */ };
+enum { DEPTH = 100 /* the deepest nesting of lists of characters */ };
 
 /* ---- characters ---- */
 
@@ -54,7 +55,7 @@ bool esi_write_latin1(FILE *to, es_term chars)
 
 /* ---- directives: ~F.P.PadModC ---- */
 
-enum { WIDTH_MOST = 1 << 20 /* of a field: another node must not fill the disk by mistake */ };
+enum { WIDTH_MAX = 1 << 20 /* of a field: another node must not fill the disk by mistake */ };
 
 struct directive {
     int width, precision; /* -1: none */
@@ -62,8 +63,8 @@ struct directive {
     char pad, letter;
 };
 
-/* Reads a number, if there is one, or takes the next argument for a `*`. Returns the character behind it;
- * NULL: the number cannot be used. */
+/* Reads a number, if there is one, or takes the next argument for a `*`. Returns the position after it; NULL
+ * if the number is invalid. */
 static const char *read_number(const char *at, es_term *arguments, int *out)
 {
     es_term argument;
@@ -73,13 +74,13 @@ static const char *read_number(const char *at, es_term *arguments, int *out)
             return NULL;
         at++;
     }
-    while (*at >= '0' && *at <= '9' && number <= WIDTH_MOST)
+    while (*at >= '0' && *at <= '9' && number <= WIDTH_MAX)
         number = (number < 0 ? 0 : 10 * number) + *at++ - '0';
     *out = (int)number;
-    return number <= WIDTH_MOST ? at : NULL;
+    return number <= WIDTH_MAX ? at : NULL;
 }
 
-/* Returns the character behind the directive; NULL: it is wrong, or the text ends too early. */
+/* Returns the position after the directive; NULL if it is malformed or incomplete. */
 static const char *read_directive(const char *at, es_term *arguments, struct directive *d)
 {
     *d = (struct directive){.pad = ' ', .is_left = *at == '-'};
@@ -101,15 +102,17 @@ static const char *read_directive(const char *at, es_term *arguments, struct dir
  * it has too many digits. */
 static char *in_base(char *decimal, size_t *size, int base, bool is_upper)
 {
-    enum { DIGITS_MOST = 10000 /* the time grows with their square */ };
-    if (*size > DIGITS_MOST) {
+    enum { DIGITS_MAX = 10000 /* the time grows with their square */ };
+    esi_assert(base >= 2);
+    esi_assert(base <= 36);
+    if (*size > DIGITS_MAX) {
         free(decimal);
         return NULL;
     }
     const char *digits =
         is_upper ? "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ" : "0123456789abcdefghijklmnopqrstuvwxyz";
-    size_t room = 4 * *size + 1, at = room - 1; /* a decimal digit is less than 4 binary ones */
-    char *text = malloc(room), *first = decimal + (*decimal == '-');
+    size_t capacity = 4 * *size + 1, at = capacity - 1; /* a decimal digit is less than 4 binary ones */
+    char *text = malloc(capacity), *first = decimal + (*decimal == '-');
     if (text) {
         text[at] = '\0';
         do { /* divides the number by the base */
@@ -119,20 +122,21 @@ static char *in_base(char *decimal, size_t *size, int base, bool is_upper)
                 *c = (char)('0' + rest / base);
                 rest %= base;
             }
+            esi_assert(at > 0);
             text[--at] = digits[rest];
             while (*first == '0')
                 first++;
         } while (*first);
         if (*decimal == '-')
             text[--at] = '-';
-        *size = room - 1 - at;
+        *size = capacity - 1 - at;
         memmove(text, text + at, *size + 1);
     }
     free(decimal);
     return text;
 }
 
-/* 1.50000e+0: `digits` are all that it has. */
+/* Writes the form 1.50000e+0, with `digits` significant digits. */
 static void write_exponential(FILE *to, double number, int digits)
 {
     char *text;
@@ -164,10 +168,10 @@ static bool write_float(FILE *to, const struct directive *d, double number)
 static void pad(FILE *to, char with, int64_t count)
 {
     while (count-- > 0)
-        (void)fputc(with, to); /* the caller looks at ferror() */
+        (void)fputc(with, to); /* the caller checks ferror() */
 }
 
-/* The bytes of the first `count` characters. */
+/* Returns the size in bytes of the first `count` characters. */
 static size_t bytes_of(const char *text, size_t size, int64_t count)
 {
     size_t at = 0;
@@ -176,7 +180,8 @@ static size_t bytes_of(const char *text, size_t size, int64_t count)
     return at;
 }
 
-/* As in Erlang a text that is too long is cut, and a number is not shown: a part of it would be wrong. */
+/* As in Erlang, a text that is too long is truncated. A number becomes asterisks, since a part of it would
+ * mislead. */
 static void write_field(FILE *to, const struct directive *d, const char *text, size_t size)
 {
     const bool is_text = d->letter == 's', is_left = d->is_left || (is_text && d->width < 0);
@@ -194,18 +199,19 @@ static void write_field(FILE *to, const struct directive *d, const char *text, s
     }
     if (!is_left)
         pad(to, d->pad, width - count);
-    (void)fwrite(text, 1, size, to); /* its stream remembers the error, as below */
+    (void)fwrite(text, 1, size, to); /* the stream keeps the error for ferror() */
     if (is_left)
         pad(to, d->pad, width - count);
 }
 
-/* The text of an argument; the caller frees it. NULL: it has another type, or there is no memory. */
+/* Returns the text of an argument, which the caller frees; NULL if it has the wrong type, or there is no
+ * memory. */
 static char *text_of(const struct directive *d, es_term argument, size_t *size)
 {
     char *text = NULL;
     double number = 0;
     int64_t character = -1;
-    bool is_right = true, is_integer = d->letter == 'b' || d->letter == 'B';
+    bool is_ok = true, is_integer = d->letter == 'b' || d->letter == 'B';
     es_atom atom;
     const int base = is_integer && d->precision >= 0 ? d->precision : 10;
     if (base < 2 || base > 36 || (is_integer && !es_is_integer(argument)))
@@ -215,24 +221,24 @@ static char *text_of(const struct directive *d, es_term argument, size_t *size)
         return NULL;
     switch (d->letter) {
     case 's':
-        is_right =
+        is_ok =
             es_get_atom(argument, &atom) ? fputs(es_atom_text(atom), to) >= 0 : esi_write_chars(to, argument);
         break;
     case 'c':
         es_get_int64(argument, &character);
-        for (int i = d->precision >= 0 ? d->precision : d->width >= 0 ? d->width : 1; i > 0 && is_right; i--)
-            is_right = write_character(to, character);
+        for (int i = d->precision >= 0 ? d->precision : d->width >= 0 ? d->width : 1; i > 0 && is_ok; i--)
+            is_ok = write_character(to, character);
         break;
     case 'f':
     case 'e':
     case 'g':
-        is_right = es_get_double(argument, &number) && write_float(to, d, number);
+        is_ok = es_get_double(argument, &number) && write_float(to, d, number);
         break;
     default:
-        is_right = es_fprint(to, argument) >= 0;
+        is_ok = es_fprint(to, argument) >= 0;
     }
     bool is_whole = fclose(to) == 0;
-    if (is_right && is_whole)
+    if (is_ok && is_whole)
         return base == 10 ? text : in_base(text, size, base, d->letter == 'B');
     free(text);
     return NULL;
@@ -245,7 +251,7 @@ static bool write_with(FILE *to, const char *format, es_term arguments)
     size_t size;
     while (format && *format) {
         if (*format != '~') {
-            (void)fputc(*format++, to); /* as above */
+            (void)fputc(*format++, to); /* the caller checks ferror() */
             continue;
         }
         format = read_directive(format + 1, &arguments, &d);
@@ -259,7 +265,7 @@ static bool write_with(FILE *to, const char *format, es_term arguments)
             return false;
         if (d.letter == 'i')
             continue;
-        /* ~P and ~W have a depth, behind which Erlang writes `...`. Here all is written. */
+        /* ~P and ~W have a depth, beyond which Erlang writes `...`. This node writes the whole term. */
         if ((d.letter == 'P' || d.letter == 'W') && !es_get_cons(arguments, &(es_term){0}, &arguments))
             return false;
         char *text = text_of(&d, argument, &size);
@@ -279,9 +285,9 @@ bool esi_write_format(FILE *to, es_term format, es_term arguments)
     FILE *flat = open_memstream(&text, &size);
     if (!flat)
         return false;
-    bool is_right =
+    bool is_ok =
         es_get_atom(format, &atom) ? fputs(es_atom_text(atom), flat) >= 0 : esi_write_chars(flat, format);
-    is_right = fclose(flat) == 0 && is_right && write_with(to, text, arguments) && !ferror(to);
+    is_ok = fclose(flat) == 0 && is_ok && write_with(to, text, arguments) && !ferror(to);
     free(text);
-    return is_right;
+    return is_ok;
 }

@@ -1,19 +1,19 @@
-/* cluster/io/format.h - the text that Erlang's io:format() would write. */
+/* cluster/io/format.h - formats text as Erlang's io:format() does. */
 #ifndef CLUSTER_IO_FORMAT_H
 #define CLUSTER_IO_FORMAT_H
 
 #include <engset/term.h>
 #include <stdio.h>
 
-/* Writes characters: a binary, or a list of characters, binaries and such lists. False: it is something else.
- * */
+/* Writes `chars`: a binary, or a list of characters, binaries and such lists. Returns false for any other
+ * term. */
 bool esi_write_chars(FILE *to, es_term chars);
 
 /* The same, but each byte of a binary is a character. Both write UTF-8. */
 bool esi_write_latin1(FILE *to, es_term chars);
 
-/* Writes `format` with `arguments`, as io_lib:format/2. Knows ~s ~p ~P ~w ~W ~b ~B ~c ~f ~e ~g ~n ~i ~~, with
- * a width, a precision and `t`. False: they do not fit one another. */
+/* Writes `format` with `arguments`, as io_lib:format/2. Supports ~s ~p ~P ~w ~W ~b ~B ~c ~f ~e ~g ~n ~i ~~,
+ * with a width, a precision and `t`. Returns false if the arguments do not match the format. */
 bool esi_write_format(FILE *to, es_term format, es_term arguments);
 
 #endif

@@ -1,4 +1,4 @@
-/* leader.c - which processes have a group leader on another node. */
+/* leader.c - records the remote group leaders of local processes. */
 #include "cluster/io/leader.h"
 
 #include <engset/process.h>
@@ -10,18 +10,18 @@
 #include "proc/process/own.h"
 #include "proc/schedule/schedule.h"
 
-struct led {
-    struct led *next;
+struct entry {
+    struct entry *next;
     es_pid process, leader;
 };
 
 /* Guards the list of the processes that have, or had, a leader on another node. */
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static struct led *all;
+static struct entry *all;
 
-static void led_forget(void *entry)
+static void entry_free(void *entry)
 {
-    struct led **at = &all;
+    struct entry **at = &all;
     uint32_t before = esi_uninterrupted_lock(&lock);
     while (*at && *at != entry)
         at = &(*at)->next;
@@ -32,52 +32,52 @@ static void led_forget(void *entry)
 }
 
 /* Changes the entry of `process`. False: it has none. */
-static bool led_change(es_pid process, es_pid leader)
+static bool entry_change(es_pid process, es_pid leader)
 {
     uint32_t before = esi_uninterrupted_lock(&lock);
     bool is_found = false;
-    for (struct led *led = all; led; led = led->next)
-        if (es_pid_equal(led->process, process)) {
-            led->leader = leader;
+    for (struct entry *entry = all; entry; entry = entry->next)
+        if (es_pid_equal(entry->process, process)) {
+            entry->leader = leader;
             is_found = true;
         }
     esi_uninterrupted_unlock(&lock, before);
     return is_found;
 }
 
-/* On behalf of `self`. If a signal has made an entry before the process ran, that one counts. */
-static void led_add(struct esi_process *self, es_pid leader)
+/* Adds an entry that `self` owns. If a signal has added one before the process ran, the older entry wins. */
+static void entry_add(struct esi_process *self, es_pid leader)
 {
-    struct led *led = leader.node ? esi_alloc(sizeof *led) : NULL;
-    if (!led)
+    struct entry *entry = leader.node ? esi_alloc(sizeof *entry) : NULL;
+    if (!entry)
         return;
-    if (esi_own(self, led, led_forget) != ES_OK) {
-        esi_free(led);
+    if (esi_own(self, entry, entry_free) != ES_OK) {
+        esi_free(entry);
         return;
     }
     uint32_t before = esi_uninterrupted_lock(&lock);
-    *led = (struct led){all, {.id = self->id}, leader};
-    all = led;
+    *entry = (struct entry){all, {.id = self->id}, leader};
+    all = entry;
     esi_uninterrupted_unlock(&lock, before);
 }
 
 void esi_leader_set(es_pid leader)
 {
-    led_add(esi_enter(), leader);
+    entry_add(esi_enter(), leader);
     esi_leave();
 }
 
-/* words: the leader's pid; ES_NO_PID: it is on this node. */
-static void led_arrive(struct esi_process *self, struct esi_message *signal)
+/* The signal holds the pid of the leader, or ES_NO_PID for a local leader. */
+static void leader_arrives(struct esi_process *self, struct esi_message *signal)
 {
     es_pid leader;
     memcpy(&leader, signal->words, sizeof leader);
     esi_message_free(signal);
-    if (!led_change((es_pid){.id = self->id}, leader))
-        led_add(self, leader);
+    if (!entry_change((es_pid){.id = self->id}, leader))
+        entry_add(self, leader);
 }
 
-static const struct esi_signal_kind led_kind = {"far_group_leader", led_arrive, NULL, NULL};
+static const struct esi_signal_kind leader_kind = {"remote_group_leader", leader_arrives, NULL, NULL};
 
 es_err esi_leader_give(es_pid process, es_pid leader)
 {
@@ -86,9 +86,9 @@ es_err esi_leader_give(es_pid process, es_pid leader)
     esi_enter();
     struct esi_message *signal = esi_message_new(sizeof leader);
     if (signal) {
-        const es_pid far = leader.node ? leader : ES_NO_PID;
-        signal->kind = &led_kind;
-        memcpy(signal->words, &far, sizeof far);
+        const es_pid remote = leader.node ? leader : ES_NO_PID;
+        signal->kind = &leader_kind;
+        memcpy(signal->words, &remote, sizeof remote);
         esi_signal_send(process.id, signal);
     }
     esi_leave();
@@ -99,9 +99,9 @@ es_pid esi_leader_of(es_pid process)
 {
     es_pid leader = ES_NO_PID;
     uint32_t before = esi_uninterrupted_lock(&lock);
-    for (const struct led *led = all; led; led = led->next)
-        if (es_pid_equal(led->process, process))
-            leader = led->leader;
+    for (const struct entry *entry = all; entry; entry = entry->next)
+        if (es_pid_equal(entry->process, process))
+            leader = entry->leader;
     esi_uninterrupted_unlock(&lock, before);
     return leader;
 }

@@ -1,7 +1,7 @@
-/* user.c - the process `user`.
+/* user.c - the process `user`, which prints for processes of other nodes.
  *
- * It gets {io_request, From, ReplyAs, Request}, and answers {io_reply, ReplyAs, Reply}. Source: "The Erlang I/O
- * Protocol". */
+ * It gets {io_request, From, ReplyAs, Request}, and answers {io_reply, ReplyAs, Reply}. Source: "The Erlang
+ * I/O Protocol". */
 #include "cluster/io/user.h"
 
 #include <engset/match.h>
@@ -17,29 +17,29 @@ ES_ATOMS(io_request, io_reply, put_chars, io_lib, format_, requests, request_, g
 
 /* {put_chars, Encoding, Chars}, {put_chars, Encoding, io_lib, format, [Format, Arguments]}, and the old forms
  * without the encoding. */
-static bool print(es_term request, bool *is_right)
+static bool print(es_term request, bool *is_ok)
 {
     es_term chars, format, arguments;
     if (es_match(request, ES_TUPLE(put_chars, ES_ANY, io_lib, format_, ES_LIST(&format, &arguments))) ||
         es_match(request, ES_TUPLE(put_chars, io_lib, format_, ES_LIST(&format, &arguments))))
-        *is_right = esi_write_format(stdout, format, arguments);
+        *is_ok = esi_write_format(stdout, format, arguments);
     else if (es_match(request, ES_TUPLE(put_chars, es_am_latin1, &chars)))
-        *is_right = esi_write_latin1(stdout, chars);
+        *is_ok = esi_write_latin1(stdout, chars);
     else if (es_match(request, ES_TUPLE(put_chars, ES_ANY, &chars)) ||
              es_match(request, ES_TUPLE(put_chars, &chars)))
-        *is_right = esi_write_chars(stdout, chars);
+        *is_ok = esi_write_chars(stdout, chars);
     else
         return false;
-    *is_right = fflush(stdout) == 0 && *is_right;
+    *is_ok = fflush(stdout) == 0 && *is_ok;
     return true;
 }
 
 static es_term answer_one(es_term request)
 {
     es_atom label = {0};
-    bool is_right;
-    if (print(request, &is_right))
-        return is_right ? es_from_atom(es_am_ok) : es_keep(ES_TUPLE(es_am_error, put_chars));
+    bool is_ok;
+    if (print(request, &is_ok))
+        return is_ok ? es_from_atom(es_am_ok) : es_keep(ES_TUPLE(es_am_error, put_chars));
     if (!es_get_atom(request, &label))
         es_get_atom(es_tuple_get(request, 0), &label);
     if (es_atom_equal(label, getopts))

@@ -4,8 +4,8 @@
 
 #include <engset/term.h>
 
-/* The function of the process `user`: it writes to stdout what processes of other nodes print for functions
- * that this node has called there. */
+/* The main function of the process `user`: it writes to stdout what processes of other nodes print for
+ * functions that this node has called there. */
 void esi_user_main(es_term unused);
 
 #endif

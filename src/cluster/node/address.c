@@ -1,4 +1,4 @@
-/* address.c - Internet addresses, and who connects to one. */
+/* address.c - compares, resolves and probes Internet addresses, and accepts connections. */
 #include "cluster/node/address.h"
 
 #include <engset/libc.h>
@@ -7,6 +7,7 @@
 #include <netinet/in.h>
 #include <stdio.h>
 #include <string.h>
+#include "base/assert.h"
 #include "platform/os.h"
 #include "proc/schedule/schedule.h"
 
@@ -45,6 +46,7 @@ bool esi_addresses_have(const struct esi_addresses *list, const es_address *addr
 
 void esi_addresses_add(struct esi_addresses *list, const es_address *address)
 {
+    esi_assert(list->count <= ESI_ADDRESSES_MAX);
     if (list->count < ESI_ADDRESSES_MAX && !esi_addresses_have(list, address))
         list->all[list->count++] = *address;
 }
@@ -81,7 +83,7 @@ int64_t esi_accept(int listener, es_address *peer)
     return fd;
 }
 
-/* The IPv4 address, also of an IPv6 socket that speaks IPv4. 0: there is none. */
+/* Returns the IPv4 address, also that of an IPv4-mapped IPv6 address; 0 if there is none. */
 static uint32_t v4_of(const es_address *address)
 {
     uint32_t in_network_order = 0;

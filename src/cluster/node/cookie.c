@@ -1,4 +1,4 @@
-/* cookie.c - reads the cookie file, and makes it. */
+/* cookie.c - finds, creates and reads the cookie file. */
 #include "cluster/node/cookie.h"
 
 #include <engset/logger.h>
@@ -10,10 +10,11 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include "base/assert.h"
 #include "base/secret_file.h"
 #include "cluster/node/identity.h"
 
-/* Writes a new cookie to `fd`, and closes that. */
+/* Writes a new cookie to `fd`, and closes `fd`. */
 static bool cookie_write_new(int fd)
 {
     static const char digits[] = "0123456789abcdef";
@@ -30,45 +31,46 @@ static bool cookie_write_new(int fd)
     return close(fd) == 0 && is_written;
 }
 
-/* Makes the file with a new cookie. Another node may make it at the same moment: then that one counts. The
- * file gets its name when it is whole, so no node reads an empty one. */
-static es_err make(const char *path)
+/* Creates the file with a new cookie. If another node creates it at the same moment, the first file stays.
+ * The file gets its name when it is complete, so no node reads an empty one. */
+static es_err cookie_create(const char *path)
 {
-    char draft[PATH_MAX + sizeof ".XXXXXX"];
-    snprintf(draft, sizeof draft, "%s.XXXXXX", path);
-    int fd = mkostemp(draft, O_CLOEXEC);
+    char temporary[PATH_MAX + sizeof ".XXXXXX"];
+    snprintf(temporary, sizeof temporary, "%s.XXXXXX", path);
+    int fd = mkostemp(temporary, O_CLOEXEC);
     if (fd < 0)
         return es_fail(ES_EOS, "join: %s cannot be made: %s", path, strerror(errno));
     es_err error = ES_OK;
     if (!cookie_write_new(fd))
         error = es_fail(ES_EOS, "join: %s cannot be written", path);
-    else if (link(draft, path) != 0 && errno != EEXIST && /* NFS has only this call, FAT only the next */
-             renameat2(AT_FDCWD, draft, AT_FDCWD, path, RENAME_NOREPLACE) != 0 && errno != EEXIST)
+    else if (link(temporary, path) != 0 && errno != EEXIST && /* NFS has only this call, FAT only the next */
+             renameat2(AT_FDCWD, temporary, AT_FDCWD, path, RENAME_NOREPLACE) != 0 && errno != EEXIST)
         error = es_fail(ES_EOS, "join: %s cannot be made: %s", path, strerror(errno));
-    (void)unlink(draft); /* it is gone after a rename */
+    (void)unlink(temporary); /* it is gone after a rename */
     return error;
 }
 
-static es_err check(const char *path, int fd)
+static es_err cookie_check_mode(const char *path, int fd)
 {
-    struct stat about;
-    if (fstat(fd, &about) != 0)
+    struct stat status;
+    if (fstat(fd, &status) != 0)
         return es_fail(ES_EOS, "join: %s: %s", path, strerror(errno));
-    if (!esi_secret_file_is_safe(&about))
+    if (!esi_secret_file_is_safe(&status))
         return es_fail(
             ES_EAUTH, "join: others can read %s: chmod 400 %s (in Kubernetes: defaultMode 0400, and fsGroup)",
             path, path);
     return ES_OK;
 }
 
-/* Writes the path of the cookie file below the folder that `variable` names. False: it names none. */
+/* Writes the path of the cookie file below the folder in the environment variable `variable`. Returns false
+ * if the variable is not set, or the path is too long. */
 static bool cookie_path_below(const char *variable, const char *below, char out[PATH_MAX])
 {
     const char *folder = getenv(variable);
     return folder && snprintf(out, PATH_MAX, "%s%s/.erlang.cookie", folder, below) < PATH_MAX;
 }
 
-/* Looks for the file in Erlang's order, and makes it if there is none. */
+/* Searches for the file where Erlang does, and creates it if there is none. */
 static es_err cookie_find(char out[PATH_MAX])
 {
     const char *xdg = getenv("XDG_CONFIG_HOME");
@@ -82,14 +84,15 @@ static es_err cookie_find(char out[PATH_MAX])
         return es_fail(ES_EOS, "join: HOME is not set, so there is no .erlang.cookie");
     if (getenv("HOME") && !cookie_path_below("HOME", "", out))
         return es_fail(ES_EOS, "join: HOME is too long, so there is no .erlang.cookie");
-    return make(out);
+    return cookie_create(out);
 }
 
-/* Erlang takes the printable characters of ASCII at the start of the file, and allows only blanks and ends of
- * lines after them. Returns how it differs from this node, which takes `length` of the `size` bytes; NULL: it
- * does not. */
+/* Erlang takes the printable ASCII characters at the start of the file, and allows only blanks and line ends
+ * after them. This node takes `length` of the `size` bytes. Returns a text that describes the difference, or
+ * NULL if there is none. */
 static const char *cookie_difference(const char *text, size_t size, size_t length)
 {
+    esi_assert(length <= size);
     size_t printable = 0, end;
     while (printable < size && text[printable] >= ' ' && text[printable] <= '~')
         printable++;
@@ -109,6 +112,7 @@ static const char *cookie_difference(const char *text, size_t size, size_t lengt
 /* `text` has the `size` bytes of the file, and becomes the cookie. */
 static es_err cookie_trim(const char *path, char text[ESI_COOKIE_MOST + 1], size_t size)
 {
+    esi_assert(size <= ESI_COOKIE_MOST + 1);
     size_t length = size;
     while (length > 0 && strchr(" \t\r\n", text[length - 1]))
         length--;
@@ -126,15 +130,15 @@ static es_err cookie_trim(const char *path, char text[ESI_COOKIE_MOST + 1], size
 
 es_err esi_cookie_read(const char *path, char out[ESI_COOKIE_MOST + 1])
 {
-    char own[PATH_MAX];
-    es_err error = path ? ES_OK : cookie_find(own);
+    char default_path[PATH_MAX];
+    es_err error = path ? ES_OK : cookie_find(default_path);
     if (error != ES_OK)
         return error;
-    path = path ? path : own;
+    path = path ? path : default_path;
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
         return es_fail(ES_EOS, "join: %s: %s", path, strerror(errno));
-    error = check(path, fd);
+    error = cookie_check_mode(path, fd);
     const ssize_t size = error == ES_OK ? read(fd, out, ESI_COOKIE_MOST + 1) : 0;
     (void)close(fd); /* the file was only read */
     return error == ES_OK ? cookie_trim(path, out, size > 0 ? (size_t)size : 0) : error;

@@ -14,8 +14,8 @@ enum { ESI_COOKIE_MOST = 255 };
  *   ES_EOS     it cannot be read or made */
 ES_CHECKED es_err esi_cookie_read(const char *path, char out[ESI_COOKIE_MOST + 1]);
 
-/* Could another machine find this cookie by trying? It is short, or 20 capital letters as Erlang makes them,
- * of which there are at most 2^36. */
+/* Returns true if another machine could find the cookie by brute force: it is short, or it has the 20 capital
+ * letters of a cookie that Erlang has generated, of which there are at most 2^36. */
 bool esi_cookie_is_weak(const char *cookie);
 
 #endif

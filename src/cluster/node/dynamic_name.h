@@ -1,4 +1,4 @@
-/* cluster/node/dynamic_name.h - names for nodes that call this one and have none.
+/* cluster/node/dynamic_name.h - chooses a name for a peer that connects without one.
  *
  * Source: "Distributed Erlang", section "Dynamic Node Name". */
 #ifndef CLUSTER_NODE_DYNAMIC_NAME_H

@@ -1,4 +1,4 @@
-/* identity.c - what this node is in the cluster. */
+/* identity.c - stores the name, cookie and options of this node, and keeps the cookie out of core files. */
 #include "cluster/node/identity.h"
 
 #include <stdio.h>
@@ -13,17 +13,17 @@ enum { PAGE = 65536 }; /* the largest of the kernels that Engset runs on */
  * library a segment more, and valgrind would then read none of its symbols. */
 static struct {
     char before[PAGE];
-    struct esi_self all[ESI_LIVES];
+    struct esi_self all[ESI_IDENTITIES];
     char next_cookie[ESI_COOKIE_MOST + 1];
     char kept_cookie[ESI_COOKIE_MOST + 1];
-    char behind[PAGE];
-} lives;
-static _Atomic(unsigned) life;
+    char after[PAGE];
+} identities;
+static _Atomic(unsigned) generation;
 _Atomic(bool) esi_is_member;
 
 struct esi_self *esi_self(void)
 {
-    return &lives.all[life % ESI_LIVES];
+    return &identities.all[generation % ESI_IDENTITIES];
 }
 
 int64_t esi_tick_ms(void)
@@ -38,33 +38,33 @@ int64_t esi_busy_bytes(void)
     return bytes ? bytes : ESI_BUSY_BYTES;
 }
 
-static void lives_hide(void)
+static void identities_hide(void)
 {
-    char *start = lives.before + (PAGE - (uintptr_t)lives.before % PAGE);
-    char *end = lives.behind + (PAGE - (uintptr_t)lives.behind % PAGE);
+    char *start = identities.before + (PAGE - (uintptr_t)identities.before % PAGE);
+    char *end = identities.after + (PAGE - (uintptr_t)identities.after % PAGE);
     (void)madvise(start, (size_t)(end - start), MADV_DONTDUMP); /* without it a core file has the cookie */
 }
 
 const char *esi_self_keep_cookie(const char *cookie)
 {
-    lives_hide();
-    (void)snprintf(lives.kept_cookie, sizeof lives.kept_cookie, "%s", cookie);
-    return lives.kept_cookie;
+    identities_hide();
+    (void)snprintf(identities.kept_cookie, sizeof identities.kept_cookie, "%s", cookie);
+    return identities.kept_cookie;
 }
 
-void esi_self_wish_cookie(const char *cookie)
+void esi_self_set_next_cookie(const char *cookie)
 {
-    lives_hide();
-    snprintf(lives.next_cookie, sizeof lives.next_cookie, "%s", cookie);
+    identities_hide();
+    snprintf(identities.next_cookie, sizeof identities.next_cookie, "%s", cookie);
 }
 
 void esi_self_renew(void)
 {
-    struct esi_self *next = &lives.all[(life + 1) % ESI_LIVES];
+    struct esi_self *next = &identities.all[(generation + 1) % ESI_IDENTITIES];
     *next = (struct esi_self){0};
-    memcpy(next->cookie, lives.next_cookie, sizeof next->cookie);
-    explicit_bzero(lives.next_cookie, sizeof lives.next_cookie);
-    life++;
+    memcpy(next->cookie, identities.next_cookie, sizeof next->cookie);
+    explicit_bzero(identities.next_cookie, sizeof identities.next_cookie);
+    generation++;
 }
 
 void esi_secret_bytes(void *out, size_t size)
@@ -77,9 +77,9 @@ void esi_secret_bytes(void *out, size_t size)
 
 uint32_t esi_creation_new(void)
 {
-    enum { LEAST = 4 }; /* 0 to 3 are those of old nodes */
+    enum { CREATION_MIN = 4 }; /* 0 to 3 are those of old nodes */
     uint32_t creation = 0;
-    while (creation < LEAST)
+    while (creation < CREATION_MIN)
         esi_secret_bytes(&creation, sizeof creation);
     return creation;
 }

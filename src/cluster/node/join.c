@@ -1,8 +1,8 @@
-/* join.c - es_node_join(), and a program that joins without it, since its environment says so:
+/* join.c - es_node_join(), and the automatic join that the environment can request:
  *
- *   ENGSET_NODE=name@host   the cookie is in the usual file
- *   ENGSET_NODE=stdin       the first line of the standard input is "name@host cookie". When the input closes, the
- *                           program gets SIGTERM: the one that has started it has ended.
+ *   ENGSET_NODE=name@host   the cookie is in the default file
+ *   ENGSET_NODE=stdin       the first line of the standard input is "name@host cookie". When the input
+ *                           closes, the parent has ended, and the program gets SIGTERM.
  *
  * With `stdin`, clients/beam also sets ENGSET_CHILD to a token, which ends in " private" for a hidden node at
  * loopback. Then the process node_environment answers the call `token` with it, the byte 4 on the standard
@@ -29,9 +29,9 @@
 #include "base/log.h"
 #include "base/log_frame.h"
 #include "base/uninterrupted.h"
+#include "cluster/node/identity.h"
 #include "cluster/node/join.h"
 #include "cluster/node/membership.h"
-#include "cluster/node/identity.h"
 #include "proc/node/hooks.h"
 
 ES_ATOMS(node_environment, joined, token);
@@ -48,11 +48,11 @@ static const char stdin_name[] = "stdin";
 static const char no_line[] =
     "ENGSET_NODE=stdin: the first line of the standard input is not \"name@host cookie\"";
 
-/* The process node_environment writes it before it answers `joined`. */
+/* The process node_environment writes this before it answers the call `joined`. */
 static struct {
-    char name[ESI_NODE_NAME_MOST + 2]; /* one more than a name may have; "": the line was wrong */
-    const char *cookie;                /* NULL: that of the usual file */
-    bool has_failed;                   /* the join without a call */
+    char name[ESI_NODE_NAME_MOST + 2]; /* fits a name that is too long; "": the line was malformed */
+    const char *cookie;                /* NULL: read the default file */
+    bool has_failed;                   /* the automatic join has failed */
 } environment;
 
 static _Atomic(int) joins_running; /* calls of es_node_join() */
@@ -70,7 +70,7 @@ void esi_join_override_name(const char *name)
     name_override = name;
 }
 
-/* Does the environment give this program a node's name? */
+/* Returns true if the environment gives this program a node name. */
 static bool has_name(void)
 {
     const char *name = getenv("ENGSET_NODE");
@@ -92,7 +92,8 @@ static bool client_wants_private(void)
     return text && strstr(text, " private");
 }
 
-/* Writes at once, not by the log's thread: the frame must be there before a connection ends. */
+/* Writes directly, not through the thread of the logger: the frame must be written before a connection
+ * ends. */
 static void client_notify(enum client_frame kind, const char *text)
 {
     char bytes[2 * DETAIL_BYTES];
@@ -105,7 +106,7 @@ static void client_notify(enum client_frame kind, const char *text)
     esi_uninterrupted_end(before);
 }
 
-/* ---- the join without a call ---- */
+/* ---- the automatic join ---- */
 
 /* Reads one byte of the standard input, which may be a terminal; false: it is closed. */
 static bool read_one(char *out)
@@ -121,7 +122,7 @@ static bool read_one(char *out)
     }
 }
 
-/* Reads a line without its end. Cut, if it is too long. */
+/* Reads a line without its line end, and truncates it if it is too long. */
 static void read_line(char line[LINE])
 {
     size_t length = 0;
@@ -161,7 +162,7 @@ static es_err environment_join(es_join_options options, esi_encrypt encrypt)
     return esi_node_join(name ? name : environment.name, &options, encrypt);
 }
 
-/* Ends the program with the one that has started it. */
+/* Ends the program when its parent ends. */
 static void wait_for_end_of_stdin(es_term unused)
 {
     bool is_stopped = false;
@@ -182,10 +183,10 @@ static void environment_main(es_term unused)
     es_err error = is_deferred ? ES_OK : environment_join((es_join_options){0}, NULL);
     environment.has_failed = error != ES_OK;
     if (error != ES_OK) {
-        char why[DETAIL_BYTES];
-        (void)snprintf(why, sizeof why, "%s", es_last_detail());
-        es_log(ES_LOG_ERROR, "ENGSET_NODE: %s", why);
-        client_notify(error == ES_ETAKEN || client_wants_private() ? NOT_JOINED : NOT_JOINED_YET, why);
+        char detail[DETAIL_BYTES];
+        (void)snprintf(detail, sizeof detail, "%s", es_last_detail());
+        es_log(ES_LOG_ERROR, "ENGSET_NODE: %s", detail);
+        client_notify(error == ES_ETAKEN || client_wants_private() ? NOT_JOINED : NOT_JOINED_YET, detail);
     }
     if (is_from_stdin)
         es_spawn(wait_for_end_of_stdin, es_am_ok);
@@ -193,7 +194,7 @@ static void environment_main(es_term unused)
         es_receive {
             es_case_call(from, joined)
                 es_reply_to(from, es_am_ok);
-            es_case_call(from, token) /* the client waits until the program's options hold */
+            es_case_call(from, token) /* the client waits until the program's options are applied */
                 es_reply_to(from, client_token() && !joins_running ? client_token() : "");
             es_case(ES_ANY) {
             }
@@ -208,7 +209,7 @@ static void join_warn_unless(bool is_applied, const char *option, const char *re
         es_log(ES_LOG_WARNING, "join: .%s is not applied: %s", option, reason);
 }
 
-/* Removes the options by which the node would not be at loopback, or its VM would not find it. */
+/* Removes the options that would make the node listen beyond loopback, or hide it from its VM. */
 static void join_keep_private(es_join_options *o)
 {
     static const char reason[] = "the node is a private child of its VM";
@@ -220,7 +221,7 @@ static void join_keep_private(es_join_options *o)
     o->peer_port = 0;
 }
 
-/* The node stays the member that it is. */
+/* Applies the options that need no new membership, and warns of the others. */
 static void join_apply_live(const es_join_options *o)
 {
     static const char reason[] = "the node has joined already, by ENGSET_NODE";
@@ -238,8 +239,8 @@ static void join_apply_live(const es_join_options *o)
     join_warn_unless(!o->never_mapper || self->never_mapper, "never_mapper", reason);
 }
 
-/* Other nodes learn of .hidden and TLS in the handshake, so these need a new membership. That keeps the
- * restrictions of the old one. */
+/* Other nodes learn of .hidden and TLS in the handshake, so these options need a new membership, which keeps
+ * the restrictions of the old one. */
 static es_err join_apply(es_join_options o, esi_encrypt encrypt)
 {
     static const char reason[] = "with ENGSET_NODE the cookie comes from the environment";
@@ -258,7 +259,7 @@ static es_err join_apply(es_join_options o, esi_encrypt encrypt)
         encrypt = encrypt ? encrypt : self->encrypt;
     }
     client_notify(JOINS_AGAIN, "");
-    (void)!es_node_leave(LEAVE_MS); /* it has left also if a connection was cut */
+    (void)!es_node_leave(LEAVE_MS); /* the node has left even if a connection was cut */
     if (encrypt && client_token())
         return es_fail(ES_EINVAL, "join: the VM that has started this program connects without TLS: "
                                   "use es_node_join()");

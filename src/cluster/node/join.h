@@ -2,10 +2,11 @@
 #ifndef CLUSTER_NODE_JOIN_H
 #define CLUSTER_NODE_JOIN_H
 
-/* The node does not join when it starts, but at es_node_join(). Before the node starts. */
+/* Defers the join from the start of the node to es_node_join(). Call it before the node starts. */
 void esi_join_defer(void);
 
-/* es_node_join() takes `name` in place of ENGSET_NODE. It is lent until a call with NULL. Any thread. */
+/* Makes es_node_join() use `name` instead of ENGSET_NODE. `name` is lent until a call with NULL. Any
+ * thread. */
 void esi_join_override_name(const char *name);
 
 #endif

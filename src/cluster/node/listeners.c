@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
+#include "base/assert.h"
 #include "cluster/node/identity.h"
 
 enum { PORT_TRIES = 20 };
@@ -46,6 +47,7 @@ static bool is_not_of_this_machine(int code)
 static es_err listeners_try(const struct esi_addresses *wanted, uint16_t port, struct esi_listeners *out,
                             int *code)
 {
+    esi_assert(wanted->count > 0);
     es_err error = ES_OK;
     *out = (struct esi_listeners){.port = port};
     esi_self()->addresses.count = 0;
@@ -105,6 +107,7 @@ es_err esi_listeners_open(const char *host, const char *listen_address, uint16_t
     }
     if (error != ES_OK)
         return error;
+    esi_assert(out->count > 0);
     for (int i = 0; i < out->count; i++)
         esi_self()->is_wide |= !esi_address_is_loopback(&esi_self()->addresses.all[i]);
     if (is_meant_for_network() && !esi_self()->is_wide && !*listen_address)

@@ -1,10 +1,11 @@
-/* cluster/node/listeners.h - chooses the addresses at which this node listens, and opens a listener at each. */
+/* cluster/node/listeners.h - chooses the addresses at which this node listens, and opens a listener at
+ * each. */
 #ifndef CLUSTER_NODE_LISTENERS_H
 #define CLUSTER_NODE_LISTENERS_H
 
 #include "cluster/node/address.h"
 
-/* All have the same port, since a port mapper knows only one for each node. */
+/* All listeners have the same port, since a port mapper stores one port for each node. */
 struct esi_listeners {
     int count;
     int fds[ESI_ADDRESSES_MAX];

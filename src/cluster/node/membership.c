@@ -1,4 +1,4 @@
-/* membership.c - makes this node a member of a cluster, and ends that. */
+/* membership.c - joins and leaves a cluster: the process net_sup. */
 #include <engset/cluster.h>
 
 #include <engset/call.h>
@@ -10,50 +10,51 @@
 #include <stdlib.h>
 #include <string.h>
 #include "behaviour/retry.h"
+#include "cluster/conn/connection_table.h"
 #include "cluster/conn/pending.h"
-#include "cluster/node/cookie.h"
 #include "cluster/epmd/client.h"
+#include "cluster/epmd/registration.h"
+#include "cluster/node/cookie.h"
+#include "cluster/node/identity.h"
 #include "cluster/node/listeners.h"
 #include "cluster/node/membership.h"
 #include "cluster/node/node_monitor.h"
-#include "cluster/epmd/registration.h"
-#include "cluster/conn/connection_table.h"
-#include "cluster/node/identity.h"
 #include "cluster/node/services.h"
 #include "cluster/static_link.h"
+#include "platform/clock.h"
 #include "proc/node/hooks.h"
 #include "proc/process/root.h"
 #include "term/compare.h"
 
 ES_ATOMS(registered, not_registered, join, leave, discover, net_sup);
 
-enum { JOIN_MS = 10000, PAUSE_MS = 100, NS_PER_MS = 1000000 };
+enum { JOIN_MS = 10000, PAUSE_MS = 100 };
 
 /* ---- becoming a member ---- */
 
-/* Other machines can try cookies. ES_EAUTH: with ES_STRICT=1, and a cookie that they may find. */
-static es_err judge_cookie(void)
+/* Warns of a weak cookie, which other machines could guess. With ES_STRICT=1 it returns ES_EAUTH instead. */
+static es_err check_cookie(void)
 {
-    static const char why[] =
+    static const char detail[] =
         "the cookie is easy to guess, and other machines reach this node: make one for all nodes by "
         "openssl rand -hex 32";
     const char *strict = getenv("ES_STRICT");
     if (!esi_cookie_is_weak(esi_self()->cookie))
         return ES_OK;
     if (strict && strcmp(strict, "1") == 0)
-        return es_fail(ES_EAUTH, "%s", why);
-    es_log(ES_LOG_WARNING, "join: %s", why);
+        return es_fail(ES_EAUTH, "%s", detail);
+    es_log(ES_LOG_WARNING, "join: %s", detail);
     return ES_OK;
 }
 
 static struct esi_listeners listeners;
 
-/* Starts the process that registers this node, and waits for the number of this life of the node. */
+/* Starts the process that registers this node, and waits for the creation that the port mapper assigns. */
 static es_err register_at(const char *name)
 {
     es_err error = ES_ETIMEOUT;
     int64_t code;
-    es_bin why;
+    es_bin detail;
     if (esi_self()->peer_port) {
         esi_self()->creation = esi_creation_new();
         return ES_OK;
@@ -63,8 +64,8 @@ static es_err register_at(const char *name)
     es_receive {
         es_case(ES_TUPLE(registered, &esi_self()->creation))
             error = ES_OK;
-        es_case(ES_TUPLE(not_registered, &code, &why))
-            error = es_fail((es_err)code, "%.*s", (int)why.size, (const char *)why.data);
+        es_case(ES_TUPLE(not_registered, &code, &detail))
+            error = es_fail((es_err)code, "%.*s", (int)detail.size, (const char *)detail.data);
         es_after(JOIN_MS)
             es_fail(error, "the port mapper does not answer");
     }
@@ -75,9 +76,9 @@ static es_err become_member(const char *name, const char *listen_address, uint16
 {
     es_atom node;
     es_err error = esi_listeners_open(strchr(name, '@') + 1, listen_address, port,
-                                      es_now_ns() + JOIN_MS * (int64_t)NS_PER_MS, &listeners);
+                                      es_now_ns() + JOIN_MS * (int64_t)ESI_NS_PER_MS, &listeners);
     if (error == ES_OK && esi_self()->is_wide)
-        error = judge_cookie();
+        error = check_cookie();
     if (error == ES_OK)
         error = register_at(name);
     if (error == ES_OK)
@@ -100,23 +101,23 @@ static void forget_membership(void)
     esi_node_set(es_am_nonode_nohost, 0);
 }
 
-/* The time for es_after(). `deadline_ns` may be ES_INFINITY. */
+/* Returns the timeout for es_after(). `deadline_ns` may be ES_INFINITY. */
 static int64_t left_ms(int64_t deadline_ns)
 {
     if (deadline_ns == ES_INFINITY)
         return ES_INFINITY;
-    int64_t time_ms = (deadline_ns - es_now_ns()) / NS_PER_MS;
+    int64_t time_ms = (deadline_ns - es_now_ns()) / (int64_t)ESI_NS_PER_MS;
     return time_ms > 0 ? time_ms : 0;
 }
 
-/* Afterwards the name is free. */
+/* Removes this node from the port mapper, and waits until its name is free. */
 static void unregister(int64_t deadline_ns)
 {
     const es_pid registrar = esi_services_registrar();
     if (es_pid_is_none(registrar))
         return;
     es_ref ref = es_monitor(registrar);
-    esi_registrar_end();
+    esi_registration_end();
     es_receive {
         es_case(ES_TUPLE(es_am_DOWN, ref, ES_ANY, ES_ANY, ES_ANY)) {
         }
@@ -125,23 +126,23 @@ static void unregister(int64_t deadline_ns)
     }
 }
 
-/* Ends the carriers, which write what they have first. */
+/* Ends the connection processes. Each first writes what it has queued. */
 static es_err end_connections(int64_t deadline_ns)
 {
     es_atom node;
     es_err error = ES_OK;
-    for (es_pid carrier; !es_pid_is_none(carrier = esi_route_any(&node));) {
-        es_ref ref = es_monitor(carrier);
-        es_send_exit(carrier, es_am_shutdown);
+    for (es_pid connection; !es_pid_is_none(connection = esi_route_any(&node));) {
+        es_ref ref = es_monitor(connection);
+        es_send_exit(connection, es_am_shutdown);
         es_receive {
             es_case(ES_TUPLE(es_am_DOWN, ref, ES_ANY, ES_ANY, ES_ANY)) {
             }
             es_after(left_ms(deadline_ns)) {
-                es_send_exit(carrier, es_am_kill);
+                es_send_exit(connection, es_am_kill);
                 error = ES_ETIMEOUT;
             }
         }
-        esi_route_drop(node, carrier);
+        esi_route_drop(node, connection);
     }
     return error;
 }
@@ -157,8 +158,9 @@ static void membership_ended(void *unused)
                "again",
                esi_self()->name);
     forget_membership();
-    for (es_pid carrier; !es_pid_is_none(carrier = esi_route_any(&node)); esi_route_drop(node, carrier))
-        (void)!es_send_exit(carrier, es_am_kill);
+    for (es_pid connection; !es_pid_is_none(connection = esi_route_any(&node));
+         esi_route_drop(node, connection))
+        (void)!es_send_exit(connection, es_am_kill);
 }
 
 static void without_processes(void)
@@ -177,17 +179,18 @@ __attribute__((constructor(150))) static void node_register(void)
 
 /* ---- the process net_sup ---- */
 
-/* Writes what es_node_join() has sent to esi_self, and joins. */
-static es_err join_as(es_term wish)
+/* Stores the options that es_node_join() has sent in esi_self(), and joins. */
+static es_err join_as(es_term options)
 {
     char name[ESI_NODE_NAME_MOST + 1] = "", listen_address[ESI_NODE_NAME_MOST + 1] = "";
     es_bin text, address;
     int port = 0;
     uint64_t encrypt = 0;
     esi_self_renew();
-    if (!es_match(wish, ES_TUPLE(&text, &port, &esi_self()->tick_ms, &esi_self()->allows_cleartext,
-                                 &esi_self()->is_hidden, &esi_self()->busy_bytes, &esi_self()->only_messages,
-                                 &encrypt, &esi_self()->peer_port, &address, &esi_self()->never_mapper)))
+    if (!es_match(options,
+                  ES_TUPLE(&text, &port, &esi_self()->tick_ms, &esi_self()->allows_cleartext,
+                           &esi_self()->is_hidden, &esi_self()->busy_bytes, &esi_self()->only_messages,
+                           &encrypt, &esi_self()->peer_port, &address, &esi_self()->never_mapper)))
         return ES_EINVAL;
     memcpy(name, text.data, text.size);
     memcpy(listen_address, address.data, address.size);
@@ -198,7 +201,7 @@ static es_err join_as(es_term wish)
     return error == ES_OK ? become_member(name, listen_address, (uint16_t)port) : error;
 }
 
-static void checks_files(es_term unused)
+static void check_files_main(es_term unused)
 {
     const esi_encrypt encryption = esi_self()->encrypt;
     (void)unused;
@@ -213,7 +216,7 @@ static es_ref files_timer_start(void)
     return esi_self()->encrypt ? es_start_timer(DAY_MS, es_self(), es_am_ok) : (es_ref){0};
 }
 
-static bool is_here(es_term from)
+static bool is_local_caller(es_term from)
 {
     es_pid pid;
     return es_match(from, ES_TUPLE(&pid, ES_ANY)) && !pid.node;
@@ -222,14 +225,14 @@ static bool is_here(es_term from)
 /* Joins and leaves, and supervises the processes of services.h in between. */
 static void node_supervise(es_term unused)
 {
-    es_term from, wish, reason;
+    es_term from, options, reason;
     es_pid ended;
     es_bin text;
     int64_t deadline_ns;
     esi_root_mark();
     esi_services_init(&listeners);
     es_err error = es_own(&listeners, membership_ended);
-    bool is_whole = true;
+    bool has_all_services = true;
     es_ref files_timer = {0};
     (void)unused;
     while (error == ES_OK)
@@ -237,20 +240,20 @@ static void node_supervise(es_term unused)
             es_case(ES_TUPLE(es_am_EXIT, &ended, &reason)) {
                 if (!esi_services_note_end(ended, reason))
                     es_exit(reason);
-                is_whole = false;
+                has_all_services = false;
             }
             es_case(ES_TUPLE(es_am_EXIT, ES_ANY, &reason)) {
                 if (es_is(reason, es_am_shutdown)) /* the program ends */
                     forget_membership();
                 es_exit(reason);
             }
-            es_case_call(from, ES_TUPLE(discover, esi_self()->token, &wish)) {
-                const es_err result = esi_services_discover(wish);
+            es_case_call(from, ES_TUPLE(discover, esi_self()->token, &options)) {
+                const es_err result = esi_services_discover(options);
                 ESI_RETRY(es_reply_to(from, (int)result));
             }
-            es_case_call(from, ES_TUPLE(join, &wish)) {
-                if (!esi_is_member) { /* later ones come from other nodes, whoever the caller seems to be */
-                    error = join_as(wish);
+            es_case_call(from, ES_TUPLE(join, &options)) {
+                if (!esi_is_member) { /* a later request is from another node, whatever pid it names */
+                    error = join_as(options);
                     if (error == ES_OK)
                         files_timer = files_timer_start();
                     if (error == ES_OK)
@@ -258,30 +261,30 @@ static void node_supervise(es_term unused)
                 }
             }
             es_case_call(from, ES_TUPLE(leave, &deadline_ns)) {
-                if (is_here(from)) {
-                    /* The name stays until this process ends: signals that wait are written with it. */
+                if (is_local_caller(from)) {
+                    /* The name stays until this process ends, since queued signals are encoded with it. */
                     esi_is_member = false;
                     unregister(deadline_ns);
                     es_exit(ES_TUPLE(es_am_shutdown, (int)end_connections(deadline_ns))); /* the answer */
                 }
             }
             es_case(ES_TUPLE(es_am_timeout, files_timer, ES_ANY)) {
-                es_spawn(checks_files, es_am_ok); /* files may be slow */
+                es_spawn(check_files_main, es_am_ok); /* files may be slow */
                 files_timer = files_timer_start();
             }
-            es_case(ES_TUPLE(not_registered, ES_ANY, &text)) /* of a registrar that was started again */
+            es_case(ES_TUPLE(not_registered, ES_ANY, &text)) /* from a restarted registrar */
                 es_log(ES_LOG_WARNING, "%s cannot be registered again: %.*s", esi_self()->name,
                        (int)text.size, (const char *)text.data);
             es_case(ES_ANY) {
             }
-            es_after(is_whole ? ES_INFINITY : PAUSE_MS)
-                is_whole = esi_services_restart();
+            es_after(has_all_services ? ES_INFINITY : PAUSE_MS)
+                has_all_services = esi_services_restart();
         }
-    char why[256];
-    snprintf(why, sizeof why, "%s", es_last_detail());
+    char detail[256];
+    snprintf(detail, sizeof detail, "%s", es_last_detail());
     forget_membership();
-    unregister(es_now_ns() + JOIN_MS * (int64_t)NS_PER_MS);
-    es_exit(ES_TUPLE(es_am_shutdown, (int)error, why)); /* the answer to es_node_join() */
+    unregister(es_now_ns() + JOIN_MS * (int64_t)ESI_NS_PER_MS);
+    es_exit(ES_TUPLE(es_am_shutdown, (int)error, detail)); /* the answer to es_node_join() */
 }
 
 /* ---- the public functions ---- */
@@ -299,7 +302,7 @@ es_err esi_node_join(const char *name, const es_join_options *options, esi_encry
     char cookie[ESI_COOKIE_MOST + 1] = "";
     es_term answer = es_none();
     int error = ES_OK;
-    es_bin why;
+    es_bin detail;
     if (!esi_node_name_is_valid(name, strlen(name)) ||
         name[strspn(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_-")] != '@')
         return es_fail(
@@ -319,21 +322,21 @@ es_err esi_node_join(const char *name, const es_join_options *options, esi_encry
         error = esi_cookie_read(o->cookie_file, cookie);
     if (error != ES_OK)
         return (es_err)error;
-    es_pid kernel = es_spawn_opt(ES_WITH(.name = "net_sup"), node_supervise, es_am_ok);
-    if (!es_pid_is_none(kernel))
-        esi_self_wish_cookie(cookie);
+    es_pid supervisor = es_spawn_opt(ES_WITH(.name = "net_sup"), node_supervise, es_am_ok);
+    if (!es_pid_is_none(supervisor))
+        esi_self_set_next_cookie(cookie);
     explicit_bzero(cookie, sizeof cookie);
-    if (es_pid_is_none(kernel))
+    if (es_pid_is_none(supervisor))
         return es_last_error() == ES_ETAKEN ? es_fail(ES_EEXIST, "join: this node has joined already")
                                             : es_last_error();
     int64_t ticktime_ms = o->ticktime_ms ? o->ticktime_ms : ESI_TICK_MS;
-    es_literal wish = ES_TUPLE(name, o->port, ticktime_ms, o->insecure_cleartext, o->hidden,
-                               o->busy_bytes ? o->busy_bytes : ESI_BUSY_BYTES, o->messages_only,
-                               (uint64_t)(uintptr_t)encrypt, o->peer_port,
-                               o->listen_address ? o->listen_address : "", o->never_mapper);
-    error = es_try_call(kernel, ES_TUPLE(join, wish), ES_INFINITY, &answer);
-    if (error == ES_ECLOSED && es_match(answer, ES_TUPLE(es_am_shutdown, &error, &why)))
-        es_fail((es_err)error, "join: %s: %.*s", name, (int)why.size, (const char *)why.data);
+    es_literal request = ES_TUPLE(name, o->port, ticktime_ms, o->insecure_cleartext, o->hidden,
+                                  o->busy_bytes ? o->busy_bytes : ESI_BUSY_BYTES, o->messages_only,
+                                  (uint64_t)(uintptr_t)encrypt, o->peer_port,
+                                  o->listen_address ? o->listen_address : "", o->never_mapper);
+    error = es_try_call(supervisor, ES_TUPLE(join, request), ES_INFINITY, &answer);
+    if (error == ES_ECLOSED && es_match(answer, ES_TUPLE(es_am_shutdown, &error, &detail)))
+        es_fail((es_err)error, "join: %s: %.*s", name, (int)detail.size, (const char *)detail.data);
     es_drop(answer);
     return (es_err)error;
 }
@@ -341,13 +344,14 @@ es_err esi_node_join(const char *name, const es_join_options *options, esi_encry
 es_err es_node_leave(int64_t timeout_ms)
 {
     int error = ES_OK;
-    es_term why = es_none();
+    es_term reason = es_none();
     const int64_t now_ns = es_now_ns();
-    const bool has_limit = timeout_ms != ES_INFINITY && timeout_ms <= (INT64_MAX - now_ns) / NS_PER_MS;
+    const bool has_limit =
+        timeout_ms != ES_INFINITY && timeout_ms <= (INT64_MAX - now_ns) / (int64_t)ESI_NS_PER_MS;
     const int64_t deadline_ns =
-        has_limit ? now_ns + (timeout_ms > 0 ? timeout_ms : 0) * NS_PER_MS : ES_INFINITY;
-    if (es_try_call(net_sup, ES_TUPLE(leave, deadline_ns), ES_INFINITY, &why) == ES_ECLOSED)
-        es_match(why, ES_TUPLE(es_am_shutdown, &error)); /* otherwise this node had not joined */
-    es_drop(why);
+        has_limit ? now_ns + (timeout_ms > 0 ? timeout_ms : 0) * (int64_t)ESI_NS_PER_MS : ES_INFINITY;
+    if (es_try_call(net_sup, ES_TUPLE(leave, deadline_ns), ES_INFINITY, &reason) == ES_ECLOSED)
+        es_match(reason, ES_TUPLE(es_am_shutdown, &error)); /* otherwise this node had not joined */
+    es_drop(reason);
     return (es_err)error;
 }

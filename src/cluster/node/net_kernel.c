@@ -1,11 +1,11 @@
-/* net_kernel.c - the process net_kernel. */
+/* net_kernel.c - the process net_kernel, which answers net_adm:ping/1. */
 #include "cluster/node/net_kernel.h"
 
 #include <engset/call.h>
 #include <engset/match.h>
 #include <engset/receive.h>
 
-void esi_kernel_main(es_term unused)
+void esi_net_kernel_main(es_term unused)
 {
     es_term from;
     (void)unused;

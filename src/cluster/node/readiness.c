@@ -1,4 +1,4 @@
-/* readiness.c - tells the service manager whether the program can be used: es_ready(). */
+/* readiness.c - notifies the service manager that the program is ready or stopping: es_ready(). */
 #include "cluster/node/readiness.h"
 
 #include <engset/cluster.h>
@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 /* systemd: a datagram to a Unix socket. A name that begins with @ is abstract. */
-static es_err tell_systemd(const char *text)
+static es_err notify_systemd(const char *text)
 {
     const char *path = getenv("NOTIFY_SOCKET");
     struct sockaddr_un to = {.sun_family = AF_UNIX};
@@ -31,11 +31,11 @@ static es_err tell_systemd(const char *text)
     bool is_sent = fd >= 0 && sendto(fd, text, strlen(text), MSG_NOSIGNAL, (struct sockaddr *)&to, size) >= 0;
     if (fd >= 0)
         close(fd);
-    return is_sent ? ES_OK : es_fail(ES_EOS, "ready: systemd cannot be told, at %s", path);
+    return is_sent ? ES_OK : es_fail(ES_EOS, "ready: cannot notify systemd at %s", path);
 }
 
-/* Kubernetes: a probe looks whether the file exists. */
-static es_err tell_by_file(bool is_ready)
+/* Kubernetes: a probe checks whether the file exists. */
+static es_err notify_by_file(bool is_ready)
 {
     const char *path = getenv("ENGSET_READY_FILE");
     if (!path || !*path)
@@ -58,13 +58,13 @@ es_err esi_ready_hand_over(int pid)
     char text[32];
     snprintf(text, sizeof text, "MAINPID=%d", pid);
     is_handed_over = true;
-    return tell_systemd(text);
+    return notify_systemd(text);
 }
 
 es_err es_ready(bool is_ready)
 {
     if (is_handed_over)
         return ES_OK;
-    es_err error = tell_systemd(is_ready ? "READY=1" : "STOPPING=1"), other = tell_by_file(is_ready);
+    es_err error = notify_systemd(is_ready ? "READY=1" : "STOPPING=1"), other = notify_by_file(is_ready);
     return error != ES_OK ? error : other;
 }

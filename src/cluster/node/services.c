@@ -1,4 +1,4 @@
-/* services.c - starts the processes that serve a node of a cluster, and starts them again. */
+/* services.c - starts and restarts the system processes of a cluster node. */
 #include "cluster/node/services.h"
 
 #include <engset/link.h>
@@ -9,15 +9,16 @@
 #include <engset/spawn.h>
 #include <stdio.h>
 #include <string.h>
+#include "base/assert.h"
 #include "behaviour/retry.h"
 #include "cluster/conn/setup.h"
 #include "cluster/discover/discover.h"
+#include "cluster/epmd/registration.h"
 #include "cluster/global/server.h"
 #include "cluster/io/user.h"
-#include "cluster/node/net_kernel.h"
-#include "cluster/epmd/registration.h"
-#include "cluster/rpc/server.h"
 #include "cluster/node/identity.h"
+#include "cluster/node/net_kernel.h"
+#include "cluster/rpc/server.h"
 #include "proc/process/memory.h"
 #include "proc/schedule/worker.h"
 
@@ -25,7 +26,7 @@ ES_ATOMS(ready, global_name_server, global_registrar, rex, user, node_discovery)
 
 enum { ENDING_MS = 2000 };
 
-/* In the order of their starts. Each listener has an acceptor. */
+/* The services start in this order. Each listener has an acceptor. */
 enum service {
     REGISTRAR,
     NAMES,
@@ -42,7 +43,7 @@ static const char *const service_names[] = {"registrar", "global_name_server", "
 
 static es_pid pids[SERVICES];
 static const struct esi_listeners *listeners;
-static es_term discovery; /* the argument of that process; es_none(): it is not wanted */
+static es_term discovery; /* the argument of node_discovery; es_none(): discovery is off */
 
 void esi_services_init(const struct esi_listeners *given)
 {
@@ -63,7 +64,8 @@ es_pid esi_services_start_registrar(const char *name)
 {
     char alive[ESI_NODE_NAME_MOST + 1];
     (void)snprintf(alive, sizeof alive, "%.*s", (int)(strchr(name, '@') - name), name);
-    return pids[REGISTRAR] = es_spawn_link(esi_registrar_main, ES_TUPLE(alive, listeners->port, es_self()));
+    return pids[REGISTRAR] =
+               es_spawn_link(esi_registration_main, ES_TUPLE(alive, listeners->port, es_self()));
 }
 
 es_pid esi_services_registrar(void)
@@ -74,10 +76,12 @@ es_pid esi_services_registrar(void)
 static es_pid service_spawn(int service)
 {
     static void (*const functions[])(es_term) = {[NAMES] = esi_global_main,
-                                                 [KERNEL] = esi_kernel_main,
-                                                 [REX] = esi_rex_main,
+                                                 [KERNEL] = esi_net_kernel_main,
+                                                 [REX] = esi_rpc_server_main,
                                                  [USER] = esi_user_main,
                                                  [DISCOVERY] = esi_discovery_main};
+    esi_assert(es_pid_is_none(pids[service]));
+    esi_assert(service < ACCEPTOR + listeners->count);
     if (service == REGISTRAR)
         return esi_services_start_registrar(esi_self()->name);
     if (service >= ACCEPTOR)
@@ -125,7 +129,7 @@ es_err esi_services_start(void)
 {
     services_await_names();
     es_err error = service_start(NAMES) ? ES_OK : es_last_error();
-    if (error == ES_OK) /* it must hear of the first connection */
+    if (error == ES_OK) /* global_name_server must not miss the first connection */
         es_receive {
             es_case(ready) {
             }
@@ -153,7 +157,7 @@ bool esi_services_note_end(es_pid pid, es_term reason)
     return true;
 }
 
-es_err esi_services_discover(es_term about)
+es_err esi_services_discover(es_term argument)
 {
     if (!es_pid_is_none(pids[DISCOVERY])) {
         ESI_RETRY(es_send_exit(pids[DISCOVERY], es_am_kill));
@@ -164,7 +168,7 @@ es_err esi_services_discover(es_term about)
     }
     es_drop(discovery);
     discovery = es_none();
-    if (!es_is(about, es_am_none) && esi_keep_try(about, &discovery) != ES_OK)
+    if (!es_is(argument, es_am_none) && esi_keep_try(argument, &discovery) != ES_OK)
         return ES_ENOMEM;
     if (service_start(DISCOVERY))
         return ES_OK;

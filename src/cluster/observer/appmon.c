@@ -23,12 +23,12 @@ void esi_appmon_is_wanted(void)
 {
 }
 
-/* What a client has asked for: `what` is app_ctrl or app, `about` a node or an application. */
+/* What a client has asked for: `what` is app_ctrl or app, `subject` a node or an application. */
 struct task {
     struct task *next;
     es_pid client;
-    es_atom what, about;
-    es_term delivered; /* the last result; none: there was none */
+    es_atom what, subject;
+    es_term delivered; /* the last result; es_none() before the first */
 };
 
 /* ---- the answers ---- */
@@ -87,7 +87,7 @@ static void build_application(es_builder *b, es_pid master, es_atom name)
 /* [{Master, Name, {Name, Description, Version}}] */
 static void build_applications(es_builder *b)
 {
-    struct esi_running_application all[ESI_APPLICATIONS_MOST];
+    struct esi_running_application all[ESI_APPLICATIONS_MAX];
     const size_t count = esi_running_applications(all);
     es_build_list(b);
     for (size_t i = 0; i < count; i++)
@@ -100,12 +100,12 @@ static void deliver_if_changed(struct task *task)
 {
     es_builder *b = es_builder_new();
     if (es_atom_equal(task->what, app))
-        build_tree(b, task->about);
+        build_tree(b, task->subject);
     else
         build_applications(b);
     es_term result = es_builder_finish(b);
     if (es_is_none(task->delivered) || !es_equal(result, task->delivered))
-        es_send(task->client, ES_TUPLE(delivery, es_self(), task->what, task->about, result));
+        es_send(task->client, ES_TUPLE(delivery, es_self(), task->what, task->subject, result));
     es_drop(task->delivered);
     task->delivered = result;
 }
@@ -116,7 +116,7 @@ static void set_task(struct task **tasks, struct task wanted, bool is_on)
 {
     while (*tasks &&
            !(es_pid_equal((*tasks)->client, wanted.client) && es_atom_equal((*tasks)->what, wanted.what) &&
-             es_atom_equal((*tasks)->about, wanted.about)))
+             es_atom_equal((*tasks)->subject, wanted.subject)))
         tasks = &(*tasks)->next;
     struct task *task = *tasks;
     if (task) {
@@ -149,7 +149,7 @@ static void monitor_main(es_term starter)
     for (;;)
         es_receive {
             es_case(ES_TUPLE(es_am_gen_cast,
-                             ES_TUPLE(&wanted.client, &wanted.what, &wanted.about, &is_on, ES_ANY)))
+                             ES_TUPLE(&wanted.client, &wanted.what, &wanted.subject, &is_on, ES_ANY)))
                 set_task(&tasks, wanted, is_on);
             es_case(ES_TUPLE(es_am_DOWN, ref, ES_ANY, ES_ANY, ES_ANY))
                 return;

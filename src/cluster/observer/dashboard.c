@@ -1,8 +1,8 @@
-/* dashboard.c - what Phoenix LiveDashboard asks of a node: the functions of its module SystemInfo.
+/* dashboard.c - answers Phoenix LiveDashboard: the functions of its module SystemInfo.
  *
- * LiveDashboard sends that module to a node that does not have it, unless the node says that a dashboard of
- * its own runs. Texts are binaries here, and what is nil in Elixir is the atom nil. Where a function has two
- * arities, the one that is exported first is that of version 0.8, and the other that of 0.2. Source:
+ * LiveDashboard sends that module to a node that does not have it, unless the node reports that it runs a
+ * dashboard itself. Texts are binaries here, and Elixir's nil is the atom nil. Where a function has two
+ * arities, the first export is for version 0.8, and the second for 0.2. Source:
  * lib/phoenix/live_dashboard/system_info.ex. */
 #include <engset/cluster.h>
 #include <engset/link.h>
@@ -145,7 +145,7 @@ EXPORT(memory_allocators_callback, 1, list_allocators);
 struct query {
     es_term search; /* a binary, or nil */
     es_atom by;
-    bool is_down;
+    bool is_descending;
     int64_t limit;
     es_term rest; /* of the arguments */
 };
@@ -158,12 +158,12 @@ static struct query query_of(es_term arguments)
     if (!es_match(arguments, ES_CONS(&query.search,
                                      ES_CONS(&query.by, ES_CONS(&direction, ES_CONS(&limit, &query.rest))))))
         es_exit(es_am_badarg);
-    query.is_down = es_is(direction, desc_);
+    query.is_descending = es_is(direction, desc_);
     es_get_int64(limit, &query.limit);
     return query;
 }
 
-/* Does `text` contain what the user looks for, in capitals or not? */
+/* Returns true if `text` contains the search text. Case is ignored. */
 static bool query_finds(const struct query *query, const char *text)
 {
     es_bin search;
@@ -178,10 +178,10 @@ static bool query_finds(const struct query *query, const char *text)
 struct row {
     const es_info *process;
     int64_t new_reductions; /* since the page asked last */
-    int64_t order;          /* the row with the lowest comes first */
+    int64_t sort_key;       /* the row with the lowest comes first */
 };
 
-/* `before` is #{Pid => Reductions}, or no map. */
+/* `before` is #{Pid => Reductions}; any other term counts as an empty map. */
 static struct row row_of(const es_info *process, const struct query *query, es_term before)
 {
     int64_t reductions_before = 0;
@@ -191,12 +191,12 @@ static struct row row_of(const es_info *process, const struct query *query, es_t
                           : es_atom_equal(query->by, reductions)      ? process->reductions
                           : es_atom_equal(query->by, reductions_diff) ? new_reductions
                                                                       : process->messages;
-    return (struct row){process, new_reductions, query->is_down ? -value : value};
+    return (struct row){process, new_reductions, query->is_descending ? -value : value};
 }
 
 static int compare_rows(const void *a, const void *b)
 {
-    const int64_t x = ((const struct row *)a)->order, y = ((const struct row *)b)->order;
+    const int64_t x = ((const struct row *)a)->sort_key, y = ((const struct row *)b)->sort_key;
     return (x > y) - (x < y);
 }
 
@@ -219,7 +219,7 @@ static void build_row(es_builder *b, const struct row *row, bool has_difference)
     es_build_end(b);
 }
 
-/* Does the name or the pid contain what the user looks for? */
+/* Returns true if the name or the pid contains the search text. */
 static bool is_wanted(const es_info *process, const struct query *query)
 {
     char text[128];
@@ -272,7 +272,7 @@ EXPORT(processes_callback, 5, list_processes);
 EXPORT(processes_callback, 4, list_processes);
 
 /* The items that the window of a process shows. */
-static es_term usual_keys(void)
+static es_term default_keys(void)
 {
     return es_keep(ES_LIST(es_am_initial_call, es_am_registered_name, current_function, es_am_status,
                            message_queue_len, es_am_links, es_am_monitors, es_am_monitored_by,
@@ -289,7 +289,7 @@ static es_term process_details(es_term arguments)
     es_info found;
     es_atom atom;
     if (es_match(arguments, ES_LIST(&process)))
-        keys = usual_keys();
+        keys = default_keys();
     else if (!es_match(arguments, ES_LIST(&process, &keys)))
         es_exit(es_am_badarg);
     if (!es_process_info(process, &found))
@@ -329,11 +329,12 @@ static int compare_applications(const void *a, const void *b)
                   es_atom_text(((const struct esi_running_application *)b)->name));
 }
 
-/* [Search, SortBy, Direction, Limit] -> {[Application], Count}. All are started, so their names sort them. */
+/* [Search, SortBy, Direction, Limit] -> {[Application], Count}. All are started, so they are sorted by
+ * name. */
 static es_term list_applications(es_term arguments)
 {
     const struct query query = query_of(arguments);
-    struct esi_running_application all[ESI_APPLICATIONS_MOST];
+    struct esi_running_application all[ESI_APPLICATIONS_MAX];
     const size_t all_count = esi_running_applications(all);
     int64_t count = 0;
     qsort(all, all_count, sizeof *all, compare_applications);
@@ -341,7 +342,7 @@ static es_term list_applications(es_term arguments)
     es_build_tuple(b);
     es_build_list(b);
     for (size_t i = 0; i < all_count; i++) {
-        const es_atom application = all[query.is_down ? all_count - 1 - i : i].name;
+        const es_atom application = all[query.is_descending ? all_count - 1 - i : i].name;
         const char *text = es_atom_equal(application, engset) ? "all processes" : "";
         if (query_finds(&query, es_atom_text(application)) && count++ < query.limit)
             es_build(b, ES_LIST(ES_TUPLE(name, application), ES_TUPLE(description, text),

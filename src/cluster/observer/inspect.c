@@ -1,4 +1,4 @@
-/* inspect.c - the functions of the modules sys and supervisor that only read, for other nodes to call. */
+/* inspect.c - exports the read-only functions of the modules sys and supervisor. */
 #include <engset/call.h>
 #include <engset/cluster.h>
 #include <engset/match.h>
@@ -35,8 +35,8 @@ static int64_t timeout_of(es_term rest)
     return timeout_ms;
 }
 
-/* Returns the answer. Without one the caller ends with {Reason, Call}, as in OTP. Reason is `timeout`, or
- * that of the process. */
+/* Returns the answer. Without one the caller exits with {Reason, Call}, as in OTP. Reason is `timeout`, or
+ * the exit reason of the process. */
 static es_term inspect(es_atom label, es_term to, es_literal request, int64_t timeout_ms, es_literal call)
 {
     es_term answer = es_none();

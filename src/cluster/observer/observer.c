@@ -14,13 +14,14 @@
 #include <time.h>
 #include "cluster/observer/process_info.h"
 #include "cluster/static_link.h"
+#include "platform/clock.h"
 #include "term/atom.h"
 
 ES_ATOMS(procs_info, etop_proc_info, etop_info, stats, input, output, total, processes, ets, atom_, code,
          binary, kernel_poll, smp_support, threads, alloc_info);
 ES_ATOMS(pool, instance, mbcs, blocks, carriers_size);
 
-enum { AT_ONCE = 10000 /* how many processes one message tells of */ };
+enum { BATCH_SIZE = 10000 /* the number of processes in one message */ };
 
 void esi_observer_is_wanted(void)
 {
@@ -32,7 +33,7 @@ static es_term vsn(es_term arguments)
     (void)arguments;
     es_build_tuple(b);
     es_build(b, es_am_ok);
-    esi_build_string(b, "2.0"); /* an etop that knows this one asks for what is below */
+    esi_build_string(b, "2.0"); /* for this version etop calls the functions below */
     es_build_end(b);
     return es_builder_finish(b);
 }
@@ -73,7 +74,7 @@ static es_pid collector_of(es_term arguments)
     return collector;
 }
 
-static es_term tell_processes(es_term arguments)
+static es_term send_processes(es_term arguments)
 {
     es_pid collector = collector_of(arguments);
     size_t count, i = 0;
@@ -81,7 +82,7 @@ static es_term tell_processes(es_term arguments)
     do {
         es_builder *b = es_builder_new();
         es_build_list(b);
-        for (size_t end = i + AT_ONCE; i < count && i < end; i++)
+        for (size_t end = i + BATCH_SIZE; i < count && i < end; i++)
             build_process(b, &all[i]);
         es_build_end(b);
         es_term some = es_builder_finish(b);
@@ -91,7 +92,7 @@ static es_term tell_processes(es_term arguments)
     es_free(all);
     return es_none();
 }
-ES_EXPORT(observer_backend, procs_info, 1, tell_processes);
+ES_EXPORT(observer_backend, procs_info, 1, send_processes);
 
 /* [{Scheduler, Active, Total}] with one element, the mean: the processor time of the OS process, divided by
  * the number of schedulers. The tools divide by the growth of Total. */
@@ -99,7 +100,7 @@ static void build_scheduler_times(es_builder *b)
 {
     es_node_info node;
     es_node_info_get(&node);
-    const int64_t active_ns = (int64_t)clock() * (1000000000 / CLOCKS_PER_SEC) / node.schedulers;
+    const int64_t active_ns = (int64_t)clock() * ((int64_t)ESI_NS_PER_S / CLOCKS_PER_SEC) / node.schedulers;
     es_build(b, ES_LIST(ES_TUPLE(1, active_ns, es_now_ns())));
 }
 
@@ -249,20 +250,20 @@ static void send_stats(es_pid parent)
     es_drop(all);
 }
 
-/* [Parent, IntervalMs]: tells until it gets any message. */
+/* [Parent, IntervalMs]: sends statistics until any message arrives. */
 static es_term fetch_stats(es_term arguments)
 {
     es_pid parent;
     int64_t interval_ms;
-    bool goes_on = true;
+    bool is_running = true;
     if (!es_match(arguments, ES_LIST(&parent, &interval_ms)))
         es_exit(es_am_badarg);
     es_ref ref = es_monitor(parent);
     (void)ref; /* its DOWN is a message, too */
-    while (goes_on)
+    while (is_running)
         es_receive {
             es_case(ES_ANY)
-                goes_on = false;
+                is_running = false;
             es_after(interval_ms)
                 send_stats(parent);
         }

@@ -1,4 +1,4 @@
-/* process_info.c - what this node tells other nodes' tools of itself and its processes. */
+/* process_info.c - describes this node and its processes for the tools of other nodes. */
 #include "cluster/observer/process_info.h"
 
 #include <engset/match.h>
@@ -27,7 +27,7 @@ void esi_build_string(es_builder *b, const char *text)
 {
     es_build_list(b);
     for (const char *end = text + strlen(text); text < end;) {
-        uint32_t character = (unsigned char)*text; /* stays if the byte is no UTF-8 */
+        uint32_t character = (unsigned char)*text; /* stays if the byte is not valid UTF-8 */
         const unsigned size = esi_utf8_decode(text, (size_t)(end - text), &character);
         es_build(b, character);
         text += size ? size : 1;
@@ -92,11 +92,11 @@ static es_atom priority_of(const es_info *info)
 
 static es_pid leader_of(const es_info *info)
 {
-    es_pid far = esi_leader_of(info->pid);
-    return es_pid_is_none(far) ? info->group_leader : far;
+    es_pid remote = esi_leader_of(info->pid);
+    return es_pid_is_none(remote) ? info->group_leader : remote;
 }
 
-/* The numbers of a process. */
+/* Adds the value of a numeric item. Returns false if `key` is not one. */
 static bool build_number(es_builder *b, const es_info *info, es_atom key)
 {
     const struct {
@@ -167,7 +167,7 @@ bool esi_build_item(es_builder *b, const es_info *info, es_atom key)
     return true;
 }
 
-/* The process may write the field now. Its control block is always readable. */
+/* This read may race with a write by the process. Its control block is always readable. */
 __attribute__((noinline, no_sanitize("thread"))) bool esi_seems_a_behaviour(es_pid pid)
 {
     const volatile struct esi_process *p = esi_process_slot(pid.id);
@@ -183,12 +183,12 @@ bool esi_seems_a_supervisor(es_pid pid)
 
 es_info *esi_all_processes(size_t *count)
 {
-    int64_t most = es_processes(NULL, 0) + 1024, found;
-    es_pid *pids = es_alloc((size_t)most * sizeof *pids);
-    es_info *all = es_alloc((size_t)most * sizeof *all);
-    found = es_processes(pids, most);
+    int64_t capacity = es_processes(NULL, 0) + 1024, found;
+    es_pid *pids = es_alloc((size_t)capacity * sizeof *pids);
+    es_info *all = es_alloc((size_t)capacity * sizeof *all);
+    found = es_processes(pids, capacity);
     *count = 0;
-    for (int64_t i = 0; i < found && i < most; i++)
+    for (int64_t i = 0; i < found && i < capacity; i++)
         if (es_process_info(pids[i], &all[*count]))
             ++*count;
     es_free(pids);
@@ -253,10 +253,10 @@ static int64_t start_ns;
 
 int64_t esi_uptime_ms(void)
 {
-    return (es_now_ns() - start_ns) / 1000000;
+    return (es_now_ns() - start_ns) / (int64_t)ESI_NS_PER_MS;
 }
 
-__attribute__((constructor(150))) static void facts_start(void)
+__attribute__((constructor(150))) static void uptime_start(void)
 {
     start_ns = (int64_t)esi_clock_now_ns();
 }

@@ -1,5 +1,5 @@
-/* cluster/observer/process_info.h - what this node tells other nodes' tools of itself and its processes, in the words of
- * Erlang's process_info/2, system_info/1 and memory/0. */
+/* cluster/observer/process_info.h - describes this node and its processes for the tools of other nodes, in
+ * the formats of Erlang's process_info/2, system_info/1 and memory/0. */
 #ifndef CLUSTER_OBSERVER_PROCESS_INFO_H
 #define CLUSTER_OBSERVER_PROCESS_INFO_H
 
@@ -18,11 +18,12 @@ void esi_build_function(es_builder *b, const void *function);
 /* Writes the name of a process, or else of its function, to `out`. */
 void esi_name_process(const es_info *info, char *out, size_t size);
 
-/* Is the process, of this node, one of any behaviour, and is it a supervisor? Hints. */
+/* These return whether a local process runs a behaviour, and whether it is a supervisor. The results are only
+ * hints. */
 bool esi_seems_a_behaviour(es_pid pid);
 bool esi_seems_a_supervisor(es_pid pid);
 
-/* Returns the existing processes, and writes how many they are. The caller frees them. */
+/* Returns an array of the existing processes, and writes its length to `*count`. The caller frees it. */
 es_info *esi_all_processes(size_t *count);
 
 /* The number of processes that wait for a scheduler. */

@@ -13,7 +13,7 @@ ES_ATOMS(second, millisecond, microsecond, nanosecond, native, perf_counter);
 ES_ATOMS(wall_clock, runtime, exact_reductions, run_queue, total_run_queue_lengths, total_active_tasks, io,
          input, output, garbage_collection, context_switches, scheduler_wall_time);
 
-enum { THOUSAND = 1000, MILLION = 1000000, NS_PER_S = 1000000000 };
+enum { THOUSAND = 1000, MILLION = 1000000 };
 
 void esi_statistics_is_wanted(void)
 {
@@ -28,14 +28,14 @@ static int64_t parts_per_second(es_term arguments)
     int64_t parts = 0;
     if (!es_match(arguments, ES_LIST(&unit)) || es_is(unit, nanosecond) || es_is(unit, native) ||
         es_is(unit, perf_counter))
-        return NS_PER_S;
+        return (int64_t)ESI_NS_PER_S;
     if (es_is(unit, microsecond))
         return MILLION;
     if (es_is(unit, millisecond))
         return THOUSAND;
     if (es_is(unit, second))
         return 1;
-    if (!es_get_int64(unit, &parts) || parts < 1 || parts > NS_PER_S)
+    if (!es_get_int64(unit, &parts) || parts < 1 || parts > (int64_t)ESI_NS_PER_S)
         es_exit(es_am_badarg);
     return parts;
 }
@@ -43,7 +43,8 @@ static int64_t parts_per_second(es_term arguments)
 static es_term time_in_unit(int64_t time_ns, es_term arguments)
 {
     int64_t parts = parts_per_second(arguments);
-    return es_keep(time_ns / NS_PER_S * parts + time_ns % NS_PER_S * parts / NS_PER_S);
+    return es_keep(time_ns / (int64_t)ESI_NS_PER_S * parts +
+                   time_ns % (int64_t)ESI_NS_PER_S * parts / (int64_t)ESI_NS_PER_S);
 }
 
 static es_term monotonic_time(es_term arguments)
@@ -60,7 +61,7 @@ static es_term system_time(es_term arguments)
 ES_EXPORT(erlang, system_time, 0, system_time);
 ES_EXPORT(erlang, system_time, 1, system_time);
 
-/* {Megaseconds, Seconds, Microseconds}; each call has a later one. */
+/* Returns {Megaseconds, Seconds, Microseconds}. The results increase strictly. */
 static es_term timestamp(es_term arguments)
 {
     static _Atomic(int64_t) last_us;
@@ -80,7 +81,7 @@ struct sums {
     int64_t reductions, runnable, running;
 };
 
-/* Over the processes that exist now. */
+/* Sums over the processes that exist now. */
 static struct sums sums_of_processes(void)
 {
     struct sums sums = {0};

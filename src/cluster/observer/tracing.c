@@ -1,6 +1,6 @@
 /* tracing.c - lets Erlang's dbg set up tracing on this node, which then traces nothing.
  *
- * dbg waits without a time-out for a relay process on the node. etop also connects to a TCP port that the
+ * dbg waits without a timeout for a relay process on the node. etop also connects to a TCP port that the
  * relay has opened, and ends when that connection closes; since OTP 27 it does so even with `-tracing off`.
  * Source: lib/runtime_tools/src/dbg.erl, lib/observer/src/etop_tr.erl. */
 #include <engset/cluster.h>
@@ -55,8 +55,8 @@ static uint16_t port_of_etop(es_term tracer)
     return port > 0 && port <= UINT16_MAX ? (uint16_t)port : 0;
 }
 
-/* Returns a listener at the node's first address, since etop calls by IPv4; < 0: there is none, and etop
- * says so. */
+/* Returns a listener at the node's first address, since etop connects by IPv4; < 0 on failure, which etop
+ * then reports. */
 static int64_t listen_for_etop(uint16_t port)
 {
     es_address address = esi_self()->addresses.all[0];

@@ -1,10 +1,11 @@
-/* tree.c - see tree.h. */
+/* tree.c - lists the running applications, and arranges the processes of one as a tree by their parents. */
 #include "cluster/observer/tree.h"
 
 #include <engset/application.h>
 #include <engset/match.h>
 #include <engset/memory.h>
 #include <stdlib.h>
+#include "base/assert.h"
 #include "cluster/observer/process_info.h"
 
 ES_ATOMS(engset);
@@ -44,6 +45,7 @@ void esi_tree_init(struct esi_tree *tree, es_atom application)
         if (!node->parent && (!tree->root || (tree_is_master(info) && !tree_is_master(tree->root->info))))
             tree->root = node;
     }
+    esi_assert(tree->root || tree->count == 0);
     for (size_t i = tree->count; i-- > 0;) {
         struct esi_tree_node *node = &tree->nodes[i];
         if (node != tree->root) {
@@ -60,12 +62,12 @@ void esi_tree_fini(struct esi_tree *tree)
     es_free(tree->infos);
 }
 
-size_t esi_running_applications(struct esi_running_application out[ESI_APPLICATIONS_MOST])
+size_t esi_running_applications(struct esi_running_application out[ESI_APPLICATIONS_MAX])
 {
     size_t process_count, count = 0;
     es_info *all = esi_all_processes(&process_count);
     out[count++] = (struct esi_running_application){engset, all[0].pid}; /* the caller exists */
-    for (size_t i = 0; i < process_count && count < ESI_APPLICATIONS_MOST; i++) {
+    for (size_t i = 0; i < process_count && count < ESI_APPLICATIONS_MAX; i++) {
         const es_atom name = es_application_of(all[i].pid);
         size_t at = 0;
         while (at < count && !es_atom_equal(out[at].name, name))

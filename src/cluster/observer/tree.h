@@ -1,4 +1,5 @@
-/* cluster/observer/tree.h - the applications of this node, and the processes of one as a tree, for Erlang's tools.
+/* cluster/observer/tree.h - the applications of this node, and the processes of one as a tree, for Erlang's
+ * tools.
  *
  * The parent of a process is the one that has spawned it, so supervisors stand above their children. The
  * application `engset` has all processes. Call from: a process. */
@@ -24,7 +25,7 @@ struct esi_tree {
 void esi_tree_init(struct esi_tree *tree, es_atom application);
 void esi_tree_fini(struct esi_tree *tree);
 
-enum { ESI_APPLICATIONS_MOST = 256 };
+enum { ESI_APPLICATIONS_MAX = 256 };
 
 struct esi_running_application {
     es_atom name;
@@ -32,6 +33,6 @@ struct esi_running_application {
 };
 
 /* Writes `engset` and the applications that have a process, and returns their number. */
-size_t esi_running_applications(struct esi_running_application out[ESI_APPLICATIONS_MOST]);
+size_t esi_running_applications(struct esi_running_application out[ESI_APPLICATIONS_MAX]);
 
 #endif

@@ -1,17 +1,19 @@
-/* groups.c - which processes are in which groups.
+/* groups.c - stores the members of process groups.
  *
- * The members of a group are a tree by node, then by id: those of this node, whose `node` is 0, come first.
- * */
+ * The members of a group are a tree by node, then by id: those of this node, whose `node` is 0, come
+ * first. */
 #include "cluster/pg/groups.h"
 
 #include <engset/match.h>
 #include <engset/memory.h>
+#include "base/assert.h"
 #include "base/list.h"
 
 struct group {
-    struct esi_entry entry; /* the first member */
+    struct esi_entry entry;
     struct esi_map members;
 };
+_Static_assert(offsetof(struct group, entry) == 0, "an entry is cast to its group");
 
 struct member {
     struct esi_map_node node;
@@ -71,6 +73,7 @@ bool esi_groups_remove(struct esi_groups *groups, es_term name, es_pid pid)
     struct member *member = group ? member_of(esi_map_find(&group->members, key_of(pid))) : NULL;
     if (!member)
         return false;
+    esi_assert(member->count > 0);
     if (--member->count == 0) {
         member_free(group, member);
         group_free_if_empty(groups, group);
@@ -84,7 +87,7 @@ void esi_groups_remove_node(struct esi_groups *groups, uint32_t node)
     while (entry) {
         struct group *group = (struct group *)(void *)entry;
         const es_pid first = {.node = node};
-        entry = esi_dictionary_next(&groups->by_name, entry);
+        entry = esi_term_map_next(&groups->by_name, entry);
         for (struct member *m; (m = member_after(group, first)) && m->pid.node == node;)
             member_free(group, m);
         group_free_if_empty(groups, group);
@@ -111,9 +114,11 @@ void esi_groups_build_local(const struct esi_groups *groups, es_builder *b)
 {
     es_build_list(b);
     for (const struct esi_entry *e = esi_dictionary_first(&groups->by_name); e;
-         e = esi_dictionary_next(&groups->by_name, e)) {
+         e = esi_term_map_next(&groups->by_name, e)) {
         const struct group *group = (const struct group *)(const void *)e;
-        if (member_of(esi_map_first(&group->members))->pid.node)
+        const struct member *first = member_of(esi_map_first(&group->members));
+        esi_assert(first);
+        if (first->pid.node)
             continue;
         es_build_tuple(b);
         es_build(b, e->key);

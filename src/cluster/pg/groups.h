@@ -1,4 +1,4 @@
-/* cluster/pg/groups.h - which processes are in which groups. All of it belongs to the calling process. */
+/* cluster/pg/groups.h - stores the members of process groups. The calling process owns all the memory. */
 #ifndef CLUSTER_PG_GROUPS_H
 #define CLUSTER_PG_GROUPS_H
 

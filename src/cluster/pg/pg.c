@@ -1,7 +1,7 @@
-/* pg.c - groups that all nodes of a cluster share: es_pg_join() and the functions beside it.
+/* pg.c - the functions es_pg_*(): groups that all nodes of a cluster share.
  *
- * Each scope has two processes: that of the scope (scope.h), and its keeper, which starts it again if it
- * ends, with the members of this node. */
+ * Each scope has two processes: the scope process (scope.h) and its keeper. The keeper has a copy of the
+ * local members, and restarts the scope process with them if it ends. */
 #include <engset/call.h>
 #include <engset/global.h>
 #include <engset/link.h>
@@ -42,14 +42,14 @@ static es_err scope_start(es_atom name, const struct esi_groups *groups, es_pid 
     return error;
 }
 
-static void keeper(es_term about)
+static void keeper(es_term argument)
 {
     enum { PAUSE_MS = 100 };
     struct esi_groups groups = {0};
     es_atom name = {0};
     es_pid scope, pid;
     es_term from, group, reason;
-    es_get_atom(about, &name);
+    es_get_atom(argument, &name);
     esi_root_mark();
     es_trap_exit(true);
     es_err error = scope_start(name, &groups, &scope);
@@ -114,7 +114,7 @@ es_err es_pg_start(es_atom scope)
 /* Calls the process of the scope, which may have to be started. */
 static es_err ask(es_atom scope, es_literal request, es_term *out)
 {
-    /* Without a keeper, a process with that name is no scope, and may never answer. */
+    /* Without a keeper, a process with that name is not a scope, and may never answer. */
     es_err error = has_keeper(scope) ? es_try_call(scope, request, ES_INFINITY, out) : ES_ECLOSED;
     if (error != ES_ECLOSED)
         return error;

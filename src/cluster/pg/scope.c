@@ -1,4 +1,4 @@
-/* scope.c - the process of a scope. */
+/* scope.c - the process of a scope, which tracks the local members and exchanges them with other nodes. */
 #include "cluster/pg/scope.h"
 
 #include <engset/call.h>
@@ -9,11 +9,12 @@
 #include <engset/process.h>
 #include <engset/receive.h>
 #include <engset/spawn.h>
+#include "base/assert.h"
 #include "base/list.h"
 #include "behaviour/retry.h"
+#include "cluster/conn/connection_table.h"
 #include "cluster/conn/handshake.h"
 #include "cluster/pg/groups.h"
-#include "cluster/conn/connection_table.h"
 
 ES_ATOMS(join_local, leave_local, not_joined, members, discover, sync_, join, leave, ready, local_data,
          update);
@@ -29,7 +30,7 @@ struct peer {
 struct local {
     struct esi_map_node node;
     es_ref monitor;
-    struct esi_groups groups; /* its own */
+    struct esi_groups groups; /* the memberships of this process */
 };
 
 struct scope {
@@ -40,26 +41,27 @@ struct scope {
     struct peer *peers;
 };
 
-static void tell(es_pid to, es_literal message)
+static void scope_send(es_pid to, es_literal message)
 {
     ESI_RETRY(es_send(to, message));
 }
 
-static void tell_join(const struct scope *s, es_pid pid, es_term group)
+static void broadcast_join(const struct scope *s, es_pid pid, es_term group)
 {
     for (const struct peer *p = s->peers; p; p = p->next)
-        tell(p->pid, p->version ? ES_TUPLE(update, es_self(), ES_LIST(ES_TUPLE(group, ES_LIST(pid), ES_NIL)))
-                                : ES_TUPLE(join, es_self(), group, pid));
+        scope_send(p->pid, p->version
+                               ? ES_TUPLE(update, es_self(), ES_LIST(ES_TUPLE(group, ES_LIST(pid), ES_NIL)))
+                               : ES_TUPLE(join, es_self(), group, pid));
 }
 
-static void tell_leave(const struct scope *s, es_pid pid, es_term groups)
+static void broadcast_leave(const struct scope *s, es_pid pid, es_term groups)
 {
     es_term group;
     for (const struct peer *p = s->peers; p; p = p->next) {
         if (!p->version)
-            tell(p->pid, ES_TUPLE(leave, es_self(), pid, groups));
+            scope_send(p->pid, ES_TUPLE(leave, es_self(), pid, groups));
         for (es_term rest = groups; p->version && es_get_cons(rest, &group, &rest);)
-            tell(p->pid, ES_TUPLE(update, es_self(), ES_LIST(ES_TUPLE(group, ES_NIL, ES_LIST(pid)))));
+            scope_send(p->pid, ES_TUPLE(update, es_self(), ES_LIST(ES_TUPLE(group, ES_NIL, ES_LIST(pid)))));
     }
 }
 
@@ -86,13 +88,14 @@ static void add_local(struct scope *s, es_term group, es_pid pid)
 static void join_here(struct scope *s, es_term from, es_term group, es_pid pid)
 {
     add_local(s, group, pid);
-    tell(s->keeper, ES_TUPLE(join, group, pid));
-    tell_join(s, pid, group);
+    scope_send(s->keeper, ES_TUPLE(join, group, pid));
+    broadcast_join(s, pid, group);
     ESI_RETRY(es_reply_to(from, es_am_ok));
 }
 
 static void local_free(struct scope *s, struct local *local)
 {
+    esi_assert(!esi_dictionary_first(&local->groups.by_name));
     es_demonitor(local->monitor, ES_DEMONITOR_FLUSH);
     esi_map_remove(&s->locals, &local->node);
     es_free(local);
@@ -108,8 +111,8 @@ static void leave_here(struct scope *s, es_term from, es_term group, es_pid pid)
     esi_groups_remove(&s->groups, group, pid);
     if (!esi_dictionary_first(&local->groups.by_name))
         local_free(s, local);
-    tell(s->keeper, ES_TUPLE(leave, group, pid));
-    tell_leave(s, pid, es_lend(ES_LIST(group)));
+    scope_send(s->keeper, ES_TUPLE(leave, group, pid));
+    broadcast_leave(s, pid, es_lend(ES_LIST(group)));
     ESI_RETRY(es_reply_to(from, es_am_ok));
 }
 
@@ -140,16 +143,16 @@ static void local_ended(struct scope *s, es_pid pid)
     for (es_term rest = groups; es_get_cons(rest, &group, &rest);) {
         esi_groups_remove(&local->groups, group, pid);
         esi_groups_remove(&s->groups, group, pid);
-        tell(s->keeper, ES_TUPLE(leave, group, pid));
+        scope_send(s->keeper, ES_TUPLE(leave, group, pid));
     }
-    tell_leave(s, pid, groups);
+    broadcast_leave(s, pid, groups);
     es_drop(groups);
     local_free(s, local);
 }
 
 /* ---- other nodes ---- */
 
-static struct peer **place_of(struct scope *s, es_pid pid)
+static struct peer **peer_slot(struct scope *s, es_pid pid)
 {
     struct peer **at = &s->peers;
     while (*at && !es_pid_equal((*at)->pid, pid))
@@ -160,7 +163,8 @@ static struct peer **place_of(struct scope *s, es_pid pid)
 /* Returns false if the peer was known. */
 static bool peer_add(struct scope *s, es_pid pid, int64_t version)
 {
-    struct peer *peer = *place_of(s, pid);
+    esi_assert(version == 0 || version == 1);
+    struct peer *peer = *peer_slot(s, pid);
     if (peer) {
         peer->version |= version;
         return false;
@@ -174,7 +178,7 @@ static bool peer_add(struct scope *s, es_pid pid, int64_t version)
 
 static void peer_ended(struct scope *s, es_pid pid)
 {
-    struct peer **at = place_of(s, pid), *peer = *at;
+    struct peer **at = peer_slot(s, pid), *peer = *at;
     if (!peer)
         return;
     *at = peer->next;
@@ -182,7 +186,7 @@ static void peer_ended(struct scope *s, es_pid pid)
     esi_groups_remove_node(&s->groups, pid.node);
 }
 
-static void tell_members(const struct scope *s, es_pid to, int64_t version)
+static void send_members(const struct scope *s, es_pid to, int64_t version)
 {
     es_builder *b = es_builder_new();
     esi_groups_build_local(&s->groups, b);
@@ -198,20 +202,19 @@ static void tell_members(const struct scope *s, es_pid to, int64_t version)
         es_drop(all);
         all = es_builder_finish(b);
     }
-    tell(to, ES_TUPLE(es_am_gen_cast,
-                      version ? ES_TUPLE(local_data, es_self(), 1, all) : ES_TUPLE(sync_, es_self(), all)));
+    scope_send(to, ES_TUPLE(es_am_gen_cast, version ? ES_TUPLE(local_data, es_self(), 1, all)
+                                                    : ES_TUPLE(sync_, es_self(), all)));
     es_drop(all);
 }
 
 static void discovered(struct scope *s, es_pid peer, int64_t version)
 {
-    tell_members(s, peer, version);
+    send_members(s, peer, version);
     if (peer_add(s, peer, version))
-        tell(peer, version ? ES_TUPLE(discover, es_self(), 1) : ES_TUPLE(discover, es_self()));
+        scope_send(peer, version ? ES_TUPLE(discover, es_self(), 1) : ES_TUPLE(discover, es_self()));
 }
 
-/* The scope of OTP 25 crashes at a message with a version. That of a node with the flag of OTP 28 does
- * not. */
+/* A scope of OTP 25 crashes on a message with a version, so only a node with the flag of OTP 28 gets one. */
 static void discover_at(const struct scope *s, es_atom node)
 {
     const bool takes_version = esi_route_flags(node) & ESI_NODE_ALTERNATIVE;
@@ -224,7 +227,7 @@ static void change(struct scope *s, es_pid peer, es_term group, es_term pids, bo
 {
     es_pid pid;
     es_term head, rest = es_nil();
-    if (!*place_of(s, peer))
+    if (!*peer_slot(s, peer))
         return;
     if (es_is_pid(pids))
         head = pids;
@@ -276,10 +279,10 @@ static void answer_members(const struct scope *s, es_term from, es_term group, b
 
 static void discover_all(const struct scope *s)
 {
-    enum { MOST = 1024 };
-    es_atom *nodes = es_alloc(MOST * sizeof *nodes);
-    size_t count = es_nodes(nodes, MOST);
-    for (size_t i = 0; i < count && i < MOST; i++)
+    enum { NODES_MAX = 1024 };
+    es_atom *nodes = es_alloc(NODES_MAX * sizeof *nodes);
+    size_t count = es_nodes(nodes, NODES_MAX);
+    for (size_t i = 0; i < count && i < NODES_MAX; i++)
         discover_at(s, nodes[i]);
     es_free(nodes);
 }
@@ -327,12 +330,12 @@ static void take_one(struct scope *s)
     }
 }
 
-void esi_scope_main(es_term about)
+void esi_scope_main(es_term argument)
 {
     struct scope s = {0};
     es_term groups, entry, group, pids, head;
     es_pid pid;
-    if (!es_match(about, ES_TUPLE(&s.name, &s.keeper, &groups)))
+    if (!es_match(argument, ES_TUPLE(&s.name, &s.keeper, &groups)))
         return;
     while (es_get_cons(groups, &entry, &groups))
         if (es_match(entry, ES_TUPLE(&group, &pids)))
@@ -342,7 +345,7 @@ void esi_scope_main(es_term about)
     if (es_monitor_nodes(true) != ES_OK)
         es_exit(es_am_system_limit);
     discover_all(&s);
-    tell(s.keeper, ES_T(ready));
+    scope_send(s.keeper, ES_T(ready));
     for (;;)
         take_one(&s);
 }

@@ -1,6 +1,6 @@
 /* cluster/pg/scope.h - the process of a scope: it knows the members of all groups on all nodes.
  *
- * The processes with the same scope's name on different nodes tell each other of their members. This is the
+ * The scope processes with the same name on different nodes send each other their members. This is the
  * protocol of OTP's module pg. A peer gets the version that it has sent; OTP 29 has brought version 1.
  *
  *                     version 0                                 version 1
@@ -15,12 +15,12 @@
 
 #include <engset/term.h>
 
-/* The function of that process. `about` is {Name, Keeper, [{Group, [Pid]}]}: the process that started it, and
- * members of this node. It sends `ready` to the keeper, and then {join, Group, Pid} and {leave, Group, Pid}
- * when a process of this node joins or leaves.
+/* The main function of that process. `argument` is {Name, Keeper, [{Group, [Pid]}]}: the process that started
+ * it, and members of this node. It sends `ready` to the keeper, and then {join, Group, Pid} and {leave,
+ * Group, Pid} when a process of this node joins or leaves.
  *
  * Processes of this node call it with {join_local, Group, Pid} (`ok`), {leave_local, Group, Pid} (`ok`,
  * `not_joined`) and {members, Group, IsLocal}. */
-void esi_scope_main(es_term about);
+void esi_scope_main(es_term argument);
 
 #endif

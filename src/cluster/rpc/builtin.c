@@ -10,12 +10,12 @@
 #include <engset/spawn.h>
 #include <stdio.h>
 #include <unistd.h>
-#include "cluster/rpc/export.h"
-#include "cluster/security/atom_quota.h"
 #include "cluster/conn/connection_table.h"
 #include "cluster/node/identity.h"
 #include "cluster/observer/process_info.h"
 #include "cluster/observer/tree.h"
+#include "cluster/rpc/export.h"
+#include "cluster/security/atom_quota.h"
 #include "cluster/static_link.h"
 #include "proc/process/process.h"
 #include "term/atom.h"
@@ -46,12 +46,12 @@ static es_term node_name(es_term arguments)
 ES_EXPORT(erlang, node, 0, node_name);
 
 /* Adds the nodes that `list` writes. */
-static void build_listed(es_builder *b, size_t (*list)(es_atom *out, size_t most))
+static void build_listed(es_builder *b, size_t (*list)(es_atom *out, size_t capacity))
 {
-    size_t most = list(NULL, 0) + 16;
-    es_atom *nodes = es_alloc(most * sizeof *nodes);
-    size_t count = list(nodes, most);
-    for (size_t i = 0; i < count && i < most; i++)
+    size_t capacity = list(NULL, 0) + 16;
+    es_atom *nodes = es_alloc(capacity * sizeof *nodes);
+    size_t count = list(nodes, capacity);
+    for (size_t i = 0; i < count && i < capacity; i++)
         es_build(b, nodes[i]);
     es_free(nodes);
 }
@@ -76,9 +76,11 @@ static unsigned nodes_of_kind(es_term kind)
 /* [], [Kind] or [[Kind]] */
 static es_term connected_nodes(es_term arguments)
 {
-    es_term wish = first_of(arguments);
-    unsigned kinds = es_is_none(wish) ? VISIBLE : es_list_length(wish) < 0 ? nodes_of_kind(wish) : 0;
-    for (es_term kind; es_get_cons(wish, &kind, &wish);)
+    es_term argument = first_of(arguments);
+    unsigned kinds = es_is_none(argument)           ? VISIBLE
+                     : es_list_length(argument) < 0 ? nodes_of_kind(argument)
+                                                    : 0;
+    for (es_term kind; es_get_cons(argument, &kind, &argument);)
         kinds |= nodes_of_kind(kind);
     es_builder *b = es_builder_new();
     es_build_list(b);
@@ -115,7 +117,7 @@ ES_EXPORT(erlang, is_process_alive, 1, is_alive);
 
 /* ---- process_info ---- */
 
-/* Adds {Key, Value}. The process may not have such a key: then the caller is wrong. */
+/* Adds {Key, Value}. Exits with `badarg` if the key is unknown. */
 static void build_pair(es_builder *b, const es_info *info, es_term key)
 {
     es_atom atom;
@@ -133,15 +135,15 @@ static void build_pair(es_builder *b, const es_info *info, es_term key)
 /* [Pid], [Pid, Key] or [Pid, [Key]] */
 static es_term info_of_process(es_term arguments)
 {
-    const es_atom usual[] = {registered_name,   current_function,
-                             initial_call,      status,
-                             message_queue_len, links,
-                             dictionary,        trap_exit,
-                             error_handler,     priority_,
-                             group_leader,      total_heap_size,
-                             heap_size,         stack_size,
-                             reductions_,       garbage_collection,
-                             suspending,        memory_};
+    const es_atom default_keys[] = {registered_name,   current_function,
+                                    initial_call,      status,
+                                    message_queue_len, links,
+                                    dictionary,        trap_exit,
+                                    error_handler,     priority_,
+                                    group_leader,      total_heap_size,
+                                    heap_size,         stack_size,
+                                    reductions_,       garbage_collection,
+                                    suspending,        memory_};
     es_pid pid;
     es_info info;
     es_term rest, key = es_none();
@@ -160,8 +162,9 @@ static es_term info_of_process(es_term arguments)
     if (!es_is_none(key) && es_list_length(key) < 0)
         es_exit(es_am_badarg);
     es_build_list(b);
-    for (size_t i = info.name.w ? 0 : 1; i < sizeof usual / sizeof *usual && es_is_none(key); i++)
-        build_pair(b, &info, es_from_atom(usual[i]));
+    for (size_t i = info.name.w ? 0 : 1; i < sizeof default_keys / sizeof *default_keys && es_is_none(key);
+         i++)
+        build_pair(b, &info, es_from_atom(default_keys[i]));
     for (es_term one, more = key; es_get_cons(more, &one, &more);)
         build_pair(b, &info, one);
     es_build_end(b);
@@ -188,12 +191,12 @@ ES_EXPORT(erlang, spawn, 3, spawn_here);
 static es_term all_processes(es_term arguments)
 {
     (void)arguments;
-    int64_t most = es_processes(NULL, 0) + 1024;
-    es_pid *pids = es_alloc((size_t)most * sizeof *pids);
-    int64_t count = es_processes(pids, most);
+    int64_t capacity = es_processes(NULL, 0) + 1024;
+    es_pid *pids = es_alloc((size_t)capacity * sizeof *pids);
+    int64_t count = es_processes(pids, capacity);
     es_builder *b = es_builder_new();
     es_build_list(b);
-    for (int64_t i = 0; i < count && i < most; i++)
+    for (int64_t i = 0; i < count && i < capacity; i++)
         es_build(b, pids[i]);
     es_build_end(b);
     es_free(pids);
@@ -204,12 +207,12 @@ ES_EXPORT(erlang, processes, 0, all_processes);
 static es_term all_names(es_term arguments)
 {
     (void)arguments;
-    int64_t most = es_registered(NULL, 0) + 64;
-    es_atom *names = es_alloc((size_t)most * sizeof *names);
-    int64_t count = es_registered(names, most);
+    int64_t capacity = es_registered(NULL, 0) + 64;
+    es_atom *names = es_alloc((size_t)capacity * sizeof *names);
+    int64_t count = es_registered(names, capacity);
     es_builder *b = es_builder_new();
     es_build_list(b);
-    for (int64_t i = 0; i < count && i < most; i++)
+    for (int64_t i = 0; i < count && i < capacity; i++)
         es_build(b, names[i]);
     es_build_end(b);
     es_free(names);
@@ -283,7 +286,8 @@ static es_term tick_seconds(es_term arguments)
 }
 ES_EXPORT(net_kernel, get_net_ticktime, 0, tick_seconds);
 
-/* [Node], an atom or its text, which makes no atom. A node that is connected could be the caller itself. */
+/* [Node], as an atom or as a binary, which creates no atom. Refuses a connected node, which could be the
+ * caller itself. */
 static es_term admit_refused(es_term arguments)
 {
     es_atom node = {0};
@@ -336,7 +340,7 @@ ES_EXPORT(erlang, function_exported, 3, function_exported);
 
 static es_term applications(es_term arguments)
 {
-    struct esi_running_application all[ESI_APPLICATIONS_MOST];
+    struct esi_running_application all[ESI_APPLICATIONS_MAX];
     const size_t count = esi_running_applications(all);
     es_builder *b = es_builder_new();
     (void)arguments;
@@ -354,8 +358,9 @@ static es_term applications(es_term arguments)
 ES_EXPORT(application, which_applications, 0, applications);
 ES_EXPORT(application, which_applications, 1, applications);
 
-/* [Pid]: the function of a behaviour's process. For any other process the answer is OTP's for one that
- * proc_lib has not started: observer then sends it no system message, which it would never receive. */
+/* [Pid]: returns the function of a behaviour's process. For any other process it returns what OTP does for
+ * one that proc_lib has not started. observer then sends no system message, which the process would never
+ * receive. */
 static es_term translate_initial_call(es_term arguments)
 {
     es_pid pid;

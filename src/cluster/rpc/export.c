@@ -33,8 +33,8 @@ __attribute__((constructor(150))) static void export_register(void)
     esi_closed_keep_clean(&list);
 }
 
-/* `function` with w 0: any function of the module. */
-static const struct esi_exported *find(es_atom module, es_atom function, int64_t arity)
+/* If function.w is 0, any function of the module matches. */
+static const struct esi_exported *export_find(es_atom module, es_atom function, int64_t arity)
 {
     const char *module_text = es_atom_text(module),
                *function_text = function.w ? es_atom_text(function) : NULL;
@@ -49,13 +49,13 @@ static const struct esi_exported *find(es_atom module, es_atom function, int64_t
 
 bool esi_export_exists(es_atom module, es_atom function, int64_t arity)
 {
-    return find(module, function, arity);
+    return export_find(module, function, arity);
 }
 
 bool esi_export_run(es_atom module, es_atom function, es_term arguments, es_term *out)
 {
     int64_t arity = es_list_length(arguments);
-    const struct esi_exported *exported = find(module, function, arity);
+    const struct esi_exported *exported = export_find(module, function, arity);
     if (!exported) {
         es_log(ES_LOG_WARNING, "another node has called %s:%s/%lld, which this program does not export",
                es_atom_text(module), es_atom_text(function), (long long)arity);
@@ -70,7 +70,8 @@ bool esi_export_run(es_atom module, es_atom function, es_term arguments, es_term
 /* [{Module, Function, Arguments, []}]: the stack of Erlang's error undef. */
 #define UNDEFINED_AT(module, function, arguments) ES_LIST(ES_TUPLE((module), (function), (arguments), ES_NIL))
 
-/* Without memory for the tag the caller takes an es_exit() of the function for an exit signal. */
+/* If there is no memory for the tag, the remote caller sees an es_exit() in the function as an exit
+ * signal. */
 static void set_exit_tag(es_term tag)
 {
     struct esi_process_extra *extra = esi_process_extra(esi_enter());
@@ -100,7 +101,7 @@ static void export_unwrap(es_atom *module, es_atom *function, es_term *arguments
 }
 
 /* `arguments` is [Tag, Module, Function, Arguments]. */
-static void execute_and_tell(es_term arguments)
+static void execute_and_exit(es_term arguments)
 {
     es_term tag, call, result;
     es_atom module, function;
@@ -122,7 +123,7 @@ void esi_export_main(es_term what)
     if (!es_match(what, ES_TUPLE(&module, &function, &arguments)))
         es_exit(es_am_badarg);
     if (es_atom_equal(module, erpc) && es_atom_equal(function, execute_call))
-        execute_and_tell(arguments);
+        execute_and_exit(arguments);
     if (es_atom_equal(module, erpc) && es_atom_equal(function, execute_cast) &&
         !es_match(arguments, ES_LIST(&module, &function, &arguments)))
         es_exit(es_am_badarg);

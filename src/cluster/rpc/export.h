@@ -6,14 +6,14 @@
 #include <engset/cluster.h>
 
 /* Runs Module:Function(Arguments...) and writes its result to `*out`, which may be part of the arguments or
- * belong to the calling process. False: there is no such function, and the log says so. Process only. */
+ * belong to the calling process. If there is no such function, logs that and returns false. Process only. */
 bool esi_export_run(es_atom module, es_atom function, es_term arguments, es_term *out);
 
-/* Is there such a function; or any of the module, if function.w is 0? Any thread. */
+/* Returns true if the function is exported; if function.w is 0, any function of the module. Any thread. */
 bool esi_export_exists(es_atom module, es_atom function, int64_t arity);
 
-/* {Module, Function, Arguments}, the argument of a process that runs one and exits with what Erlang's erpc
- * expects (spawn_request.c). */
+/* The main function of a process that runs an exported function, and exits with the reason that Erlang's erpc
+ * expects. `what` is {Module, Function, Arguments}. */
 void esi_export_main(es_term what);
 
 #endif

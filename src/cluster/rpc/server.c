@@ -1,5 +1,5 @@
-/* server.c - the server rex, by which older nodes and C programs call functions here, and es_rpc(), which uses
- * that of the other node. */
+/* server.c - the server rex, through which older nodes and C programs call functions here; and es_rpc(),
+ * which calls rex at another node. */
 #include <engset/call.h>
 #include <engset/link.h>
 #include <engset/match.h>
@@ -7,8 +7,8 @@
 #include <engset/receive.h>
 #include <engset/spawn.h>
 #include "behaviour/retry.h"
-#include "cluster/rpc/export.h"
 #include "cluster/io/leader.h"
+#include "cluster/rpc/export.h"
 #include "cluster/rpc/server.h"
 #include "cluster/security/messages_only.h"
 #include "proc/node/hooks.h"
@@ -28,17 +28,17 @@ struct job {
     es_term from;
 };
 
-/* {What, Leader}. A leader that is no pid, such as `user`, means stdout. */
-static void runs(es_term about)
+/* `argument` is {Call, Leader}. A leader that is not a pid, such as `user`, means stdout. */
+static void job_main(es_term argument)
 {
     es_pid leader;
-    if (es_get_pid(es_tuple_get(about, 1), &leader))
+    if (es_get_pid(es_tuple_get(argument, 1), &leader))
         esi_leader_set(leader);
-    esi_export_main(es_tuple_get(about, 0));
+    esi_export_main(es_tuple_get(argument, 0));
 }
 
 /* `request` is {call | block_call, Module, Function, Arguments, Leader}. */
-static void start(struct job **jobs, es_term from, es_term request)
+static void job_start(struct job **jobs, es_term from, es_term request)
 {
     es_term arguments, leader;
     es_atom module, function;
@@ -52,7 +52,8 @@ static void start(struct job **jobs, es_term from, es_term request)
     struct job *job = es_alloc(sizeof *job);
     *job = (struct job){.next = *jobs, .from = es_keep(from)};
     es_literal what = ES_TUPLE(erpc, execute_call, ES_LIST(answer, module, function, arguments));
-    if (es_pid_is_none(esi_spawn_unmarked(ES_WITH(.monitor = &job->monitor), runs, ES_TUPLE(what, leader)))) {
+    if (es_pid_is_none(
+            esi_spawn_unmarked(ES_WITH(.monitor = &job->monitor), job_main, ES_TUPLE(what, leader)))) {
         ESI_RETRY(es_reply_to(from, ES_TUPLE(badrpc, es_am_system_limit)));
         es_drop(job->from);
         es_free(job);
@@ -62,7 +63,7 @@ static void start(struct job **jobs, es_term from, es_term request)
 }
 
 /* The process has ended with the result in its reason (export.c). */
-static void finish(struct job **jobs, es_ref monitor, es_term reason)
+static void job_finish(struct job **jobs, es_ref monitor, es_term reason)
 {
     es_term value, stack;
     while (*jobs && !es_ref_equal((*jobs)->monitor, monitor))
@@ -83,52 +84,52 @@ static void finish(struct job **jobs, es_ref monitor, es_term reason)
     es_free(job);
 }
 
-/* Sends `message` to a registered process. False: there is none, and `asker` is told so. */
-static bool pass_on(es_pid asker, es_atom name, es_literal message)
+/* Sends `message` to a registered process. If there is none, replies so to `caller` and returns false. */
+static bool forward_to_name(es_pid caller, es_atom name, es_literal message)
 {
     es_pid pid = es_whereis(name);
     if (es_pid_is_none(pid))
-        ESI_RETRY(es_send(asker, ES_TUPLE(rex, esi_node_name(), ES_TUPLE(nonexisting_name, name))));
+        ESI_RETRY(es_send(caller, ES_TUPLE(rex, esi_node_name(), ES_TUPLE(nonexisting_name, name))));
     else if (!esi_is_restricted(es_lend(message)))
         ESI_RETRY(es_send(pid, message));
     return !es_pid_is_none(pid);
 }
 
-void esi_rex_main(es_term unused)
+void esi_rpc_server_main(es_term unused)
 {
     struct job *jobs = NULL;
     es_term from, request, arguments, leader, reason, message;
     es_atom module, function, name;
-    es_pid asker;
+    es_pid caller;
     es_ref monitor;
     (void)unused;
     for (;;)
         es_receive {
             es_case_call(from, &request)
-                start(&jobs, from, request);
+                job_start(&jobs, from, request);
             es_case(ES_TUPLE(es_am_DOWN, &monitor, ES_ANY, ES_ANY, &reason))
-                finish(&jobs, monitor, reason);
+                job_finish(&jobs, monitor, reason);
             es_case_when(ES_TUPLE(es_am_gen_cast, ES_TUPLE(cast, &module, &function, &arguments, &leader)),
                          !esi_remote_only_messages)
-                esi_spawn_unmarked(NULL, runs, ES_TUPLE(ES_TUPLE(module, function, arguments), leader));
-            es_case(ES_TUPLE(&asker, ES_TUPLE(sbcast, &name, &message))) {
-                if (pass_on(asker, name, ES_T(message)))
-                    ESI_RETRY(es_send(asker, ES_TUPLE(rex, esi_node_name(), esi_node_name())));
+                esi_spawn_unmarked(NULL, job_main, ES_TUPLE(ES_TUPLE(module, function, arguments), leader));
+            es_case(ES_TUPLE(&caller, ES_TUPLE(sbcast, &name, &message))) {
+                if (forward_to_name(caller, name, ES_T(message)))
+                    ESI_RETRY(es_send(caller, ES_TUPLE(rex, esi_node_name(), esi_node_name())));
             }
-            es_case(ES_TUPLE(&asker, ES_TUPLE(es_am_send, &name, &message)))
-                pass_on(asker, name, ES_TUPLE(asker, message));
-            es_case(ES_TUPLE(&asker, features_request))
-                es_send(asker, ES_TUPLE(features_reply, esi_node_name(), ES_LIST(erpc)));
-            es_case(ES_TUPLE(&asker, &request)) /* of erl_interface, which expects {rex, Value} */
-                start(&jobs, es_lend(ES_TUPLE(asker, rex)), request);
+            es_case(ES_TUPLE(&caller, ES_TUPLE(es_am_send, &name, &message)))
+                forward_to_name(caller, name, ES_TUPLE(caller, message));
+            es_case(ES_TUPLE(&caller, features_request))
+                es_send(caller, ES_TUPLE(features_reply, esi_node_name(), ES_LIST(erpc)));
+            es_case(ES_TUPLE(&caller, &request)) /* from erl_interface, which expects {rex, Value} */
+                job_start(&jobs, es_lend(ES_TUPLE(caller, rex)), request);
             es_case(ES_ANY) {
             }
         }
 }
 
-/* ---- the other direction ---- */
+/* ---- calls to other nodes ---- */
 
-/* Does sys:get_state() at `node` expect {ok, State}? So it is since OTP 26.1, whose runtime is 14.1. */
+/* Returns true if sys:get_state() at `node` expects {ok, State}, as it does since OTP 26.1 (ERTS 14.1). */
 static bool expects_wrapped_state(es_atom node)
 {
     es_term found = es_none(), character, rest;
@@ -147,11 +148,11 @@ static bool expects_wrapped_state(es_atom node)
 }
 
 /* {From, State} */
-static void tells_state(es_term about)
+static void reply_state_main(es_term argument)
 {
     es_term from, state;
     es_pid caller;
-    if (!es_match(about, ES_TUPLE(&from, &state)) || !es_match(from, ES_TUPLE(&caller, ES_ANY)))
+    if (!es_match(argument, ES_TUPLE(&from, &state)) || !es_match(from, ES_TUPLE(&caller, ES_ANY)))
         return;
     if (expects_wrapped_state(esi_atom_of_index(caller.node)))
         ESI_RETRY(es_reply_to(from, ES_TUPLE(es_am_ok, state)));
@@ -161,7 +162,7 @@ static void tells_state(es_term about)
 
 void esi_rex_tell_state(es_term from, es_term state)
 {
-    es_spawn(tells_state, ES_TUPLE(from, state));
+    es_spawn(reply_state_main, ES_TUPLE(from, state));
 }
 
 es_err esi_rpc(es_atom node, es_atom module, es_atom function, es_term arguments, int64_t timeout_ms,

@@ -4,7 +4,7 @@
 
 #include <engset/term.h>
 
-void esi_rex_main(es_term unused);
+void esi_rpc_server_main(es_term unused);
 
 /* This is esi_remote_hooks.tell_state. */
 void esi_rex_tell_state(es_term from, es_term state);

@@ -1,4 +1,4 @@
-/* spawn_request.c - processes that another node starts here. */
+/* spawn_request.c - starts a process at the request of another node. */
 #include "cluster/rpc/spawn_request.h"
 
 #include <engset/match.h>
@@ -6,11 +6,11 @@
 #include <engset/receive.h>
 #include <engset/send.h>
 #include <engset/spawn.h>
-#include "cluster/signal/deliver.h"
-#include "cluster/rpc/export.h"
-#include "cluster/io/leader.h"
 #include "cluster/conn/control.h"
 #include "cluster/conn/writer.h"
+#include "cluster/io/leader.h"
+#include "cluster/rpc/export.h"
+#include "cluster/signal/deliver.h"
 #include "proc/node/hooks.h"
 #include "proc/process/process.h"
 #include "term/atom.h"
@@ -20,12 +20,12 @@ ES_ATOMS(signal_, go, badopt, priority, fullsweep_after, min_heap_size, min_bin_
 
 enum { GO_MS = 10000, IS_LINKED = 1, IS_MONITORED = 2 };
 
-/* The answer to the request must leave before a signal of the new process: that waits for `go`. */
-static void spawned(es_term about)
+/* The new process waits for `go`, since the reply to the request must be sent before any of its signals. */
+static void spawned(es_term argument)
 {
     es_term what;
     es_pid leader = ES_NO_PID;
-    if (!es_match(about, ES_TUPLE(&what, &leader)))
+    if (!es_match(argument, ES_TUPLE(&what, &leader)))
         es_exit(es_am_badarg);
     esi_leader_set(leader);
     es_receive {

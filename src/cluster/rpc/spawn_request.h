@@ -1,11 +1,11 @@
-/* cluster/rpc/spawn_request.h - processes that another node starts here. */
+/* cluster/rpc/spawn_request.h - starts a process at the request of another node. */
 #ifndef CLUSTER_RPC_SPAWN_REQUEST_H
 #define CLUSTER_RPC_SPAWN_REQUEST_H
 
 #include "cluster/conn/dispatch.h"
 
-/* Acts on {29, Ref, From, Leader, {Module, Function, Arity}, Options}: starts the process and answers.
- * Returns NULL, or what is wrong. Process only. */
+/* Handles {29, Ref, From, Leader, {Module, Function, Arity}, Options}: starts the process and replies.
+ * Returns NULL, or the text of an error. Process only. */
 const char *esi_spawn_requested(struct esi_peer *peer, es_term control, es_term arguments);
 
 #endif
