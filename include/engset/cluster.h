@@ -26,8 +26,8 @@ typedef struct es_join_options {
     const char *cookie;  /* the cookie itself, for tests: it is visible in the program */
     int port;            /* where this node listens; 0: any free port */
     int64_t ticktime_ms; /* a node that is silent for this time counts as down; 0: 60,000 */
-    /* Lets this node listen at an address that other hosts reach. Who reads the traffic there reads the
-     * messages, and who changes it controls this node. */
+    /* Lets this node listen at an address that other hosts reach. Anyone who can read the traffic there reads
+     * the messages, and anyone who can change it controls this node. */
     bool insecure_cleartext;
     /* Other nodes do not show this one in nodes(), and connect to it only when they send it something. It has
      * no global names. */
@@ -41,17 +41,17 @@ typedef struct es_join_options {
      * change something. The node drops a request that names one of its own processes as the caller, and a
      * message {'EXIT', Pid, Reason}. */
     bool messages_only;
-    /* The cluster has no port mapper: this node calls all others at this port, and registers nowhere. Set
-     * .port to the same number, or others cannot call this node. 0: port mappers tell the ports. Source:
-     * erl -start_epmd false -erl_epmd_port N. */
+    /* The cluster has no port mapper: this node connects to all others at this port, and registers nowhere.
+     * Set .port to the same number, or others cannot connect to this node. 0: the node asks the port mappers.
+     * Source: erl -start_epmd false -erl_epmd_port N. */
     int peer_port;
     /* Where this node listens, if not at the addresses of the host in its name: behind NAT, or in a container
-     * with published ports. An address in digits or a host name; "0.0.0.0": each address of IPv4; "::": each
-     * address. Other nodes still call the host in the name. Source: the kernel parameter
+     * with published ports. A numeric address or a host name; "0.0.0.0": each IPv4 address; "::": each
+     * address. Other nodes still connect to the host in the name. Source: the kernel parameter
      * inet_dist_use_interface. */
     const char *listen_address;
     /* For a program that soon ends, such as a command: this node starts no epmd, and is not the port mapper
-     * of its host. While none runs there, it can call other nodes, and they cannot call it. */
+     * of its host. While none runs there, it can connect to other nodes, but they cannot connect to it. */
     bool never_mapper;
 } es_join_options;
 
@@ -67,8 +67,8 @@ typedef struct es_join_options {
  * the name, or `stdin`: then the first line of the standard input is "name@host cookie", and the program gets
  * SIGTERM when its standard input closes. This call waits for that join, and keeps its name and cookie. It
  * applies .messages_only, and logs each option that it does not apply. For .hidden or TLS, and if the node is
- * no member, it joins anew with all other options; if that fails, the node has left. Until this call the node
- * has none of the options.
+ * not a member, it joins again with all other options; if that fails, the node has left. Until this call the
+ * node has none of the options.
  *
  *   ES_EINVAL   the name has another form; `host` can be reached from other machines: see
  *               .insecure_cleartext; .port, .peer_port or ERL_EPMD_PORT in the environment is not a port; or
@@ -80,7 +80,7 @@ typedef struct es_join_options {
  *   ES_ECLOSED  no node runs
  *   ES_EOS, ES_ETIMEOUT, ES_ENOMEM
  *
- * es_last_detail() says more. Any thread. Source: net_kernel:start/2. */
+ * es_last_detail() has the cause. Any thread. Source: net_kernel:start/2. */
 ES_API es_err es_node_join(const char *name, const es_join_options *options);
 
 /* How libengset-tls encrypts the connections of a node: src/cluster/security/encryption.h. */
@@ -103,19 +103,19 @@ typedef struct es_discovery {
     const char *const *nodes; /* names; ends with NULL */
     const char *file;         /* a file with one name a line; `#` begins a comment */
     /* "name@host": each address of `host` is the node name@ADDRESS, as for a headless service of Kubernetes.
-     * If there are both, those of IPv4 count, or of IPv6 if this node has such an address in its name.
-     * "name@_service._tcp.domain": each SRV record is the node name@TARGET. It is called at the record's port
-     * if no port mapper knows it. The search list of resolv.conf applies to both forms. */
+     * If `host` has both families, the IPv4 addresses are used; the IPv6 ones if this node has one in its
+     * name. "name@_service._tcp.domain": each SRV record is the node name@TARGET. The record's port is used
+     * if no port mapper knows that node. The search list of resolv.conf applies to both forms. */
     const char *dns;
-    int64_t interval_ms;   /* from one look at the file and the name server to the next; 0: 5,000 */
+    int64_t interval_ms;   /* between two polls of the file and the name server; 0: 5,000 */
     int64_t pause_most_ms; /* see es_discover(); 0: 60,000 */
 } es_discovery;
 
-/* Keeps this node connected to the nodes that `where` names, whatever comes and goes. A node that cannot be
- * reached is called again after 1 s, then after 2, 4 ... up to .pause_most_ms, less a random part. A
+/* Keeps this node connected to the nodes that `where` names, as they start and end. A node that cannot be
+ * reached is tried again after 1 s, then after 2, 4 ... up to .pause_most_ms, less a random part. A
  * connection to a node that is no longer named stays. A second call replaces the first; NULL ends the search,
- * as does es_node_leave(). At most 256 nodes are called at a time. The strings are lent for the call.
- *   ES_EINVAL  no field is set, or a name has not the form name@host
+ * as does es_node_leave(). At most 256 connection attempts run at a time. The strings are lent for the call.
+ *   ES_EINVAL  no field is set, or a name does not have the form name@host
  *   ES_ECLOSED this node has not joined a cluster
  *   ES_ENOMEM
  *
@@ -128,9 +128,9 @@ ES_API es_err es_discover(const es_discovery *where);
  * net_kernel:stop/0. */
 ES_API es_err es_node_leave(int64_t timeout_ms);
 
-/* Tells the service manager that the program can be used now, or that it ends: systemd (NOTIFY_SOCKET, a unit
- * with Type=notify), and by the file ENGSET_READY_FILE a probe of Kubernetes. Without these variables it has
- * no effect. ES_EOS: es_last_detail() names what failed. Any thread. Source: sd_notify(3). */
+/* Notifies the service manager that the program is ready, or that it is stopping: systemd (NOTIFY_SOCKET, a
+ * unit with Type=notify), and by the file ENGSET_READY_FILE a probe of Kubernetes. Without these variables it
+ * has no effect. ES_EOS: es_last_detail() names what failed. Any thread. Source: sd_notify(3). */
 ES_API es_err es_ready(bool is_ready);
 
 /* The caller gets the message {nodedown, Node} when the connection to `node` is lost, or cannot be made: once
@@ -193,7 +193,7 @@ ES_END_DECLS
  * `run` gets the list of its arguments, and runs in a process of its own. Its result is an atom, or a term in
  * the arguments or in the memory of that process; es_none() means ok. What the program does not export is
  * `undef` for the caller. es_exit() in `run` is what exit/1 is in a function of Erlang: erpc:call() exits
- * with {exception, Reason}, and a linked process hears {Tag, exit, Reason}. */
+ * with {exception, Reason}, and a linked process gets {Tag, exit, Reason}. */
 #define ES_EXPORT(module_, function_, arity_, run_) \
     ESI_EXPORT(ESI_COUNTER, #module_, #function_, (arity_), (run_))
 #define ESI_EXPORT(number, ...)                                                       \
@@ -222,7 +222,7 @@ ES_END_DECLS
 
 /* As es_spawn_at(), and the new process is linked to the caller from its beginning. If the node cannot be
  * reached, the result is ES_OK, and the caller gets the exit signal `noconnection` from the pid in `*out`.
- * ES_ECLOSED: the node starts no process, and es_last_detail() says why. Process only. Source:
+ * ES_ECLOSED: the node starts no process, and es_last_detail() has the reason. Process only. Source:
  * erlang:spawn_link/4. */
 #define es_spawn_link_at(node, module, function, arguments, out) \
     esi_spawn_link_at((node), (module), (function), esi_lend(ES_T(arguments)), (out))

@@ -12,7 +12,7 @@
  *
  * Names and groups are terms: "journal" is the binary <<"journal">>, not an atom. Erlang's modules global and
  * pg have the same ones. The node must have joined a cluster (engset/cluster.h); when it leaves, its global
- * names are gone. Those of a hidden node are its own. Names and groups of this node alone are in
+ * names are gone. A hidden node does not share its names. Names and groups of this node alone are in
  * engset/link.h. */
 #ifndef ENGSET_GLOBAL_H
 #define ENGSET_GLOBAL_H
@@ -39,8 +39,8 @@ typedef struct es_global_options {
 } es_global_options;
 
 /* Waits until this node and all connected visible nodes have exchanged their global names. It first waits
- * until es_discover() has called each node once. Call it before a name is looked up or registered for the
- * first time. `timeout_ms` may be ES_INFINITY.
+ * until es_discover() has tried to connect to each node once. Call it before a name is looked up or
+ * registered for the first time. `timeout_ms` may be ES_INFINITY.
  *   ES_ETIMEOUT  a node does not answer, or shares no global names
  *   ES_ECLOSED   this node is in no cluster
  *   ES_EINVAL    `timeout_ms` is negative
@@ -58,7 +58,7 @@ ES_API es_pid esi_global_whereis(es_term name);
  * be NULL. The name is free again when the process ends.
  *   ES_ETAKEN   the name is taken, or the process has a global name already
  *   ES_ECLOSED  this node is in no cluster
- *   ES_ETIMEOUT .timeout_ms is over. If the registration has begun, it is taken back when all nodes answer
+ *   ES_ETIMEOUT .timeout_ms has passed. If the registration has begun, it is undone when all nodes answer
  *   ES_EINVAL   `pid` is ES_NO_PID, or .timeout_ms is negative
  *   ES_ENOMEM
  *
@@ -81,9 +81,9 @@ ES_API es_err esi_pg_leave(es_atom scope, es_term group, es_pid pid);
 ES_API es_term esi_pg_members(es_atom scope, es_term group, bool is_local);
 
 /* Starts a scope: a set of groups that the nodes with the same scope share. The other functions do so too, so
- * this one is for a node that has no members yet, and for Erlang's, which see its groups only then. The usual
- * scope is es_am_pg. ES_ETAKEN: another process has the scope's name. ES_ENOMEM. Any thread. Source:
- * pg:start/1. */
+ * this one is for a node that has no members yet, and for Erlang nodes, which see its groups only after the
+ * start. The default scope is es_am_pg. ES_ETAKEN: another process has the scope's name. ES_ENOMEM. Any
+ * thread. Source: pg:start/1. */
 ES_API es_err es_pg_start(es_atom scope);
 
 #ifndef __cplusplus
@@ -95,7 +95,7 @@ ES_API es_err es_pg_start(es_atom scope);
  * Any thread. Source: pg:join/3. */
 #define es_pg_join(scope, group, pid) esi_pg_join((scope), esi_lend(ES_T(group)), (pid))
 
-/* Takes back one es_pg_join(). ES_ENOTFOUND: the process is not in the group. Any thread. Source:
+/* Undoes one es_pg_join(). ES_ENOTFOUND: the process is not in the group. Any thread. Source:
  * pg:leave/3. */
 #define es_pg_leave(scope, group, pid) esi_pg_leave((scope), esi_lend(ES_T(group)), (pid))
 
