@@ -182,6 +182,18 @@ SHORT_STORY(a_peer_with_version_1_gets_and_gives_maps_and_updates)
     EXPECT(is_like(MEMBERS(red), ES_LIST(peer)));
 }
 
+SHORT_STORY(a_local_process_is_not_taken_for_a_peer)
+{
+    join();
+    const int fd = meet_scope(peer_name);
+    const es_pid self = es_self();
+    EXPECT(es_pg_join(scope, red, self) == ES_OK);
+    tell_scope(fd, ES_TUPLE(discover, self));
+    tell_scope(fd, ES_TUPLE(leave, self, self, ES_LIST(red)));
+    tell_scope(fd, ES_TUPLE(es_am_gen_cast, ES_TUPLE(sync_, self, ES_NIL)));
+    EXPECT(is_like(MEMBERS(red), ES_LIST(self)));
+}
+
 int main(void)
 {
     be_quiet();
@@ -197,6 +209,7 @@ int main(void)
         cmocka_unit_test(a_scope_that_is_started_again_has_the_members_that_it_had),
         cmocka_unit_test(a_scope_asks_each_visible_node_whichever_was_there_first),
         cmocka_unit_test(a_peer_with_version_1_gets_and_gives_maps_and_updates),
+        cmocka_unit_test(a_local_process_is_not_taken_for_a_peer),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -163,7 +163,7 @@ static struct peer **peer_slot(struct scope *s, es_pid pid)
 /* Returns false if the peer was known. */
 static bool peer_add(struct scope *s, es_pid pid, int64_t version)
 {
-    esi_assert(version == 0 || version == 1);
+    esi_assert(pid.node && (version == 0 || version == 1));
     struct peer *peer = *peer_slot(s, pid);
     if (peer) {
         peer->version |= version;
@@ -209,6 +209,8 @@ static void send_members(const struct scope *s, es_pid to, int64_t version)
 
 static void discovered(struct scope *s, es_pid peer, int64_t version)
 {
+    if (!peer.node)
+        return;
     send_members(s, peer, version);
     if (peer_add(s, peer, version))
         scope_send(peer, version ? ES_TUPLE(discover, es_self(), 1) : ES_TUPLE(discover, es_self()));
@@ -247,6 +249,8 @@ static void change(struct scope *s, es_pid peer, es_term group, es_term pids, bo
 static void take_all(struct scope *s, es_pid peer, es_term groups)
 {
     es_term entry, group, pids;
+    if (!peer.node)
+        return;
     peer_add(s, peer, es_is_map(groups));
     esi_groups_remove_node(&s->groups, peer.node);
     for (size_t i = 0; es_map_at(groups, i, &group, &pids); i++)
