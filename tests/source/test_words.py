@@ -32,6 +32,7 @@ def faults_of(text, exempt):
         yield 1, 'say what the file does, not only where its header is'
     for number, line in enumerate(text.splitlines(), 1):
         line = re.sub(r'(?:->|\.)room(?=\[| = {)', '', line)  # of struct es_contract, which generated files name
+        line = line.replace('{talk, ', '')  # the record in generated Erlang modules
         line = re.sub(r'\w+_\w+|[\w/]+\.[ch]\b', lambda name: '' if name[0] in exempt else name[0], line)
         for word, better in BETTER.items():
             found = re.search(f'(?<![a-z])({word})(?![a-z])', line, re.I)
@@ -57,6 +58,7 @@ if __name__ == '__main__':
     exempt = {name for header in headers for name in re.findall(r'\b(?i:esi?_\w+)', header.read_text())}
     exempt |= {'/'.join(header.relative_to(root).parts[1:]) for header in headers}
     exempt |= set(re.findall(r'\w+', (root / 'bench/goals.tsv').read_text()))  # the names of benchmarks
+    exempt |= {'carrier_size', 'carriers_size', 'max_carrier_size'}  # atoms of Erlang's allocators
     faults = [f'{file.relative_to(root)}:{number}: {fault}' for file in files for number, fault in faults_of(file.read_text(), exempt)]
     faults += [f'not found: {bad}' for bad in ('bool is_far;', 'LINES_MOST', 'a Carrier', '/* a.c - see a.h. */') if not any(faults_of(bad, exempt))]
     faults += [f'found in good text: {fault}' for _, fault in faults_of('as far as es_alt_talk() has at most two properties', exempt)]
