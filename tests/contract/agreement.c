@@ -1,5 +1,5 @@
 /* agreement.c - proves that both sides of a contract always agree: all orders in which their messages can
- * arrive are played. */
+ * arrive are explored. */
 #include "compiled.h"
 #include <glob.h>
 #include "contract/compiler/explore.h"
@@ -28,10 +28,10 @@ static void test_the_sides_of_each_example_agree(void **state)
         assert_non_null(file);
         for (unsigned j = 0; j < file->contract_count; j++) {
             const struct esi_contract *contract = file->contracts[j];
-            struct esi_play play = esi_play_contract(contract, &compiler.memory);
-            assert_int_equal(play.fault, ESI_PLAY_RIGHT);
-            assert_int_equal(play.room[ESI_SIDE_CLIENT], contract->room[ESI_SIDE_CLIENT]);
-            assert_int_equal(play.room[ESI_SIDE_SERVER], contract->room[ESI_SIDE_SERVER]);
+            struct esi_exploration exploration = esi_explore_contract(contract, &compiler.arena);
+            assert_int_equal(exploration.fault, ESI_EXPLORE_OK);
+            assert_int_equal(exploration.capacity[ESI_SIDE_CLIENT], contract->room[ESI_SIDE_CLIENT]);
+            assert_int_equal(exploration.capacity[ESI_SIDE_SERVER], contract->room[ESI_SIDE_SERVER]);
         }
         esi_compiler_fini(&compiler);
     }
@@ -118,7 +118,8 @@ static void random_contract(char *text, size_t size, unsigned seed)
     assert_int_equal(fclose(to), 0);
 }
 
-/* The rules of sides.c refuse all contracts whose play would find a fault, so their reason is shown. */
+/* The rules of sides.c refuse all contracts whose exploration would find a fault, so their reason is
+ * shown. */
 static void test_the_rules_for_races_are_enough(void **state)
 {
     char text[2048];
@@ -129,7 +130,7 @@ static void test_the_rules_for_races_are_enough(void **state)
         random_contract(text, sizeof text, seed);
         accepted += compile_quietly(&compiler, text) != NULL;
         const struct esi_contract *contract = compiler.files[0]->contracts[0];
-        if (contract->has_played && compiler.report.errors)
+        if (contract->is_explored && compiler.report.errors)
             fail_msg("the rules accept\n%s", text);
         esi_compiler_fini(&compiler);
     }
@@ -137,7 +138,7 @@ static void test_the_rules_for_races_are_enough(void **state)
     assert_true(accepted > 100);
 }
 
-/* Without the steps that a race adds, the play finds the fault. */
+/* Without the steps that a race adds, the exploration finds the fault. */
 static void test_a_race_without_its_steps_is_found(void **state)
 {
     const char *text =
@@ -149,9 +150,9 @@ static void test_a_race_without_its_steps_is_found(void **state)
         struct esi_file *file = compile_quietly(&compiler, text);
         assert_non_null(file);
         file->contracts[0]->sides[side][side == ESI_SIDE_CLIENT ? 1 : 2].step_count--;
-        struct esi_play play = esi_play_contract(file->contracts[0], &compiler.memory);
-        assert_int_equal(play.fault, ESI_PLAY_UNKNOWN);
-        assert_int_equal(play.side, side);
+        struct esi_exploration exploration = esi_explore_contract(file->contracts[0], &compiler.arena);
+        assert_int_equal(exploration.fault, ESI_EXPLORE_UNKNOWN);
+        assert_int_equal(exploration.side, side);
     }
     esi_compiler_fini(&compiler);
 }

@@ -1,4 +1,4 @@
-/* compiled.h - compiles a text, and compares what is said about it. */
+/* compiled.h - compiles a text, and compares its errors with the expected ones. */
 #ifndef COMPILED_H
 #define COMPILED_H
 
@@ -15,17 +15,17 @@
  */
 static inline char *errors_of(const char *text)
 {
-    char *said = NULL;
+    char *printed = NULL;
     size_t length = 0;
-    FILE *to = open_memstream(&said, &length);
+    FILE *to = open_memstream(&printed, &length);
     assert_non_null(to);
     struct esi_compiler compiler = {.report = {.to = to}};
     struct esi_file *file = esi_compile_text(&compiler, "t.contract", text, strlen(text));
     assert_int_equal(file == NULL, compiler.report.errors != 0);
     esi_compiler_fini(&compiler);
     assert_int_equal(fclose(to), 0);
-    char *kept = said;
-    for (char *line = said; *line;) {
+    char *kept = printed;
+    for (char *line = printed; *line;) {
         size_t width = strcspn(line, "\n") + 1;
         if (line[0] != ' ') {
             memmove(kept, line, width);
@@ -34,15 +34,15 @@ static inline char *errors_of(const char *text)
         line += width;
     }
     *kept = '\0';
-    return said;
+    return printed;
 }
 
 /* `expected`: all errors, each with a \n; without "t.contract:" and "error: ". */
 static inline void expect_errors(const char *text, const char *expected)
 {
-    char *said = errors_of(text), *shortened = calloc(1, strlen(said) + 1), *end = shortened;
+    char *printed = errors_of(text), *shortened = calloc(1, strlen(printed) + 1), *end = shortened;
     assert_non_null(shortened);
-    for (const char *c = said; *c;) {
+    for (const char *c = printed; *c;) {
         size_t skipped = strncmp(c, "t.contract:", 11) == 0 ? 11 : strncmp(c, "error: ", 7) == 0 ? 7 : 0;
         c += skipped;
         if (!skipped)
@@ -50,22 +50,23 @@ static inline void expect_errors(const char *text, const char *expected)
     }
     assert_string_equal(shortened, expected);
     free(shortened);
-    free(said);
+    free(printed);
 }
 
 #define expect_right(text) expect_errors(text, "")
 
-/* Expects that the first error is where `marked`, one line, has a ^, and that its text begins with `start`. */
+/* Expects that the first error is where `marked`, one line, has a ^, and that its text begins with
+ * `start`. */
 static inline void expect_first_error(const char *marked, const char *start)
 {
     char *text = strdup(marked), *mark = strchr(text, '^'), expected[512];
     assert_non_null(mark);
     memmove(mark, mark + 1, strlen(mark));
-    char *said = errors_of(text);
+    char *printed = errors_of(text);
     snprintf(expected, sizeof expected, "t.contract:1:%td: error: %s", mark - text + 1, start);
-    if (strncmp(said, expected, strlen(expected)) != 0)
-        fail_msg("%.300s\nexpected: %s\nsaid: %s", marked, expected, said);
-    free(said);
+    if (strncmp(printed, expected, strlen(expected)) != 0)
+        fail_msg("%.300s\nexpected: %s\nprinted: %s", marked, expected, printed);
+    free(printed);
     free(text);
 }
 

@@ -1,20 +1,20 @@
-/* conversations.c - runs the C files of all contracts in examples/contracts: both ends, through each step of each
- * state. examples/write_steps.py writes the steps. */
+/* conversations.c - runs the C files of all contracts in examples/contracts: both ends, through each step of
+ * each state. examples/write_steps.py writes the steps. */
 #include "story.h"
 #include "sectors.h"
 
 /* One process has both ends: a send does not wait. */
-struct talk {
+struct conversation {
     void *client, *server;
     int arrived;
 };
 
-#define BEGIN(t, contract, state)                \
-    do {                                         \
-        contract##_client_##state *client;       \
-        contract##_server_##state *server;       \
-        contract##_new(&client, &server);        \
-        *(t) = (struct talk){client, server, 0}; \
+#define BEGIN(t, contract, state)                        \
+    do {                                                 \
+        contract##_client_##state *client;               \
+        contract##_server_##state *server;               \
+        contract##_new(&client, &server);                \
+        *(t) = (struct conversation){client, server, 0}; \
     } while (0)
 
 #define TAKE(t, step) ((t)->arrived = 0, step(t), story_expect((t)->arrived == 1, #step, __FILE__, __LINE__))
@@ -47,7 +47,7 @@ static bool are_the_sectors(sectors *data, uint32_t count)
 STORY(each_message_of_each_example_arrives_with_its_arguments_and_leads_to_its_state, "")
 {
     _Static_assert(CONTRACT_COUNT >= 16, "the script has found the contracts");
-    take_each_step(&(struct talk){0});
+    take_each_step(&(struct conversation){0});
 }
 
 int main(void)

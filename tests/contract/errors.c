@@ -1,4 +1,5 @@
-/* errors.c - proves that each mistake in a contract is reported at its word. In the texts a ^ marks that word. */
+/* errors.c - proves that each mistake in a contract is reported at its word. In the texts a ^ marks that
+ * word. */
 #include "compiled.h"
 #include "contract/compiler/spelling.h"
 
@@ -25,21 +26,21 @@ static void test_a_declaration_that_lacks_a_part_says_which(void **state)
     (void)state;
     EXPECT_ALL(
         {"import ^x;", "expected the file in quotes, but found 'x'"},
-        {"import \"x\" ^" ONE, "expected ';' behind the file"}, {"import \"^x;", "this string has no end"},
+        {"import \"x\" ^" ONE, "expected ';' after the file"}, {"import \"^x;", "this string has no end"},
         {"object ^;", "expected the name of the object's type"}, {"object o \"^o.h\";", "expected 'from'"},
         {"object o from ^o;", "expected the header in quotes"},
         {"object o from \"o.h\" tag ^;", "expected the field that tells which cast it is"},
-        {"object o from \"o.h\" ^" ONE, "expected ';' behind the header"},
+        {"object o from \"o.h\" ^" ONE, "expected ';' after the header"},
         {"struct ^{", "expected the name of the struct"},
-        {"struct p ^;", "expected '{' behind the name of the struct"},
-        {"struct p { u8 x ^}", "expected ';' behind the field"},
-        {"struct p { u8 ^; }", "expected a name behind the type"},
+        {"struct p ^;", "expected '{' after the name of the struct"},
+        {"struct p { u8 x ^}", "expected ';' after the field"},
+        {"struct p { u8 ^; }", "expected a name after the type"},
         {"struct p { u8 x;^", "the file ends here, but '}' at the end of the struct is expected"},
         {"contract ^{", "expected the name of the contract"},
         {"contract t extends ^{", "expected the contract that this one extends"},
         {"contract t version ^{", "expected the version, but found '{'"},
         {"contract t ^;", "expected '{', 'extends' or 'version'"},
-        {"forever ^interface t { cast a(); }", "expected 'contract' behind 'forever'"},
+        {"forever ^interface t { cast a(); }", "expected 'contract' after 'forever'"},
         {"interface ^{", "expected the name of the interface"},
         {"interface t extends ^{", "expected the interface that this one extends"},
         {"interface t ^version 2 {", "expected '{' or 'extends'"},
@@ -51,30 +52,30 @@ static void test_a_message_that_lacks_a_part_says_which(void **state)
     (void)state;
     EXPECT_ALL({"contract t { optional ^X(); }", "expected 'in' or 'out'"},
                {"contract t { in ^(); }", "expected the name of the message"},
-               {"contract t { in X^; }", "expected '(' behind the name of the message"},
-               {"contract t { forever ^in X(); }", "expected 'state' behind 'forever'"},
+               {"contract t { in X^; }", "expected '(' after the name of the message"},
+               {"contract t { forever ^in X(); }", "expected 'state' after 'forever'"},
                {WITH("u8[^] a"), "expected the length of the array, but found ']'"},
                {WITH("u8[^4k] a"), "expected the length of the array, a number"},
-               {WITH("u8[4 ^a"), "expected ']' behind the length"},
+               {WITH("u8[4 ^a"), "expected ']' after the length"},
                {WITH("move ^"), "expected 'bytes', 'object NAME' or CONTRACT.SIDE@STATE"},
                {WITH("move object ^"), "expected the name of an object"},
                {WITH("move t.client ^a"), "expected '@' and the state"},
                {WITH("move t.client@^"), "expected the state of the endpoint"},
                {"interface t { call ^(); }", "expected the name of the request"},
-               {"interface t { call a^; }", "expected '(' behind the name of the request"},
+               {"interface t { call a^; }", "expected '(' after the name of the request"},
                {"interface t { call a() -> ^u8; }", "expected '(' and the results"},
-               {"interface t { call a() ^}", "expected ';' behind the request"});
+               {"interface t { call a() ^}", "expected ';' after the request"});
 }
 
 static void test_a_step_that_lacks_a_part_says_which(void **state)
 {
     (void)state;
     EXPECT_ALL({"contract t { state ^{ } }", "expected the name of the state"},
-               {"contract t { state A ^; }", "expected '{' behind the name of the state"},
+               {"contract t { state A ^; }", "expected '{' after the name of the state"},
                {STEP("X? ^end;"), "expected '->' and the next state"},
                {STEP("X? ^- end;"), "this means nothing"},
                {STEP("X? -> ^;"), "expected the next state, or 'end'"},
-               {STEP("X? -> end^, Y! -> end;"), "expected ';' behind the next state"},
+               {STEP("X? -> end^, Y! -> end;"), "expected ';' after the next state"},
                {STEP("timeout ^soon -> end;"), "expected a time, such as"},
                {STEP("race X? ^Y! : X wins -> drain Y;"), "expected '|'"},
                {STEP("race X? | Y! ^X wins -> drain Y;"), "expected ':'"},
@@ -83,15 +84,15 @@ static void test_a_step_that_lacks_a_part_says_which(void **state)
                {STEP("race X? | Y! : X wins ^drain Y;"), "expected '-> drain'"},
                {STEP("race X? | Y! : X wins -> ^Y;"), "expected 'drain'"},
                {STEP("race X? | Y! : X wins -> drain ^;"), "expected the message that is dropped"},
-               {STEP("race X? | Y! : X wins -> drain Y^,"), "expected ';' behind the race"});
+               {STEP("race X? | Y! : X wins -> drain Y^,"), "expected ';' after the race"});
 }
 
 static void expect_suggestion(const char *text, const char *meant)
 {
-    char *said = errors_of(text);
-    if (!strstr(said, text_of(": did you mean '%s'?\n", meant)))
-        fail_msg("%s\nexpected: %s\nsaid: %s", text, meant, said);
-    free(said);
+    char *printed = errors_of(text);
+    if (!strstr(printed, text_of(": did you mean '%s'?\n", meant)))
+        fail_msg("%s\nexpected: %s\nprinted: %s", text, meant, printed);
+    free(printed);
 }
 
 static void test_each_misspelt_keyword_brings_a_suggestion(void **state)
@@ -137,12 +138,13 @@ static void test_a_word_is_near_with_one_mistake_and_from_four_letters_with_two(
                  {"xyabcd", "abcd", 2, true}, {"axyz", "abcd", 3, false}, {"abcd", "abcdefg", 3, false},
                  {"READY", "ready", 5, true}, {"", "ab", 2, false}};
     for (size_t i = 0; i < COUNT(pairs); i++) {
-        assert_int_equal(esi_distance(pairs[i].written, pairs[i].known), pairs[i].distance);
+        assert_int_equal(esi_spelling_distance(pairs[i].written, pairs[i].known), pairs[i].distance);
         assert_int_equal(esi_is_near(pairs[i].written, pairs[i].known), pairs[i].is_near);
     }
     assert_true(esi_is_near(repeated("n", 63), repeated("n", 62)));
     assert_true(esi_is_near(repeated("n", 62), repeated("n", 63)));
-    assert_true(esi_distance("n", repeated("n", 64)) > 2 && esi_distance(repeated("n", 64), "n") > 2);
+    assert_true(esi_spelling_distance("n", repeated("n", 64)) > 2 &&
+                esi_spelling_distance(repeated("n", 64), "n") > 2);
 }
 
 static void test_what_editors_and_c_programmers_add_is_no_error(void **state)
@@ -174,13 +176,13 @@ static void test_one_mistake_is_one_error(void **state)
 
 static void expect_shown(const char *text, const char *shown)
 {
-    char *said = NULL;
+    char *printed = NULL;
     size_t length;
-    struct esi_compiler compiler = {.report = {.to = open_memstream(&said, &length)}};
+    struct esi_compiler compiler = {.report = {.to = open_memstream(&printed, &length)}};
     assert_null(esi_compile_text(&compiler, "t.contract", text, strlen(text)));
     assert_int_equal(fclose(compiler.report.to), 0);
-    assert_string_equal(strchr(said, '\n') + 1, shown);
-    free(said);
+    assert_string_equal(strchr(printed, '\n') + 1, shown);
+    free(printed);
     esi_compiler_fini(&compiler);
 }
 
@@ -225,14 +227,14 @@ static void test_an_unknown_name_says_how_to_declare_it(void **state)
                {"object frame from \"f.h\"; " WITH("move object ^fame a"),
                 "unknown object 'fame': did you mean 'frame'?"},
                {WITH("move ^other.client@A a"), "unknown contract 'other'"},
-               {WITH("move t.client@^Far a"), "unknown state 'Far'\n"},
+               {WITH("move t.client@^Odd a"), "unknown state 'Odd'\n"},
                {WITH("move t.client@^a a"), "unknown state 'a': did you mean 'A'?"},
-               {STEP("^Far? -> end;"), "unknown message 'Far': declare it with in or out"},
-               {STEP("X? -> end; timeout 1s -> ^Far;"), "unknown state 'Far'"},
-               {STEP("race ^Far? | Y! : X wins -> drain Y;"), "unknown message 'Far'"},
+               {STEP("^Odd? -> end;"), "unknown message 'Odd': declare it with in or out"},
+               {STEP("X? -> end; timeout 1s -> ^Odd;"), "unknown state 'Odd'"},
+               {STEP("race ^Odd? | Y! : X wins -> drain Y;"), "unknown message 'Odd'"},
                {STEP("race X? | ^Y? : X wins -> drain Y;"), "'Y' is an 'out' message"},
-               {STEP("race X? | Y! : ^Far wins -> drain Y;"), "unknown message 'Far'"},
-               {STEP("race X? | Y! : X wins -> drain ^Far;"), "unknown message 'Far'"},
+               {STEP("race X? | Y! : ^Odd wins -> drain Y;"), "unknown message 'Odd'"},
+               {STEP("race X? | Y! : X wins -> drain ^Odd;"), "unknown message 'Odd'"},
                {"interface t { call a() -> (^picture p); }", "unknown type 'picture'"},
                {"contract t extends ^t { in X(); state A { X? -> end; } }",
                 "'t' is extended before it is declared"});

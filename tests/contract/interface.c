@@ -1,4 +1,5 @@
-/* interface.c - proves that calls and casts of an interface reach their server, from this node and as terms. */
+/* interface.c - proves that calls and casts of an interface reach their server, from this node and as
+ * terms. */
 #include "story.h"
 #include "screen.h"
 

@@ -1,4 +1,5 @@
-/* limits.c - proves each limit of the contract compiler at its value and one past it, and how files import others. */
+/* limits.c - proves each limit of the contract compiler at its value and one past it, and how files import
+ * others. */
 #include <sys/stat.h>
 #include <unistd.h>
 #include "compiled.h"
@@ -39,14 +40,14 @@ static int tear_down(void **state)
 /* `error` NULL: there is none. */
 static void expect_of_file(const char *path, const char *error)
 {
-    char *said = NULL;
+    char *printed = NULL;
     size_t length;
-    struct esi_compiler compiler = {.report = {.to = open_memstream(&said, &length)}};
+    struct esi_compiler compiler = {.report = {.to = open_memstream(&printed, &length)}};
     const bool is_right = esi_compile_file(&compiler, path) != NULL;
     assert_int_equal(fclose(compiler.report.to), 0);
-    if (error ? is_right || !compiler.report.errors || !strstr(said, error) : !is_right)
-        fail_msg("expected: %s\nsaid: %s", error ? error : "", said);
-    free(said);
+    if (error ? is_right || !compiler.report.errors || !strstr(printed, error) : !is_right)
+        fail_msg("expected: %s\nprinted: %s", error ? error : "", printed);
+    free(printed);
     esi_compiler_fini(&compiler);
 }
 
@@ -63,9 +64,9 @@ static void test_a_number_is_in_its_range(void **state)
     expect_first_error("contract t { in ^X(u8[65536] a); state A { X? -> end; } }",
                        "message 'X' has 65536 bytes");
     expect_first_error(WITH("u8[^65537] a"), "expected the length of the array");
-    expect_first_error("contract t { state A { timeout ^0s -> end; } }", "this is no time");
-    expect_first_error("contract t { state A { timeout ^1000000001ms -> end; } }", "this is no time");
-    expect_first_error("contract t { state A { timeout ^1m -> end; } }", "this is no time");
+    expect_first_error("contract t { state A { timeout ^0s -> end; } }", "this is not a time");
+    expect_first_error("contract t { state A { timeout ^1000000001ms -> end; } }", "this is not a time");
+    expect_first_error("contract t { state A { timeout ^1m -> end; } }", "this is not a time");
 }
 
 static void test_a_message_and_a_struct_have_32_values(void **state)
@@ -156,9 +157,9 @@ static void test_a_file_has_1000_declarations_of_a_kind(void **state)
     static const char *const kinds[] = {"struct p#{u8 x;}", "object o# from \"o.h\";",
                                         "interface t#{cast a();}"};
     for (size_t i = 0; i < COUNT(kinds); i++) {
-        char *said = errors_of(repeated(kinds[i], 1000));
-        assert_null(strstr(said, "too many"));
-        free(said);
+        char *printed = errors_of(repeated(kinds[i], 1000));
+        assert_null(strstr(printed, "too many"));
+        free(printed);
         expect_first_error(text_of("^%s", repeated(kinds[i], 1001)), "the file has too many declarations");
     }
 }
@@ -167,10 +168,10 @@ static void test_twenty_errors_are_all_shown(void **state)
 {
     (void)state;
     for (int count = 20; count <= 21; count++) {
-        char *said = errors_of(repeated("word;\n", count));
-        assert_non_null(strstr(said, "t.contract:20:1:"));
-        assert_int_equal(strstr(said, "There are more errors.") != NULL, count == 21);
-        free(said);
+        char *printed = errors_of(repeated("word;\n", count));
+        assert_non_null(strstr(printed, "t.contract:20:1:"));
+        assert_int_equal(strstr(printed, "There are more errors.") != NULL, count == 21);
+        free(printed);
     }
 }
 
@@ -216,7 +217,7 @@ static void test_what_is_wrong_with_an_import_is_told(void **state)
         put("f", "import \"base\"; interface base_client { cast A(); } contract u extends base { }"),
         "would both be 'base_client_A' in C");
     put("g", "import \"f\"; " ONE);
-    expect_of_file(put("f", "import \"g\"; " ONE), "g:1:9: error: files import each other in a circle");
+    expect_of_file(put("f", "import \"g\"; " ONE), "g:1:9: error: files import each other in a cycle");
     put("g", "contract");
     expect_of_file(put("f", "import \"g\"; import \"g\"; " ONE), "/g' has errors");
 }

@@ -1,4 +1,5 @@
-/* meaning.c - proves what the contract compiler makes of a correct text: its hash, its times, and its room. */
+/* meaning.c - proves what the contract compiler makes of a correct text: its hash, its timeouts, and its
+ * capacities. */
 #include "compiled.h"
 
 static struct esi_compiler compiler;
@@ -7,7 +8,7 @@ static struct esi_compiler compiler;
 static const struct esi_contract *compiled(const char *text)
 {
     esi_compiler_fini(&compiler);
-    compiler.report = (struct esi_report){.to = stderr};
+    compiler.report = (struct esi_diagnostics){.to = stderr};
     const struct esi_file *file = esi_compile_text(&compiler, "t.contract", text, strlen(text));
     assert_non_null(file);
     return file->contracts[file->contract_count - 1];
@@ -22,7 +23,7 @@ static int tear_down(void **state)
 
 /* ------------------------ the hash */
 
-/* Puts each of the `words`, parted by |, in the place of each $ in `text`: no two have the same hash. */
+/* Puts each of the `words`, separated by |, for each $ in `text`: no two have the same hash. */
 static void expect_other_hashes(const char *text, const char *words)
 {
     uint64_t hashes[16];
@@ -167,7 +168,7 @@ static void test_an_extension_keeps_and_adds_races_and_the_mark_forever(void **s
                  "contract b extends a { forever state A { } }");
 }
 
-static void test_the_room_is_that_of_the_longest_branch_wherever_it_begins(void **state)
+static void test_the_capacity_is_that_of_the_longest_branch_wherever_it_begins(void **state)
 {
     (void)state;
     const struct esi_contract *t =
@@ -177,7 +178,8 @@ static void test_the_room_is_that_of_the_longest_branch_wherever_it_begins(void 
     assert_int_equal(t->room[ESI_SIDE_CLIENT], 1);
 }
 
-/* Returns a contract in which the client sends `count` messages in a row, and then one that can cross another. */
+/* Returns a contract in which the client sends `count` messages in a row, and then one that can cross
+ * another. */
 static const char *race_after(int count)
 {
     return text_of("contract t { in X(); in Z(); out Y(); %s state S%d { Z? -> end; Y! -> end; race Z? | Y! "
@@ -230,7 +232,7 @@ int main(void)
         cmocka_unit_test(test_the_side_that_waits_sees_a_timeout_and_the_server_if_both_wait),
         cmocka_unit_test(test_an_extension_adds_a_timeout_and_leaves_its_base_as_it_is),
         cmocka_unit_test(test_an_extension_keeps_and_adds_races_and_the_mark_forever),
-        cmocka_unit_test(test_the_room_is_that_of_the_longest_branch_wherever_it_begins),
+        cmocka_unit_test(test_the_capacity_is_that_of_the_longest_branch_wherever_it_begins),
         cmocka_unit_test(test_with_a_race_30_messages_can_wait),
         cmocka_unit_test(test_the_loser_is_ignored_until_the_winner_has_received_something),
     };

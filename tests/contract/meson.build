@@ -13,9 +13,9 @@ module_thread_tests = ['runtime']
 
 # The C files of these contracts, and the library.
 written = []
-foreach name, place : {'tcp': '../compile/contract', 'desk': '../compile/contract', 'screen': '../compile/contract', 'shop': '../compile/contract', 'post': '../compile/contract', 'tpm': '../../examples/contracts',
+foreach name, contract_folder : {'tcp': '../compile/contract', 'desk': '../compile/contract', 'screen': '../compile/contract', 'shop': '../compile/contract', 'post': '../compile/contract', 'tpm': '../../examples/contracts',
                        'pop3': '../../examples/contracts', 'typed': '.', 'booking': '.'}
-  written += custom_target('written_' + name, input: place / name + '.contract', output: [name + '.h', name + '.c'],
+  written += custom_target('written_' + name, input: contract_folder / name + '.contract', output: [name + '.h', name + '.c'],
     command: [engset_command, 'contract', '-o', '@OUTDIR@', '@INPUT@'])
 endforeach
 written_include = include_directories('../compile/contract', '.')

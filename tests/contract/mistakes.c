@@ -1,6 +1,6 @@
-/* mistakes.c - runs the programs of tests/compile that a plain compiler lets pass. Each ends with the reason of a
- * check in the runtime; what one forgets is released when it ends. tests/source/test_mistakes.py checks that none is
- * missing here. */
+/* mistakes.c - runs the programs of tests/compile that a plain compiler lets pass. Each ends with the reason
+ * of a check in the runtime; what one forgets is released when it ends. tests/source/test_mistakes.py checks
+ * that none is missing here. */
 #define ES_NO_STRICT
 #include <engset.h>
 #include "story.h"
@@ -243,7 +243,8 @@ static const struct {
     const char *reason;
 } mistakes[] = {MISTAKES(AS_ROW)};
 
-/* The sanitizers would end the program at a null argument, and at the look in front of memory that is no object. */
+/* The sanitizers would end the program at a null argument, and at the read in front of memory that is not an
+ * object. */
 static bool is_found_by_sanitizers(unsigned i)
 {
     return mistakes[i].run == runs_callback_is_null || strcmp(mistakes[i].reason, "{not_owner,") == 0;
@@ -260,7 +261,7 @@ static void all_mistakes(void)
             continue;
         if (ESI_ASAN && is_found_by_sanitizers(i))
             continue;
-        if ((ESI_ASAN || ESI_TSAN) && mistakes[i].run == runs_freed_by_free) /* their free() is another */
+        if ((ESI_ASAN || ESI_TSAN) && mistakes[i].run == runs_freed_by_free) /* they replace free() */
             continue;
         es_spawn_monitor(&ref, mistakes[i].run);
         es_receive

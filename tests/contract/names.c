@@ -1,4 +1,5 @@
-/* names.c - proves what the contract compiler says about names that are unknown, double, unused or taken. */
+/* names.c - proves what the contract compiler reports about names that are unknown, duplicate, unused or
+ * taken. */
 #include "compiled.h"
 
 static void test_a_misspelt_name_brings_a_suggestion(void **state)
@@ -20,8 +21,8 @@ static void test_a_misspelt_name_brings_a_suggestion(void **state)
 static void test_an_unknown_name_is_reported_once(void **state)
 {
     (void)state;
-    expect_errors("contract t { in X(); state A { X? -> Far; } state B { X? -> Far; } }",
-                  "1:38: unknown state 'Far': declare it with state NAME { ... }, or write 'end'\n");
+    expect_errors("contract t { in X(); state A { X? -> Odd; } state B { X? -> Odd; } }",
+                  "1:38: unknown state 'Odd': declare it with state NAME { ... }, or write 'end'\n");
 }
 
 static void test_a_name_is_declared_once(void **state)
@@ -92,7 +93,7 @@ static void test_an_extension_has_the_messages_and_states_of_its_base(void **sta
     expect_errors("contract old { in X(); state A { X? -> end;  timeout 1s -> end; } }\n"
                   "contract young extends old { in X(); state A { timeout 2s -> end; } }\n",
                   "2:33: 'X' is declared twice, first in line 1\n"
-                  "2:48: state 'A' has a time-out already, which an extension cannot change\n");
+                  "2:48: state 'A' has a timeout already, which an extension cannot change\n");
 }
 
 static void test_a_struct_has_plain_values(void **state)
@@ -107,7 +108,7 @@ static void test_a_struct_has_plain_values(void **state)
         "1:28: a struct has numbers, bool, atom, pid, enums, and arrays of them: use 'term' in a message\n");
 }
 
-static void test_a_message_has_room_on_a_stack(void **state)
+static void test_a_message_fits_on_a_stack(void **state)
 {
     (void)state;
     expect_right("contract t { in X(u64[2000] a, string[384] b); state A { X? -> end; } }");
@@ -136,7 +137,7 @@ int main(void)
         cmocka_unit_test(test_a_message_has_one_direction),
         cmocka_unit_test(test_an_extension_has_the_messages_and_states_of_its_base),
         cmocka_unit_test(test_a_struct_has_plain_values),
-        cmocka_unit_test(test_a_message_has_room_on_a_stack),
+        cmocka_unit_test(test_a_message_fits_on_a_stack),
         cmocka_unit_test(test_a_file_that_is_not_there_is_reported_at_its_import),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,5 +1,5 @@
-/* nodes.c - proves how a conversation between C processes of two nodes goes and ends. Each simulated machine is
- * a node. */
+/* nodes.c - proves how a conversation between C processes of two nodes goes and ends. Each simulated machine
+ * is a node. */
 #include <engset.h>
 #include <engset/cluster.h>
 #include <engset/simulate.h>
@@ -8,7 +8,7 @@
 #include "desk.h"
 #include "quiet.h"
 
-ES_ATOMS(clerk, why, desk, Fill);
+ES_ATOMS(clerk, cause, desk, Fill);
 ES_ATOM(converse, "$converse");
 
 /* What the machines have in common. */
@@ -107,13 +107,13 @@ static void closes(void)
 static void exits(void)
 {
     if (connects())
-        es_exit(ES_TUPLE(why, 1));
+        es_exit(ES_TUPLE(cause, 1));
 }
 
 CASE(the_other_side_gets_the_same_reason_as_in_one_node, 1, "")
 {
     assert_ends(closes, "normal", "normal");
-    assert_ends(exits, "{why,1}", "{why,1}");
+    assert_ends(exits, "{cause,1}", "{cause,1}");
 }
 
 /* Ends with the number of monitors that its relay has. */
@@ -149,7 +149,7 @@ static void accepts_and_exits(void)
     es_receive
         es_case_call(from, &request)
             if (tcp_accept(from, request))
-                es_exit(ES_TUPLE(why, 2));
+                es_exit(ES_TUPLE(cause, 2));
 }
 
 static void waits_for_an_answer(void)
@@ -168,7 +168,7 @@ static void waits_for_an_answer(void)
 
 CASE(the_reason_of_a_server_that_ends_at_once_reaches_the_client, 1, "")
 {
-    assert_both_end(waits_for_an_answer, accepts_and_exits, "{why,2}", "{why,2}");
+    assert_both_end(waits_for_an_answer, accepts_and_exits, "{cause,2}", "{cause,2}");
 }
 
 static void sends_an_endpoint(void)
@@ -190,15 +190,15 @@ CASE(an_endpoint_is_refused_and_both_sides_get_the_reason, 1, "")
 static void sends_an_unknown_message(void)
 {
     const struct es_contract_level *level = &desk_contract_.levels[0];
-    es_ref talk = es_make_ref();
+    es_ref conversation = es_make_ref();
     es_pid server = ES_NO_PID;
     es_term reason;
-    es_ask(
-        ES_AT(clerk, node_of(1)),
-        ES_TUPLE(converse, es_self(), talk, "desk", ES_LIST(ES_TUPLE("desk", level->version, level->hash))),
-        5000, ES_TUPLE(es_am_ok, 1, &server));
+    es_ask(ES_AT(clerk, node_of(1)),
+           ES_TUPLE(converse, es_self(), conversation, "desk",
+                    ES_LIST(ES_TUPLE("desk", level->version, level->hash))),
+           5000, ES_TUPLE(es_am_ok, 1, &server));
     es_ref ref = es_monitor(server);
-    es_send(server, ES_TUPLE(desk, talk, Fill));
+    es_send(server, ES_TUPLE(desk, conversation, Fill));
     es_receive
         es_case(ES_TUPLE(es_am_DOWN, ref, ES_ANY, ES_ANY, &reason))
             es_exit(reason);

@@ -1,4 +1,5 @@
-/* output.c - proves what the written files declare for C, Erlang, Elixir and Graphviz. written.c runs such files. */
+/* output.c - proves what the written files declare for C, Erlang, Elixir and Graphviz. written.c runs such
+ * files. */
 #include "compiled.h"
 #include "contract/compiler/emit/c_text.h"
 #include "contract/compiler/emit/emit.h"
@@ -59,12 +60,12 @@ static int tear_down(void **state)
 }
 
 #define DECLARED "struct p { u8 x; string[4] s; } object o from \"o.h\"; "
-#define TALK                                                      \
+#define CONTRACT                                                  \
     "contract t version 7 { in Ask(u8 n); out Tell(); in Bye(); " \
     "state A { Ask? -> B; Bye? -> end; timeout 2s -> end; } state B { Tell! -> A; timeout 3s -> B; } } "
-#define RELEASES                                                                \
-    TALK "contract u extends t version 9 { in More(u8 n); optional in Hint(); " \
-         "state A { More? -> B; Hint? -> C; } state C { Bye? -> end; } }"
+#define RELEASES                                                                    \
+    CONTRACT "contract u extends t version 9 { in More(u8 n); optional in Hint(); " \
+             "state A { More? -> B; Hint? -> C; } state C { Bye? -> end; } }"
 #define RACE                                                                                            \
     "contract t { in Run(); in Cancel(); out Done(); out Stopped(); state Ready { Run? -> Running; } "  \
     "state Running { Cancel? -> Stopping; Done! -> Ready; race Cancel? | Done! : Cancel wins -> drain " \
@@ -139,7 +140,7 @@ static void test_the_tables_tell_the_library_each_type_and_whether_it_owns_memor
     has("\"p\", sizeof(t_p), 2, t_p_fields_,");
 }
 
-static void test_the_tables_have_times_levels_and_room(void **state)
+static void test_the_tables_have_times_levels_and_capacities(void **state)
 {
     (void)state;
     write_as(SOURCE, RELEASES);
@@ -159,14 +160,14 @@ static void test_the_tables_have_times_levels_and_room(void **state)
 static void test_a_timeout_that_stays_gives_its_handler_the_state(void **state)
 {
     (void)state;
-    write_as(HEADER, TALK);
+    write_as(HEADER, CONTRACT);
     has("typedef void t_client_B_on_TIMEOUT(void *self, t_client_B *next, int64_t timeout_ms);");
     has("typedef void t_server_A_on_TIMEOUT(void *self, int64_t timeout_ms);");
     expect_times(
         2,
         "case ESI_TALK_TIMEOUT: es_next_TIMEOUT = t_client_B_next_(es_next); goto es_on_TIMEOUT_and_next;");
     expect_times(2, "case ESI_TALK_TIMEOUT: goto es_on_TIMEOUT;");
-    write_as(SOURCE, TALK);
+    write_as(SOURCE, CONTRACT);
     has("on_TIMEOUT(self, next, 3000); break;");
     has("on_TIMEOUT(self, 2000); break;");
     has("case 1: on_Bye(self, &m.Bye); break;");
@@ -208,7 +209,7 @@ static void test_the_compiler_is_told_what_each_function_takes(void **state)
     write_as(HEADER, contract_with("move t.server@B"));
     has("t_client_A_send_X(t_client_A *s, t_server_B *a) ESI_STEP ESI_TAKES(2);");
     has("t_server_B_send_Y(t_server_B *s, t_p b, o *c) ESI_TAKES(1) ESI_TAKES(3);");
-    write_as(HEADER, TALK);
+    write_as(HEADER, CONTRACT);
     has("t_server_A_on_TIMEOUT *on_TIMEOUT) ESI_TAKES(1) __attribute__((nonnull(3, 4, 5, 6)));");
     has("t_client_A_close(t_client_A *s) ESI_TAKES(1);");
     has("t_client_A_ENDS_ __attribute__((malloc(t_client_A_close, 1), malloc(es_chan_give, 2), "
@@ -302,7 +303,7 @@ static void test_each_type_has_its_spec_and_its_guard_in_erlang(void **state)
     (void)state;
     for (size_t i = 0; i < COUNT(types); i++) {
         write_as(ERLANG, contract_with(types[i].type));
-        has(text_of("-spec send_x(talk(), A :: %s) -> talk() | over.", types[i].spec));
+        has(text_of("-spec send_x(conversation(), A :: %s) -> conversation() | over.", types[i].spec));
         if (types[i].guard)
             has(text_of("is_right(x, [A0]) when %s -> true;", types[i].guard));
         else
@@ -320,8 +321,9 @@ static void test_a_module_of_erlang_has_times_and_releases(void **state)
     has("age(more) -> {2, not_supported}; age(hint) -> {2, dropped}; age(_) -> {1, not_supported}.");
     has("levels() -> [{<<\"t\">>, 7, 16#");
     has("}, {<<\"u\">>, 9, 16#");
-    has("-spec send_more(talk(), N :: 0..255) -> talk() | over | {not_supported, talk()}.");
-    has("The client sends it. -spec send_hint(talk()) -> talk() | over.");
+    has("-spec send_more(conversation(), N :: 0..255) -> conversation() | over | {not_supported, "
+        "conversation()}.");
+    has("The client sends it. -spec send_hint(conversation()) -> conversation() | over.");
     has("The server sends it. -spec send_tell(");
 }
 
@@ -412,7 +414,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_each_type_has_its_type_in_c),
         cmocka_unit_test(test_the_tables_tell_the_library_each_type_and_whether_it_owns_memory),
-        cmocka_unit_test(test_the_tables_have_times_levels_and_room),
+        cmocka_unit_test(test_the_tables_have_times_levels_and_capacities),
         cmocka_unit_test(test_a_timeout_that_stays_gives_its_handler_the_state),
         cmocka_unit_test(test_the_header_has_the_handlers_of_each_state_ready_to_be_copied),
         cmocka_unit_test(test_an_optional_message_is_sent_as_any_other),

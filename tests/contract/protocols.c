@@ -44,7 +44,7 @@ static void test_a_chain_is_short_for_its_states(void **state)
         XYZ
         "state A { X? -> Y! -> Z! -> end; } } contract u extends t { out W(); state A { X? -> W! -> A; } }");
     expect_first_error(text_of(XYZ "state %s { ^X? -> Y! -> Z! -> end; } }", repeated("A", 62)),
-                       "the state behind this message");
+                       "the state after this message");
 }
 
 static void test_a_stream_keeps_the_other_rules(void **state)
@@ -110,13 +110,13 @@ static void test_the_cure_for_a_mixed_state_works(void **state)
     int by_rules = 0;
     (void)state;
     for (int i = 0; i < 64; i++) {
-        char *said = errors_of(text_of(MIXED, next[i % 4], "", next[i / 4 % 4], "", next[i / 16], ""));
-        const char *rules = strstr(said, "race X?"), *poll = rules ? "" : "Poll? -> ";
-        assert_non_null(strstr(said, poll));
+        char *printed = errors_of(text_of(MIXED, next[i % 4], "", next[i / 4 % 4], "", next[i / 16], ""));
+        const char *rules = strstr(printed, "race X?"), *poll = rules ? "" : "Poll? -> ";
+        assert_non_null(strstr(printed, poll));
         expect_right(
             text_of(MIXED, next[i % 4], poll, next[i / 4 % 4], poll, next[i / 16], rules ? rules : ""));
         by_rules += rules != NULL;
-        free(said);
+        free(printed);
     }
     assert_in_range(by_rules, 16, 63);
 }

@@ -1,4 +1,5 @@
-/* races.c - proves which rules for messages that cross are possible. agreement.c proves that they are enough. */
+/* races.c - proves which rules for messages that cross are possible. agreement.c proves that they are
+ * enough. */
 #include "compiled.h"
 
 /* A command runs, and is done or cancelled. */

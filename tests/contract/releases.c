@@ -1,4 +1,5 @@
-/* releases.c - proves that a new release of a contract talks to an old one, and handles what that one does not know. */
+/* releases.c - proves that a new release of a contract talks to an old one, and handles what that one does
+ * not know. */
 #include "story.h"
 #include "shop.h"
 

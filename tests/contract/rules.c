@@ -24,13 +24,15 @@ static void test_no_side_sends_without_end_alone(void **state)
         "contract t { in X(); out Y(); in Z(); state A { X? -> B; Z? -> end; } state B { Y! -> A; } }");
     expect_errors(
         "contract t { in X(); in Z(); state A { X? -> A; Z? -> end; } }",
-        "1:40: the client can send 'X' again and again while the server sends nothing, so no room is enough "
+        "1:40: the client can send 'X' again and again while the server sends nothing, so no capacity is "
+        "enough "
         "for the messages that wait: let the server answer on the way back to 'A', or give a bound at which "
         "the client waits: X? -> A stream 64;\n");
     expect_errors(
         "contract t { in X(); out Y(); out Z(); state A { X? -> B; } state B { Y! -> C; Z! -> end; } state C "
         "{ Y! -> B; } }",
-        "1:103: the server can send 'Y' again and again while the client sends nothing, so no room is enough "
+        "1:103: the server can send 'Y' again and again while the client sends nothing, so no capacity is "
+        "enough "
         "for the messages that wait: let the client answer on the way back to 'B', or give a bound at which "
         "the server waits: Y! -> B stream 64;\n");
 }
@@ -61,10 +63,10 @@ static void test_a_timeout_changes_no_state(void **state)
     expect_right("contract t { in X(); state A { X? -> end; timeout 1h -> A; } }");
     expect_errors("contract t { in X(); state A { X? -> B; timeout 5min -> B; } state B { X? -> end; timeout "
                   "1s -> end; timeout 2s -> end; } }",
-                  "1:102: state 'B' has a time-out already, in line 1\n");
+                  "1:102: state 'B' has a timeout already, in line 1\n");
     expect_errors(
         "contract t { in X(); state A { X? -> B; timeout 5min -> B; } state B { X? -> end; } }",
-        "1:57: one side alone sees a time-out, and the other one would not know of 'B': a time-out leads to "
+        "1:57: one side alone sees a timeout, and the other one would not know of 'B': a timeout leads to "
         "'end', or back to 'A'\n");
 }
 
@@ -109,7 +111,7 @@ static void test_no_endpoint_gets_into_its_own_queue(void **state)
         "it: let it travel in a state in which its owner sends\n");
 }
 
-static void test_the_room_is_the_longest_run_of_messages(void **state)
+static void test_the_capacity_is_the_longest_run_of_messages(void **state)
 {
     const char *text =
         "contract t { in X(); out Y(); state A { X? -> B; } state B { X? -> C; } state C { X? -> D; } "
@@ -135,7 +137,7 @@ int main(void)
         cmocka_unit_test(test_an_optional_message_can_be_dropped),
         cmocka_unit_test(test_what_follows_an_optional_message_leads_to_the_same_state_without_it),
         cmocka_unit_test(test_no_endpoint_gets_into_its_own_queue),
-        cmocka_unit_test(test_the_room_is_the_longest_run_of_messages),
+        cmocka_unit_test(test_the_capacity_is_the_longest_run_of_messages),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-/* syntax.c - proves what the contract compiler says about a text that is not a contract. */
+/* syntax.c - proves what the contract compiler reports about a text that is not a contract. */
 #include "compiled.h"
 
 #define STATES "state A { X? -> end; } }"
@@ -22,19 +22,19 @@ static void test_comments_are_blanks(void **state)
 static void test_an_error_shows_its_line_and_marks_the_word(void **state)
 {
     struct esi_compiler compiler = {0};
-    char *said = NULL;
+    char *printed = NULL;
     size_t length;
     const char *text = "contract t {\n\tinn X();\n}\n";
     (void)state;
-    compiler.report.to = open_memstream(&said, &length);
+    compiler.report.to = open_memstream(&printed, &length);
     assert_null(esi_compile_text(&compiler, "some/t.contract", text, strlen(text)));
     assert_int_equal(fclose(compiler.report.to), 0);
     assert_string_equal(
-        said, "some/t.contract:2:2: error: expected a message ('in', 'out' or 'optional') or 'state', "
-              "but found 'inn': did you mean 'in'?\n"
-              "  \tinn X();\n"
-              "  \t^~~\n");
-    free(said);
+        printed, "some/t.contract:2:2: error: expected a message ('in', 'out' or 'optional') or 'state', "
+                 "but found 'inn': did you mean 'in'?\n"
+                 "  \tinn X();\n"
+                 "  \t^~~\n");
+    free(printed);
     esi_compiler_fini(&compiler);
 }
 
@@ -48,11 +48,11 @@ static void test_one_run_reports_several_errors(void **state)
         "  out Z();\n"
         "  state A { X -> end; timeot 3s -> end; timeout 3 -> end; Z! => A; }\n"
         "}\n",
-        "2:13: expected ',' or ')' behind an argument, but found 'u8'\n"
-        "4:3: expected ';' behind the message, but found 'out'\n"
+        "2:13: expected ',' or ')' after an argument, but found 'u8'\n"
+        "4:3: expected ';' after the message, but found 'out'\n"
         "5:15: expected '?' (the server receives it) or '!' (the server sends it), but found '->'\n"
         "5:23: expected a message, 'timeout' or 'race', but found 'timeot': did you mean 'timeout'?\n"
-        "5:49: this is no time: use a whole number with ms, s, min or h behind it, such as 30s\n"
+        "5:49: this is not a time: use a whole number with ms, s, min or h after it, such as 30s\n"
         "5:62: this means nothing in a contract\n");
 }
 
@@ -106,13 +106,13 @@ static void test_after_twenty_errors_no_more_are_shown(void **state)
     (void)state;
     for (int i = 0; i < 30; i++)
         strcat(text, "\nfoo;");
-    char *said = errors_of(text);
+    char *printed = errors_of(text);
     int lines = 0;
-    for (const char *c = said; *c; c++)
+    for (const char *c = printed; *c; c++)
         lines += *c == '\n';
     assert_int_equal(lines, 21);
-    assert_non_null(strstr(said, "\nThere are more errors.\n"));
-    free(said);
+    assert_non_null(strstr(printed, "\nThere are more errors.\n"));
+    free(printed);
 }
 
 int main(void)

@@ -50,8 +50,8 @@ class Strict(unittest.TestCase):
         self.assertIn('nonnull', errors(PROGRAM.replace('_close(next)', '_dispatch(next, NULL, NULL, NULL, NULL)'), STRICT))
 
     def test_the_error_for_a_missing_handler_is_at_the_line_of_the_program(self):
-        said = errors(PROGRAM.replace('ES_ON(PEER_GONE) return 3;', ''))
-        self.assertRegex(next(line for line in said.splitlines() if 'error' in line), '^<stdin>:6:.*es_on_PEER_GONE')
+        printed = errors(PROGRAM.replace('ES_ON(PEER_GONE) return 3;', ''))
+        self.assertRegex(next(line for line in printed.splitlines() if 'error' in line), '^<stdin>:6:.*es_on_PEER_GONE')
 
 
 if __name__ == '__main__':

@@ -31,7 +31,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         nowhere = fopen("/dev/null", "w");
     if (!nowhere)
         abort();
-    struct esi_compiler compiler = {.report = {.to = nowhere}, .is_alone = true};
+    struct esi_compiler compiler = {.report = {.to = nowhere}, .refuses_imports = true};
     struct esi_file *file = esi_compile_text(&compiler, "fuzz.contract", (const char *)data, size);
     if ((file == NULL) != (compiler.report.errors != 0))
         abort();

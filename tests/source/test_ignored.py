@@ -24,7 +24,7 @@ CANNOT_FAIL: dict[str, str] = {
     'its clock, limit or child processes exist': 'clock_gettime getrlimit getrusage',
     'the year is a small number, the buffer is large': 'gmtime_r localtime_r strftime inet_ntop',
     'ends early by a signal, and the caller does not need the whole time': 'nanosleep pause',
-    'its stream remembers the error, and a later flush or close returns it': 'fprintf fputs printf putchar puts',
+    'its stream remembers the error, and a later flush or close returns it': 'fprintf fputc fputs printf putchar puts',
     'its signal or mask is a valid one': 'pthread_sigmask sigaddset sigdelset sigemptyset sigfillset signal sigpending raise sigaction',
     'its object is valid, and the kind that checks nothing': '''
         pthread_attr_destroy pthread_cond_broadcast pthread_cond_destroy pthread_cond_init pthread_cond_signal pthread_cond_wait

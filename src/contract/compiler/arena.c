@@ -1,49 +1,51 @@
-/* contract/compiler/arena.c - the memory of one run of the contract compiler: it is freed all at once. */
+/* contract/compiler/arena.c - the arena allocator of the contract compiler. It frees all memory at once. */
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include "contract/compiler/arena.h"
 
-struct esi_memory_block {
-    struct esi_memory_block *next;
+struct esi_arena_block {
+    struct esi_arena_block *next;
     max_align_t bytes[];
 };
 
-void *esi_memory_get(struct esi_memory *memory, size_t size_bytes)
+void *esi_arena_alloc(struct esi_arena *arena, size_t size_bytes)
 {
-    struct esi_memory_block *block = calloc(1, sizeof *block + size_bytes);
+    struct esi_arena_block *block = calloc(1, sizeof *block + size_bytes);
     if (!block) {
         fputs("error: no memory\n", stderr);
         exit(EXIT_FAILURE);
     }
-    block->next = memory->blocks;
-    memory->blocks = block;
+    block->next = arena->blocks;
+    arena->blocks = block;
     return block->bytes;
 }
 
-char *esi_memory_text(struct esi_memory *memory, const char *text, size_t length)
+char *esi_arena_strndup(struct esi_arena *arena, const char *text, size_t length)
 {
-    char *copy = esi_memory_get(memory, length + 1);
+    char *copy = esi_arena_alloc(arena, length + 1);
     memcpy(copy, text, length);
     return copy;
 }
 
-void *esi_memory_grow(struct esi_memory *memory, void *array, unsigned count, size_t item_bytes)
+void *esi_arena_grow(struct esi_arena *arena, void *array, unsigned count, size_t item_bytes)
 {
-    /* The room is 4 items, and doubles when it is full. */
+    assert(array || count == 0);
+    /* The capacity starts at 4 items, and doubles when the array is full. */
     if (count != 0 && (count < 4 || (count & (count - 1)) != 0))
         return array;
-    void *larger = esi_memory_get(memory, (count ? (size_t)count * 2 : 4) * item_bytes);
+    void *larger = esi_arena_alloc(arena, (count ? (size_t)count * 2 : 4) * item_bytes);
     if (count)
         memcpy(larger, array, count * item_bytes);
     return larger;
 }
 
-void esi_memory_free(struct esi_memory *memory)
+void esi_arena_free(struct esi_arena *arena)
 {
-    while (memory->blocks) {
-        struct esi_memory_block *block = memory->blocks;
-        memory->blocks = block->next;
+    while (arena->blocks) {
+        struct esi_arena_block *block = arena->blocks;
+        arena->blocks = block->next;
         free(block);
     }
 }

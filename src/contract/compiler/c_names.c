@@ -1,6 +1,8 @@
-/* contract/compiler/c_names.c - the names that a contract has in C.
+/* contract/compiler/c_names.c - finds collisions between the generated names of C and Erlang.
  *
- * They are composed: state Ready_close and the function that closes state Ready are both tcp_server_Ready_close. */
+ * They are composed: state Ready_close and the function that closes state Ready are both
+ * tcp_server_Ready_close. */
+#include <assert.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,7 +16,7 @@ struct c_name {
 };
 
 struct c_names {
-    struct esi_memory *memory;
+    struct esi_arena *arena;
     struct c_name *names;
     unsigned count;
 };
@@ -22,13 +24,14 @@ struct c_names {
 static void __attribute__((format(printf, 3, 4)))
 names_add(struct c_names *all, const struct esi_word *where, const char *format, ...)
 {
-    char name[5 * ESI_NAME_ROOM];
+    char name[5 * ESI_NAME_BYTES];
     va_list arguments;
     va_start(arguments, format);
     int length = vsnprintf(name, sizeof name, format, arguments);
     va_end(arguments);
-    struct c_name *added = ESI_ADD(all->memory, all->names, all->count);
-    *added = (struct c_name){esi_memory_text(all->memory, name, (size_t)length), where, all->count};
+    assert((size_t)length < sizeof name);
+    struct c_name *added = ESI_ADD(all->arena, all->names, all->count);
+    *added = (struct c_name){esi_arena_strndup(all->arena, name, (size_t)length), where, all->count};
 }
 
 static void names_of_state(struct c_names *all, const struct esi_contract *contract, int side,
@@ -37,11 +40,11 @@ static void names_of_state(struct c_names *all, const struct esi_contract *contr
     static const char *const sides[] = {"client", "server"};
     static const char *const parts[] = {"",          "_close",      "_RECV",        "_RECV_WAIT",
                                         "_dispatch", "_on_TIMEOUT", "_on_PEER_GONE"};
-    const struct esi_side_state *seen = &contract->sides[side][number];
+    const struct esi_side_state *view = &contract->sides[side][number];
     const struct esi_word *name = &contract->states[number]->name;
     for (unsigned i = 0; i < sizeof parts / sizeof parts[0]; i++)
         names_add(all, name, "%s_%s_%s%s", contract->name.text, sides[side], name->text, parts[i]);
-    if (seen->fits_base) {
+    if (view->fits_base) {
         names_add(all, name, "%s_as_%s", esi_c_state(contract, side, number).text, contract->base->name.text);
         names_add(all, name, "%s_from_%s", esi_c_state(contract, side, number).text,
                   contract->base->name.text);
@@ -50,15 +53,15 @@ static void names_of_state(struct c_names *all, const struct esi_contract *contr
         names_add(all, name, "%s_is_peer_gone", esi_c_state(contract, side, number).text);
     if (contract->states[number]->is_start)
         names_add(all, name, "%s_new_%s", contract->name.text, name->text);
-    for (unsigned i = 0; i < seen->step_count; i++)
+    for (unsigned i = 0; i < view->step_count; i++)
         names_add(all, name, "%s_%s_%s_%s_%s", contract->name.text, sides[side], name->text,
-                  seen->steps[i].is_sent ? "send" : "on",
-                  contract->messages[seen->steps[i].message]->name.text);
-    for (unsigned i = 0; i < seen->step_count; i++)
-        if (seen->steps[i].is_sent)
+                  view->steps[i].is_sent ? "send" : "on",
+                  contract->messages[view->steps[i].message]->name.text);
+    for (unsigned i = 0; i < view->step_count; i++)
+        if (view->steps[i].is_sent)
             names_add(all, name, "%s_%s_%s_%s_%s", contract->name.text, sides[side], name->text,
-                      contract->messages[seen->steps[i].message]->is_optional ? "knows" : "SEND",
-                      contract->messages[seen->steps[i].message]->name.text);
+                      contract->messages[view->steps[i].message]->is_optional ? "knows" : "SEND",
+                      contract->messages[view->steps[i].message]->name.text);
 }
 
 static void names_of_interface(struct c_names *all, const struct esi_contract *interface)
@@ -117,7 +120,7 @@ static void names_of_file(struct c_names *all, const struct esi_file *file)
             names_of_contract(all, file->contracts[i]);
 }
 
-/* Functions of the headers that engset.h includes, if their names are as those of requests. */
+/* Functions of the headers that engset.h includes, whose names have the form INTERFACE_REQUEST. */
 static const char *const system_names[] = {
     "clock_getres",   "clock_gettime", "clock_settime", "clock_nanosleep", "sched_yield",
     "timer_create",   "timer_delete",  "timer_gettime", "timer_settime",   "timer_getoverrun",
@@ -132,9 +135,9 @@ static int compare_names(const void *a, const void *b)
     return order ? order : (left->order > right->order) - (left->order < right->order);
 }
 
-void esi_check_c_names(const struct esi_file *file, struct esi_memory *memory, struct esi_report *report)
+void esi_check_c_names(const struct esi_file *file, struct esi_arena *arena, struct esi_diagnostics *report)
 {
-    struct c_names all = {.memory = memory};
+    struct c_names all = {.arena = arena};
     for (unsigned i = 0; i < sizeof system_names / sizeof system_names[0]; i++)
         names_add(&all, &system_word, "%s", system_names[i]);
     for (unsigned i = 0; i < file->import_count; i++)
@@ -146,13 +149,14 @@ void esi_check_c_names(const struct esi_file *file, struct esi_memory *memory, s
         if (strcmp(first->name, second->name) == 0 && first->where != second->where &&
             second->where->source == &file->source) {
             if (first->where == &system_word)
-                esi_report(report, second->where,
-                           "'%s' would be '%s' in C, a function of the system: rename it",
-                           second->where->text, second->name);
+                esi_diagnose(report, second->where,
+                             "'%s' would be '%s' in C, a function of the system: rename it",
+                             second->where->text, second->name);
             else
-                esi_report(report, second->where,
-                           "'%s' and '%s' would both be '%s' in %s: rename one of them", second->where->text,
-                           first->where->text, second->name, strchr(second->name, ':') ? "Erlang" : "C");
+                esi_diagnose(report, second->where,
+                             "'%s' and '%s' would both be '%s' in %s: rename one of them",
+                             second->where->text, first->where->text, second->name,
+                             strchr(second->name, ':') ? "Erlang" : "C");
             return; /* the same two names collide in many places */
         }
     }

@@ -1,7 +1,8 @@
-/* contract/compiler/check.c - the rules that a contract must keep, so that both sides always agree on its state.
+/* contract/compiler/check.c - checks the rules by which both sides always agree on the state.
  *
  * Sources: Fähndrich et al. 2006 (a cycle has a message in each direction); Villard, Lozes and Calcagno 2009
  * (deterministic, one direction a state). */
+#include <assert.h>
 #include <string.h>
 #include "contract/compiler/check.h"
 #include "contract/compiler/sides.h"
@@ -10,8 +11,8 @@ static const char *const sides[] = {"client", "server"};
 
 struct checker {
     struct esi_contract *contract;
-    struct esi_memory *memory;
-    struct esi_report *report;
+    struct esi_arena *arena;
+    struct esi_diagnostics *report;
 };
 
 static const struct esi_message *message_of(const struct checker *c, const struct esi_step *step)
@@ -39,8 +40,8 @@ static void check_is_deterministic(struct checker *c, const struct esi_state *st
     for (unsigned i = 0; i < state->step_count; i++) {
         const struct esi_step *step = &state->steps[i], *first = step_of(state, step->message);
         if (first != step)
-            esi_report(c->report, &step->name, "'%s' leads from state '%s' to '%s' already, in line %u",
-                       step->name.text, state->name.text, first->next_name.text, esi_line_of(&first->name));
+            esi_diagnose(c->report, &step->name, "'%s' leads from state '%s' to '%s' already, in line %u",
+                         step->name.text, state->name.text, first->next_name.text, esi_line_of(&first->name));
     }
 }
 
@@ -77,7 +78,7 @@ static bool add_races(struct checker *c, struct esi_state *state, int winner)
                 continue;
             if (state->race_count - before == SUGGESTED_MAX)
                 return false;
-            *ESI_ADD(c->memory, state->races, state->race_count) =
+            *ESI_ADD(c->arena, state->races, state->race_count) =
                 (struct esi_race){.both = {by[0]->name, by[1]->name},
                                   .senders = {ESI_SIDE_CLIENT, ESI_SIDE_SERVER},
                                   .winner_name = by[winner]->name,
@@ -94,7 +95,7 @@ static void report_crossing(struct checker *c, struct esi_state *state, const st
 {
     const unsigned before = state->race_count;
     const struct esi_word *where = in > out ? &in->name : &out->name;
-    char rules[SUGGESTED_MAX * 5 * ESI_NAME_ROOM];
+    char rules[SUGGESTED_MAX * 5 * ESI_NAME_BYTES];
     size_t length = 0;
     for (int winner = 0; winner < 2 && state->race_count == before; winner++)
         if (!add_races(c, state, winner) || !esi_races_are_possible(c->contract))
@@ -104,19 +105,21 @@ static void report_crossing(struct checker *c, struct esi_state *state, const st
         length += (size_t)snprintf(rules + length, sizeof rules - length,
                                    " race %s? | %s! : %s wins -> drain %s;", race->both[0].text,
                                    race->both[1].text, race->winner_name.text, race->loser_name.text);
+        assert(length < sizeof rules);
     }
     if (length)
-        esi_report(c->report, where,
-                   "both sides may send in state '%s', so %s? and %s! can cross: let one side send, or add "
-                   "the rule%s:%s",
-                   state->name.text, in->name.text, out->name.text, state->race_count - before > 1 ? "s" : "",
-                   rules);
+        esi_diagnose(c->report, where,
+                     "both sides may send in state '%s', so %s? and %s! can cross: let one side send, or add "
+                     "the rule%s:%s",
+                     state->name.text, in->name.text, out->name.text,
+                     state->race_count - before > 1 ? "s" : "", rules);
     else
-        esi_report(c->report, where,
-                   "both sides may send in state '%s', so %s? and %s! can cross, and no simple race rule "
-                   "settles that. Let the client ask: declare a new 'in' message, and put it before each '!' "
-                   "step here, as in: Poll? -> %s! -> %s;",
-                   state->name.text, in->name.text, out->name.text, out->name.text, out->next_name.text);
+        esi_diagnose(
+            c->report, where,
+            "both sides may send in state '%s', so %s? and %s! can cross, and no simple race rule "
+            "settles that. Let the client ask: declare a new 'in' message, and put it before each '!' "
+            "step here, as in: Poll? -> %s! -> %s;",
+            state->name.text, in->name.text, out->name.text, out->name.text, out->next_name.text);
 }
 
 /* Each pair of messages that can cross needs a rule. */
@@ -144,26 +147,26 @@ static void check_races(struct checker *c, const struct esi_state *state)
     for (unsigned i = 0; i < state->race_count; i++) {
         const struct esi_race *race = &state->races[i];
         if (race->senders[0] == race->senders[1])
-            esi_report(c->report, &race->both[1], "the %s sends both '%s' and '%s', so they cannot cross",
-                       sides[race->senders[0]], race->both[0].text, race->both[1].text);
+            esi_diagnose(c->report, &race->both[1], "the %s sends both '%s' and '%s', so they cannot cross",
+                         sides[race->senders[0]], race->both[0].text, race->both[1].text);
         else if (race->winner == race->loser || !is_one_of(race, race->winner, c) ||
                  !is_one_of(race, race->loser, c))
-            esi_report(c->report, &race->winner_name,
-                       "of '%s' and '%s' one wins, and the other one is drained", race->both[0].text,
-                       race->both[1].text);
+            esi_diagnose(c->report, &race->winner_name,
+                         "of '%s' and '%s' one wins, and the other one is drained", race->both[0].text,
+                         race->both[1].text);
         else if (!step_of(state, race->winner) || !step_of(state, race->loser))
-            esi_report(c->report, &race->both[step_of(state, race->winner) ? 1 : 0],
-                       "'%s' and '%s' are not both possible in state '%s'", race->both[0].text,
-                       race->both[1].text, state->name.text);
+            esi_diagnose(c->report, &race->both[step_of(state, race->winner) ? 1 : 0],
+                         "'%s' and '%s' are not both possible in state '%s'", race->both[0].text,
+                         race->both[1].text, state->name.text);
     }
 }
 
 static void check_timeout(struct checker *c, const struct esi_state *state, unsigned number)
 {
     if (state->timeout.text && state->timeout_next != ESI_END && state->timeout_next != number)
-        esi_report(
+        esi_diagnose(
             c->report, &state->timeout_name,
-            "one side alone sees a time-out, and the other one would not know of '%s': a time-out leads "
+            "one side alone sees a timeout, and the other one would not know of '%s': a timeout leads "
             "to 'end', or back to '%s'",
             state->timeout_name.text, state->name.text);
 }
@@ -177,16 +180,16 @@ static void check_optional(struct checker *c, const struct esi_state *state)
         if (!message_of(c, step)->is_optional)
             continue;
         if (step->next == ESI_END) {
-            esi_report(c->report, &step->next_name,
-                       "a peer that does not know the optional message '%s' would not see this end",
-                       step->name.text);
+            esi_diagnose(c->report, &step->next_name,
+                         "a peer that does not know the optional message '%s' would not see this end",
+                         step->name.text);
             continue;
         }
         const struct esi_state *next = c->contract->states[step->next];
         for (unsigned j = 0; j < next->step_count; j++) {
             const struct esi_step *same = step_of(state, next->steps[j].message);
             if (!same || same->next != next->steps[j].next) {
-                esi_report(
+                esi_diagnose(
                     c->report, &step->next_name,
                     "a peer that does not know the optional message '%s' stays in '%s', where '%s' does "
                     "not lead to '%s'",
@@ -198,12 +201,12 @@ static void check_optional(struct checker *c, const struct esi_state *state)
     }
 }
 
-/* ------------------------ ways through the contract */
+/* ------------------------ reachability */
 
 /* Marks all states that can be reached. */
-static void follow(const struct esi_contract *contract, bool *is_reached, struct esi_memory *memory)
+static void mark_reachable(const struct esi_contract *contract, bool *is_reached, struct esi_arena *arena)
 {
-    uint16_t *waiting = esi_memory_get(memory, contract->state_count * sizeof *waiting);
+    uint16_t *waiting = esi_arena_alloc(arena, contract->state_count * sizeof *waiting);
     unsigned count = 0;
     for (unsigned i = 0; i < contract->state_count; i++)
         if (i == 0 || contract->states[i]->is_start) {
@@ -225,19 +228,20 @@ static void follow(const struct esi_contract *contract, bool *is_reached, struct
 static void check_is_reached(struct checker *c)
 {
     const struct esi_contract *contract = c->contract;
-    bool *is_reached = esi_memory_get(c->memory, contract->state_count);
+    bool *is_reached = esi_arena_alloc(c->arena, contract->state_count);
     for (unsigned i = 0; contract->base && i < contract->base->state_count; i++)
         contract->states[i]->is_start |= contract->base->states[i]->is_start;
-    follow(contract, is_reached, c->memory);
+    mark_reachable(contract, is_reached, c->arena);
     for (unsigned i = 0; i < contract->state_count; i++)
         contract->states[i]->is_start |= contract->states[i]->is_moved && !is_reached[i];
-    follow(contract, is_reached, c->memory);
+    mark_reachable(contract, is_reached, c->arena);
     for (unsigned i = 0; i < contract->state_count; i++)
         if (!is_reached[i] && contract->states[i]->step_count)
-            esi_report(c->report, &contract->states[i]->name,
-                       "no way leads from the first state, '%s', to '%s': add one, or write: start state %s",
-                       contract->states[0]->name.text, contract->states[i]->name.text,
-                       contract->states[i]->name.text);
+            esi_diagnose(
+                c->report, &contract->states[i]->name,
+                "no way leads from the first state, '%s', to '%s': add one, or write: start state %s",
+                contract->states[0]->name.text, contract->states[i]->name.text,
+                contract->states[i]->name.text);
 }
 
 static bool may_end(const struct esi_contract *contract, unsigned number, const bool *can_end)
@@ -254,7 +258,7 @@ static bool may_end(const struct esi_contract *contract, unsigned number, const 
 static void check_can_end(struct checker *c)
 {
     const struct esi_contract *contract = c->contract;
-    bool *can_end = esi_memory_get(c->memory, contract->state_count);
+    bool *can_end = esi_arena_alloc(c->arena, contract->state_count);
     for (bool is_new = true; is_new;) {
         is_new = false;
         for (unsigned i = contract->state_count; i-- > 0;)
@@ -262,20 +266,20 @@ static void check_can_end(struct checker *c)
                 is_new = can_end[i] = true;
     }
     for (unsigned i = 0; i < contract->state_count && !contract->is_forever; i++)
-        if (!can_end[i]) { /* those behind it have the same cause */
+        if (!can_end[i]) { /* later states would repeat this error */
             const struct esi_state *state = contract->states[i];
-            esi_report(c->report, &state->name,
-                       "no way leads from state '%s' to an end: add one, or write: forever state %s",
-                       state->name.text, state->name.text);
+            esi_diagnose(c->report, &state->name,
+                         "no way leads from state '%s' to an end: add one, or write: forever state %s",
+                         state->name.text, state->name.text);
             return;
         }
 }
 
-/* ------------------------ no queue without end */
+/* ------------------------ bounded queues */
 
-enum { NEW, ON_THE_WAY, DONE };
+enum { NEW, ON_PATH, DONE };
 
-/* A peer that has only the base sends so many messages to `side` in a row, and does not expect to wait. */
+/* Returns how many messages a peer that knows only the base can send to `side` without waiting. */
 static uint32_t base_capacity(const struct checker *c, int side)
 {
     return c->contract->base ? c->contract->base->room[side] : 0;
@@ -291,47 +295,49 @@ static void check_bounds(struct checker *c, const struct esi_state *state)
         if (!step->bound)
             continue;
         if (*bound && *bound != step->bound)
-            esi_report(c->report, &step->name,
-                       "all streams to the %s share one queue, and so one bound: write stream %u", sides[to],
-                       (unsigned)*bound);
+            esi_diagnose(c->report, &step->name,
+                         "all streams to the %s share one queue, and so one bound: write stream %u",
+                         sides[to], (unsigned)*bound);
         else if (step->bound < base_capacity(c, to))
-            esi_report(c->report, &step->name,
-                       "more messages to the %s can wait in '%s' already: write at least stream %u",
-                       sides[to], c->contract->base_name.text, (unsigned)base_capacity(c, to));
+            esi_diagnose(c->report, &step->name,
+                         "more messages to the %s can wait in '%s' already: write at least stream %u",
+                         sides[to], c->contract->base_name.text, (unsigned)base_capacity(c, to));
         else
             *bound = step->bound;
     }
 }
 
-/* `step` closes a cycle of states that are ON_THE_WAY. No race is possible in a stream. */
+/* `step` closes a cycle of states that are ON_PATH. No race is possible in a stream. */
 static void report_cycle(struct checker *c, const struct esi_step *step, const unsigned char *mark)
 {
     const int side = step->sender;
-    char stream[4 * ESI_NAME_ROOM];
+    char stream[4 * ESI_NAME_BYTES];
     uint32_t bound = c->contract->bound[!side];
     if (!bound)
         bound = base_capacity(c, !side) > 64 ? base_capacity(c, !side) : 64;
     snprintf(stream, sizeof stream, ", or give a bound at which the %s waits: %s%c -> %s stream %u;",
              sides[side], step->name.text, "?!"[side], step -> next_name.text, (unsigned)bound);
     for (unsigned i = 0; i < c->contract->state_count; i++)
-        if (mark[i] == ON_THE_WAY && c->contract->states[i]->race_count)
+        if (mark[i] == ON_PATH && c->contract->states[i]->race_count)
             stream[0] = '\0';
-    esi_report(c->report, &step->name,
-               "the %s can send '%s' again and again while the %s sends nothing, so no room is enough for "
-               "the messages that wait: let the %s answer on the way back to '%s'%s",
-               sides[side], step->name.text, sides[!side], sides[!side], step->next_name.text, stream);
+    esi_diagnose(
+        c->report, &step->name,
+        "the %s can send '%s' again and again while the %s sends nothing, so no capacity is enough for "
+        "the messages that wait: let the %s answer on the way back to '%s'%s",
+        sides[side], step->name.text, sides[!side], sides[!side], step->next_name.text, stream);
 }
 
-/* Looks for a cycle in which `side` alone sends, and that has no stream. As deep as there are states. */
+/* Searches for a cycle in which `side` alone sends, and that has no stream. The number of states limits the
+ * recursion. */
 static bool find_cycle(struct checker *c, unsigned number, int side, unsigned char *mark)
 {
     const struct esi_state *state = c->contract->states[number];
-    mark[number] = ON_THE_WAY;
+    mark[number] = ON_PATH;
     for (unsigned i = 0; i < state->step_count; i++) {
         const struct esi_step *step = &state->steps[i];
         if (step->sender != side || step->bound || step->next == ESI_END || mark[step->next] == DONE)
             continue;
-        if (mark[step->next] == ON_THE_WAY) {
+        if (mark[step->next] == ON_PATH) {
             report_cycle(c, step, mark);
             return true;
         }
@@ -345,27 +351,31 @@ static bool find_cycle(struct checker *c, unsigned number, int side, unsigned ch
 static void check_cycles(struct checker *c)
 {
     for (int side = ESI_SIDE_CLIENT; side <= ESI_SIDE_SERVER; side++) {
-        unsigned char *mark = esi_memory_get(c->memory, c->contract->state_count);
+        unsigned char *mark = esi_arena_alloc(c->arena, c->contract->state_count);
         for (unsigned i = 0; i < c->contract->state_count; i++)
             if (mark[i] == NEW && find_cycle(c, i, side, mark))
                 break;
     }
 }
 
-void esi_check_contract(struct esi_contract *contract, struct esi_memory *memory, struct esi_report *report)
+void esi_check_contract(struct esi_contract *contract, struct esi_arena *arena,
+                        struct esi_diagnostics *report)
 {
-    struct checker c = {.contract = contract, .memory = memory, .report = report};
+    assert(contract->is_resolved);
+    assert(contract->state_count > 0);
+    assert(contract->state_count <= ESI_STATES_MAX);
+    struct checker c = {.contract = contract, .arena = arena, .report = report};
     unsigned errors = report->errors;
     if (contract->base)
         memcpy(contract->bound, contract->base->bound, sizeof contract->bound);
-    for (unsigned i = 0; i < contract->state_count && report->errors <= ESI_ERRORS_MOST; i++) {
+    for (unsigned i = 0; i < contract->state_count && report->errors <= ESI_ERRORS_MAX; i++) {
         struct esi_state *state = contract->states[i];
         check_is_deterministic(&c, state);
         if (first_sent(state, ESI_SIDE_CLIENT) && first_sent(state, ESI_SIDE_SERVER))
             check_direction(&c, state);
         if (state->step_count == 0)
-            esi_report(report, &state->name, "state '%s' has no message: write 'end' instead of it",
-                       state->name.text);
+            esi_diagnose(report, &state->name, "state '%s' has no message: write 'end' instead of it",
+                         state->name.text);
         check_races(&c, state);
         check_timeout(&c, state, i);
         check_bounds(&c, state);

@@ -1,4 +1,5 @@
-/* contract/compiler/compile.c - from a file's name to checked contracts. */
+/* contract/compiler/compile.c - the driver: reads a file and its imports, and runs each pass. */
+#include <assert.h>
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -20,14 +21,13 @@ static char *read_text(struct esi_compiler *compiler, const char *path, size_t *
         *cause = strerror(errno);
         return NULL;
     }
-    char *text = esi_memory_get(&compiler->memory, ESI_FILE_MOST + 1);
-    *length = fread(text, 1, ESI_FILE_MOST + 1, file);
-    *cause = ferror(file) ? strerror(errno) : *length > ESI_FILE_MOST ? "it has more than 1 MB" : NULL;
+    char *text = esi_arena_alloc(&compiler->arena, ESI_FILE_MAX + 1);
+    *length = fread(text, 1, ESI_FILE_MAX + 1, file);
+    *cause = ferror(file) ? strerror(errno) : *length > ESI_FILE_MAX ? "it has more than 1 MB" : NULL;
     (void)fclose(file); /* it was only read */
     if (!*cause && memchr(text, '\0', *length))
         *cause = "it is UTF-16, or no text: save it as UTF-8";
-    if (!*cause && *length >= 3 &&
-        memcmp(text, "\xef\xbb\xbf", 3) == 0) { /* some editors write it in front of the text */
+    if (!*cause && *length >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0) { /* a byte order mark */
         text += 3;
         *length -= 3;
     }
@@ -47,7 +47,7 @@ static char *path_beside(struct esi_compiler *compiler, const char *path, const 
 {
     const char *slash = strrchr(path, '/');
     size_t folder = slash && name[0] != '/' ? (size_t)(slash - path) + 1 : 0;
-    char *beside = esi_memory_get(&compiler->memory, folder + strlen(name) + 1);
+    char *beside = esi_arena_alloc(&compiler->arena, folder + strlen(name) + 1);
     memcpy(beside, path, folder);
     strcpy(beside + folder, name);
     return beside;
@@ -63,36 +63,36 @@ static void compile_import(struct esi_compiler *compiler, struct esi_file *file,
     struct esi_file *known = find_file(compiler, path);
     size_t length;
     if (known && known->is_reading) {
-        esi_report(&compiler->report, &import->path,
-                   "files import each other in a circle: put their contracts "
-                   "into one file");
+        esi_diagnose(&compiler->report, &import->path,
+                     "files import each other in a cycle: put their contracts "
+                     "into one file");
         return;
     }
-    if (!known && depth == ESI_IMPORTS_DEEP) {
-        esi_report(&compiler->report, &import->path, "%d files import each other: no more are allowed",
-                   depth);
+    if (!known && depth == ESI_IMPORT_DEPTH_MAX) {
+        esi_diagnose(&compiler->report, &import->path, "%d files import each other: no more are allowed",
+                     depth);
         return;
     }
     if (!known) {
         const char *text = NULL;
         cause = "it is not allowed here";
-        if (!compiler->is_alone)
+        if (!compiler->refuses_imports)
             text = read_text(compiler, path, &length, &cause);
         if (!text) {
-            esi_report(&compiler->report, &import->path, "cannot read '%s': %s", path, cause);
+            esi_diagnose(&compiler->report, &import->path, "cannot read '%s': %s", path, cause);
             return;
         }
         known = compile(compiler, path, text, length, depth + 1);
     } else if (known->is_broken)
-        esi_report(&compiler->report, &import->path, "'%s' has errors", path);
+        esi_diagnose(&compiler->report, &import->path, "'%s' has errors", path);
     import->file = known;
 }
 
 static void check(struct esi_compiler *compiler, struct esi_file *file)
 {
-    struct esi_report *report = &compiler->report;
+    struct esi_diagnostics *report = &compiler->report;
     unsigned errors = report->errors;
-    esi_find_names(file, &compiler->memory, report);
+    esi_resolve_names(file, &compiler->arena, report);
     if (report->errors != errors)
         return;
     for (unsigned i = 0; i < file->contract_count; i++) {
@@ -100,36 +100,37 @@ static void check(struct esi_compiler *compiler, struct esi_file *file)
         unsigned before = report->errors;
         if (contract->is_interface)
             continue;
-        esi_check_contract(contract, &compiler->memory, report);
+        esi_check_contract(contract, &compiler->arena, report);
         if (report->errors == before)
-            esi_make_sides(contract, &compiler->memory, report);
+            esi_make_sides(contract, &compiler->arena, report);
         contract->hash = esi_hash_contract(contract);
     }
     if (report->errors == errors)
-        esi_check_travel(file, &compiler->memory, report);
+        esi_check_moved_endpoints(file, &compiler->arena, report);
     if (report->errors == errors)
-        esi_find_derived(file, &compiler->memory);
+        esi_find_derived(file, &compiler->arena);
     if (report->errors == errors)
-        esi_check_c_names(file, &compiler->memory, report);
+        esi_check_c_names(file, &compiler->arena, report);
 }
 
-/* Returns NULL after an error in the file or in an import. As deep as files import each other. */
+/* Returns NULL after an error in the file or in an import. ESI_IMPORT_DEPTH_MAX limits the recursion. */
 static struct esi_file *compile(struct esi_compiler *compiler, const char *path, const char *text,
                                 size_t length, int depth)
 {
-    struct esi_file *file = esi_memory_get(&compiler->memory, sizeof *file);
+    assert(depth <= ESI_IMPORT_DEPTH_MAX);
+    struct esi_file *file = esi_arena_alloc(&compiler->arena, sizeof *file);
     unsigned errors = compiler->report.errors;
     file->source = (struct esi_source){.path = path, .text = text, .length = length};
     file->is_reading = true;
-    *ESI_ADD(&compiler->memory, compiler->files, compiler->file_count) = file;
-    esi_parse_contracts(file, &compiler->memory, &compiler->report);
-    for (unsigned i = 0; i < file->import_count && compiler->report.errors <= ESI_ERRORS_MOST; i++)
+    *ESI_ADD(&compiler->arena, compiler->files, compiler->file_count) = file;
+    esi_parse_contracts(file, &compiler->arena, &compiler->report);
+    for (unsigned i = 0; i < file->import_count && compiler->report.errors <= ESI_ERRORS_MAX; i++)
         compile_import(compiler, file, &file->imports[i], depth);
     if (compiler->report.errors == errors)
         check(compiler, file);
     if (compiler->report.errors == errors && file->contract_count == 0) {
         struct esi_word start = {.text = "", .source = &file->source};
-        esi_report(&compiler->report, &start, "the file has no contract");
+        esi_diagnose(&compiler->report, &start, "the file has no contract");
     }
     file->is_reading = false;
     file->is_broken = compiler->report.errors != errors;
@@ -156,7 +157,7 @@ struct esi_file *esi_compile_file(struct esi_compiler *compiler, const char *pat
 
 void esi_compiler_fini(struct esi_compiler *compiler)
 {
-    esi_memory_free(&compiler->memory);
+    esi_arena_free(&compiler->arena);
     compiler->files = NULL;
     compiler->file_count = 0;
 }

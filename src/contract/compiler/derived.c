@@ -4,13 +4,14 @@
  * for which it has no handler. This is the rule of occam's EXTENDS: a sender may know fewer messages, a
  * receiver may not. */
 #include "contract/compiler/derived.h"
+#include <assert.h>
 
 static bool state_fits_base(const struct esi_contract *contract, int side, unsigned state)
 {
-    const struct esi_side_state *seen = &contract->sides[side][state],
+    const struct esi_side_state *view = &contract->sides[side][state],
                                 *base = &contract->base->sides[side][state];
-    for (unsigned i = 0; i < seen->step_count; i++) {
-        const struct esi_side_step *step = &seen->steps[i];
+    for (unsigned i = 0; i < view->step_count; i++) {
+        const struct esi_side_step *step = &view->steps[i];
         if (!esi_side_step_of(base, step->message)) {
             if (!step->is_sent && !step->is_ignored)
                 return false;
@@ -18,11 +19,13 @@ static bool state_fits_base(const struct esi_contract *contract, int side, unsig
             return false;
         }
     }
-    return !seen->has_timeout || base->has_timeout;
+    return !view->has_timeout || base->has_timeout;
 }
 
 static void mark_states(const struct esi_contract *contract, int side)
 {
+    assert(contract->sides[side]);
+    assert(contract->base->state_count <= contract->state_count);
     struct esi_side_state *states = contract->sides[side];
     for (unsigned i = 0; i < contract->base->state_count; i++)
         states[i].fits_base = true;
@@ -37,7 +40,7 @@ static void mark_states(const struct esi_contract *contract, int side)
 }
 
 /* Adds the contracts of `file` that fit. A base stands before what extends it. */
-static void add_derived(struct esi_type *type, const struct esi_file *file, struct esi_memory *memory)
+static void add_derived(struct esi_type *type, const struct esi_file *file, struct esi_arena *arena)
 {
     for (unsigned i = 0; i < file->contract_count; i++) {
         const struct esi_contract *contract = file->contracts[i];
@@ -47,21 +50,20 @@ static void add_derived(struct esi_type *type, const struct esi_file *file, stru
             is_known |= contract == type->derived[j];
         }
         if (extends && !is_known && contract->sides[type->side][type->state_number].fits_base)
-            *ESI_ADD(memory, type->derived, type->derived_count) = contract;
+            *ESI_ADD(arena, type->derived, type->derived_count) = contract;
     }
 }
 
-static void find_in_message(struct esi_message *message, const struct esi_file *file,
-                            struct esi_memory *memory)
+static void find_in_message(struct esi_message *message, const struct esi_file *file, struct esi_arena *arena)
 {
     for (unsigned i = 0; i < message->field_count; i++) {
         struct esi_type *type = &message->fields[i].type;
         for (unsigned j = 0; type->kind == ESI_TYPE_ENDPOINT && j <= file->import_count; j++)
-            add_derived(type, j < file->import_count ? file->imports[j].file : file, memory);
+            add_derived(type, j < file->import_count ? file->imports[j].file : file, arena);
     }
 }
 
-void esi_find_derived(struct esi_file *file, struct esi_memory *memory)
+void esi_find_derived(struct esi_file *file, struct esi_arena *arena)
 {
     for (unsigned i = 0; i < file->contract_count; i++)
         for (int side = 0; side < 2 && file->contracts[i]->base && !file->contracts[i]->is_interface; side++)
@@ -69,5 +71,5 @@ void esi_find_derived(struct esi_file *file, struct esi_memory *memory)
     for (unsigned i = 0; i < file->contract_count; i++)
         for (unsigned j = 0; j < file->contracts[i]->message_count; j++)
             if (file->contracts[i]->messages[j]->level == file->contracts[i]->level)
-                find_in_message(file->contracts[i]->messages[j], file, memory);
+                find_in_message(file->contracts[i]->messages[j], file, arena);
 }

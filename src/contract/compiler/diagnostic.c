@@ -1,9 +1,10 @@
-/* contract/compiler/diagnostic.c - errors with their place in the text. */
+/* contract/compiler/diagnostic.c - prints errors with their source location. */
+#include <assert.h>
 #include <stdarg.h>
 #include <string.h>
 #include "contract/compiler/diagnostic.h"
 
-enum { BEFORE = 100, SHOWN = 160 }; /* of a long line: bytes before the word, and at all */
+enum { BEFORE = 100, SHOWN = 160 }; /* of a long line: bytes before the word, and in total */
 
 static size_t line_start(const struct esi_word *where)
 {
@@ -13,6 +14,7 @@ static size_t line_start(const struct esi_word *where)
 
 unsigned esi_line_of(const struct esi_word *where)
 {
+    assert(where->offset <= where->source->length);
     unsigned line = 1;
     const char *at = where->source->text, *end = at + where->offset;
     for (; (at = memchr(at, '\n', (size_t)(end - at))); at++)
@@ -38,20 +40,20 @@ static void show_line(FILE *to, const struct esi_word *where, size_t start)
         *end++ = is_control(source->text[i]) && source->text[i] != '\t' ? '?' : source->text[i];
     end = mempcpy(end, "\n  ", 3);
     for (size_t i = start; i < where->offset; i++)
-        if (((unsigned char)source->text[i] & 0xc0) != 0x80) /* the further bytes of a letter need no room */
+        if (((unsigned char)source->text[i] & 0xc0) != 0x80) /* a UTF-8 continuation byte has no column */
             *end++ = source->text[i] == '\t' ? '\t' : ' ';
     *end++ = '^';
     for (uint32_t i = 1; i < where->length && i < SHOWN - BEFORE; i++)
         *end++ = '~';
     *end++ = '\n';
-    fwrite(lines, 1, (size_t)(end - lines), to);
+    (void)fwrite(lines, 1, (size_t)(end - lines), to); /* the error counts even if it cannot be shown */
 }
 
-void esi_report(struct esi_report *report, const struct esi_word *where, const char *format, ...)
+void esi_diagnose(struct esi_diagnostics *report, const struct esi_word *where, const char *format, ...)
 {
     va_list arguments;
-    if (report->errors++ >= ESI_ERRORS_MOST) {
-        if (report->errors == ESI_ERRORS_MOST + 1)
+    if (report->errors++ >= ESI_ERRORS_MAX) {
+        if (report->errors == ESI_ERRORS_MAX + 1)
             fputs("There are more errors.\n", report->to);
         return;
     }
@@ -59,7 +61,7 @@ void esi_report(struct esi_report *report, const struct esi_word *where, const c
     fprintf(report->to, "%s:%u:%zu: error: ", where->source->path, esi_line_of(where),
             where->offset - start + 1);
     va_start(arguments, format);
-    vfprintf(report->to, format, arguments);
+    (void)vfprintf(report->to, format, arguments); /* the error counts even if it cannot be shown */
     va_end(arguments);
     fputc('\n', report->to);
     show_line(report->to, where, start);

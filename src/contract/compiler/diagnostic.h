@@ -1,4 +1,4 @@
-/* contract/compiler/diagnostic.h - errors with their place in the text. */
+/* contract/compiler/diagnostic.h - prints errors with their source location. */
 #ifndef CONTRACT_COMPILER_DIAGNOSTIC_H
 #define CONTRACT_COMPILER_DIAGNOSTIC_H
 
@@ -13,23 +13,23 @@ struct esi_source {
     size_t length;
 };
 
-/* A word of a file. */
+/* The text of a token and its source location. */
 struct esi_word {
     const char *text; /* a copy that ends with NUL; NULL: there is no such word */
     const struct esi_source *source;
     uint32_t offset, length;
 };
 
-enum { ESI_ERRORS_MOST = 20 };
+enum { ESI_ERRORS_MAX = 20 };
 
-struct esi_report {
+struct esi_diagnostics {
     FILE *to;
     unsigned errors;
 };
 
-/* Prints FILE:LINE:COLUMN: error: MESSAGE, and the line with a mark below the word. After ESI_ERRORS_MOST it
+/* Prints FILE:LINE:COLUMN: error: MESSAGE, and the line with a mark below the word. After ESI_ERRORS_MAX it
  * only counts. */
-void esi_report(struct esi_report *report, const struct esi_word *where, const char *format, ...)
+void esi_diagnose(struct esi_diagnostics *report, const struct esi_word *where, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
 /* Returns the number of the line of a word, from 1. */

@@ -1,144 +1,151 @@
-/* contract/compiler/explore.c - plays a contract: all orders in which the messages of both sides can arrive.
+/* contract/compiler/explore.c - explores each interleaving of the messages of a contract.
  *
- * A world is the state of each side, and the messages on the way to it. From the first world on, each step
- * that a side can make leads to a world that is looked at later, unless it was there before. A contract
- * without races has as many worlds as states, times the length of its runs; each race adds a few.
+ * A configuration is the state of each side, and the messages in transit to it. The search is breadth-first,
+ * and visits each configuration once. A contract without races has as many configurations as states, times
+ * the length of its runs; each race adds a few.
  *
- * A stream is played with a short queue. Its sender waits sooner then, so no deadlock is missed. */
+ * A stream is explored with a short queue. Its sender waits sooner then, so no deadlock is missed. */
+#include <assert.h>
 #include <string.h>
 #include "contract/compiler/explore.h"
 
-enum { WAITING_MOST = 30, STREAM_PLAYED_MAX = 3, WORLDS_MOST = 1 << 15, SLOTS = 1 << 16 };
+enum { WAITING_MAX = 30, STREAM_EXPLORED_MAX = 3, CONFIGS_MAX = 1 << 15, SLOTS = 1 << 16 };
+static_assert(CONFIGS_MAX < SLOTS, "the hash table always has a free slot");
 
-struct world {
+struct config {
     uint16_t state[2], count[2];
-    uint16_t waiting[2][WAITING_MOST]; /* messages on the way to a side, the oldest first */
+    uint16_t waiting[2][WAITING_MAX]; /* messages on the way to a side, the oldest first */
 };
 
-struct player {
+struct explorer {
     const struct esi_contract *contract;
-    struct esi_memory *memory;
-    struct world *worlds;
+    struct esi_arena *arena;
+    struct config *configs;
     unsigned count;
-    uint32_t *slots; /* a hash table: the number of a world plus 1 */
-    struct esi_play result;
+    uint32_t *slots; /* a hash table: the index of a configuration plus 1 */
+    struct esi_exploration result;
 };
 
-static uint32_t world_hash(const struct world *world)
+static uint32_t config_hash(const struct config *config)
 {
     uint32_t hash = 2166136261U;
-    const unsigned char *bytes = (const unsigned char *)world;
-    for (size_t i = 0; i < sizeof *world; i++) /* FNV-1a */
+    const unsigned char *bytes = (const unsigned char *)config;
+    for (size_t i = 0; i < sizeof *config; i++) /* FNV-1a */
         hash = (hash ^ bytes[i]) * 16777619U;
     return hash;
 }
 
-static void set_fault(struct player *p, enum esi_play_fault fault, int side, uint16_t state, uint16_t message)
+static void set_fault(struct explorer *e, enum esi_explore_fault fault, int side, uint16_t state,
+                      uint16_t message)
 {
-    p->result.fault = fault;
-    p->result.side = side;
-    p->result.state = state;
-    p->result.message = message;
+    e->result.fault = fault;
+    e->result.side = side;
+    e->result.state = state;
+    e->result.message = message;
 }
 
-static void add_world(struct player *p, const struct world *world)
+static void config_add(struct explorer *e, const struct config *config)
 {
-    uint32_t slot = world_hash(world) % SLOTS;
-    while (p->slots[slot]) {
-        if (memcmp(&p->worlds[p->slots[slot] - 1], world, sizeof *world) == 0)
+    uint32_t slot = config_hash(config) % SLOTS;
+    while (e->slots[slot]) {
+        if (memcmp(&e->configs[e->slots[slot] - 1], config, sizeof *config) == 0)
             return;
         slot = (slot + 1) % SLOTS;
     }
-    if (p->count == WORLDS_MOST) {
-        set_fault(p, ESI_PLAY_TOO_LARGE, 0, 0, 0);
+    if (e->count == CONFIGS_MAX) {
+        set_fault(e, ESI_EXPLORE_TOO_LARGE, 0, 0, 0);
         return;
     }
-    *ESI_ADD(p->memory, p->worlds, p->count) = *world;
-    p->slots[slot] = p->count;
+    *ESI_ADD(e->arena, e->configs, e->count) = *config;
+    e->slots[slot] = e->count;
 }
 
 /* A side that has ended gets no more messages. */
-static void enter(struct world *world, int side, uint16_t state)
+static void enter(struct config *config, int side, uint16_t state)
 {
-    world->state[side] = state;
+    config->state[side] = state;
     if (state == ESI_END) {
-        world->count[side] = 0;
-        memset(world->waiting[side], 0, sizeof world->waiting[side]);
+        config->count[side] = 0;
+        memset(config->waiting[side], 0, sizeof config->waiting[side]);
     }
 }
 
-static void play_send(struct player *p, struct world world, int side, const struct esi_side_step *step)
+static void explore_send(struct explorer *e, struct config config, int side, const struct esi_side_step *step)
 {
     int other = !side;
-    if (world.state[other] != ESI_END) {
-        if (world.count[other] == WAITING_MOST) {
-            set_fault(p, ESI_PLAY_NO_ROOM, other, world.state[other], step->message);
+    if (config.state[other] != ESI_END) {
+        if (config.count[other] == WAITING_MAX) {
+            set_fault(e, ESI_EXPLORE_OVERFLOW, other, config.state[other], step->message);
             return;
         }
-        world.waiting[other][world.count[other]++] = step->message;
-        if (world.count[other] > p->result.room[other])
-            p->result.room[other] = world.count[other];
+        config.waiting[other][config.count[other]++] = step->message;
+        if (config.count[other] > e->result.capacity[other])
+            e->result.capacity[other] = config.count[other];
     }
-    enter(&world, side, step->next);
-    add_world(p, &world);
+    enter(&config, side, step->next);
+    config_add(e, &config);
 }
 
-static void play_receive(struct player *p, struct world world, int side)
+static void explore_receive(struct explorer *e, struct config config, int side)
 {
-    uint16_t *waiting = world.waiting[side], message = waiting[0];
+    assert(config.count[side] > 0);
+    assert(config.state[side] != ESI_END);
+    uint16_t *waiting = config.waiting[side], message = waiting[0];
     const struct esi_side_step *step =
-        esi_side_step_of(&p->contract->sides[side][world.state[side]], message);
+        esi_side_step_of(&e->contract->sides[side][config.state[side]], message);
     if (!step || step->is_sent) {
-        set_fault(p, ESI_PLAY_UNKNOWN, side, world.state[side], message);
+        set_fault(e, ESI_EXPLORE_UNKNOWN, side, config.state[side], message);
         return;
     }
-    memmove(waiting, waiting + 1, sizeof world.waiting[side] - sizeof waiting[0]);
-    waiting[WAITING_MOST - 1] = 0;
-    world.count[side]--;
-    enter(&world, side, step->next);
-    add_world(p, &world);
+    memmove(waiting, waiting + 1, sizeof config.waiting[side] - sizeof waiting[0]);
+    waiting[WAITING_MAX - 1] = 0;
+    config.count[side]--;
+    enter(&config, side, step->next);
+    config_add(e, &config);
 }
 
-static bool is_at_bound(const struct player *p, const struct world *world, int receiver)
+static bool is_at_bound(const struct explorer *e, const struct config *config, int receiver)
 {
-    const uint32_t bound = p->contract->bound[receiver];
-    return bound && (world->count[receiver] == bound || world->count[receiver] == STREAM_PLAYED_MAX);
+    const uint32_t bound = e->contract->bound[receiver];
+    return bound && (config->count[receiver] == bound || config->count[receiver] == STREAM_EXPLORED_MAX);
 }
 
-/* Plays all that can happen next. */
-static void play_world(struct player *p, struct world world)
+/* Adds each successor of a configuration. */
+static void explore_config(struct explorer *e, struct config config)
 {
     bool has_next = false;
     int waits = 0;
-    for (int side = 0; side < 2 && !p->result.fault; side++) {
-        if (world.state[side] == ESI_END)
+    for (int side = 0; side < 2 && !e->result.fault; side++) {
+        if (config.state[side] == ESI_END)
             continue;
-        const struct esi_side_state *seen = &p->contract->sides[side][world.state[side]];
+        const struct esi_side_state *view = &e->contract->sides[side][config.state[side]];
         waits = side;
-        for (unsigned i = 0; i < seen->step_count && !p->result.fault; i++)
-            if (seen->steps[i].is_sent && !is_at_bound(p, &world, !side)) {
-                play_send(p, world, side, &seen->steps[i]);
+        for (unsigned i = 0; i < view->step_count && !e->result.fault; i++)
+            if (view->steps[i].is_sent && !is_at_bound(e, &config, !side)) {
+                explore_send(e, config, side, &view->steps[i]);
                 has_next = true;
             }
-        if (seen->may_receive && world.count[side] && !p->result.fault) {
-            play_receive(p, world, side);
-            has_next |= !seen->may_send; /* else it may have chosen to send, and wait at the bound */
+        if (view->may_receive && config.count[side] && !e->result.fault) {
+            explore_receive(e, config, side);
+            has_next |= !view->may_send; /* else it may have chosen to send, and wait at the bound */
         }
     }
-    bool is_over = world.state[0] == ESI_END && world.state[1] == ESI_END;
-    if (!has_next && !is_over && !p->result.fault)
-        set_fault(p, ESI_PLAY_WAITING, waits, world.state[waits], 0);
+    bool is_over = config.state[0] == ESI_END && config.state[1] == ESI_END;
+    if (!has_next && !is_over && !e->result.fault)
+        set_fault(e, ESI_EXPLORE_DEADLOCK, waits, config.state[waits], 0);
 }
 
-struct esi_play esi_play_contract(const struct esi_contract *contract, struct esi_memory *memory)
+struct esi_exploration esi_explore_contract(const struct esi_contract *contract, struct esi_arena *arena)
 {
-    struct player p = {
-        .contract = contract, .memory = memory, .slots = esi_memory_get(memory, SLOTS * sizeof *p.slots)};
-    memcpy(p.result.room, contract->bound, sizeof p.result.room);
+    assert(contract->sides[ESI_SIDE_CLIENT]);
+    assert(contract->sides[ESI_SIDE_SERVER]);
+    struct explorer e = {
+        .contract = contract, .arena = arena, .slots = esi_arena_alloc(arena, SLOTS * sizeof *e.slots)};
+    memcpy(e.result.capacity, contract->bound, sizeof e.result.capacity);
     for (unsigned i = 0; i < contract->state_count; i++)
         if (i == 0 || contract->states[i]->is_start)
-            add_world(&p, &(struct world){.state = {(uint16_t)i, (uint16_t)i}});
-    for (unsigned i = 0; i < p.count && !p.result.fault; i++)
-        play_world(&p, p.worlds[i]);
-    return p.result;
+            config_add(&e, &(struct config){.state = {(uint16_t)i, (uint16_t)i}});
+    for (unsigned i = 0; i < e.count && !e.result.fault; i++)
+        explore_config(&e, e.configs[i]);
+    return e.result;
 }

@@ -1,15 +1,17 @@
-/* contract/compiler/hash.c - whether two programs mean the same contract. */
+/* contract/compiler/hash.c - computes the hash by which two programs compare their contracts. */
+#include <assert.h>
 #include <inttypes.h>
 #include <stdarg.h>
 #include "contract/compiler/hash.h"
 
 static void __attribute__((format(printf, 2, 3))) hash_add(uint64_t *hash, const char *format, ...)
 {
-    char text[8 * ESI_NAME_ROOM];
+    char text[8 * ESI_NAME_BYTES];
     va_list arguments;
     va_start(arguments, format);
-    vsnprintf(text, sizeof text, format, arguments);
+    const int length = vsnprintf(text, sizeof text, format, arguments);
     va_end(arguments);
+    assert((size_t)length < sizeof text);
     for (const char *c = text; *c; c++) /* FNV-1a */
         *hash = (*hash ^ (unsigned char)*c) * UINT64_C(0x100000001b3);
 }

@@ -1,4 +1,5 @@
-/* contract/compiler/lexer.c - a contract's text as words. */
+/* contract/compiler/lexer.c - splits the text of a contract into tokens. */
+#include <assert.h>
 #include <string.h>
 #include "contract/compiler/lexer.h"
 
@@ -20,6 +21,8 @@ static char lexer_peek(const struct esi_lexer *lexer, size_t ahead)
 
 static struct esi_word lexer_word(const struct esi_lexer *lexer, size_t start, size_t end)
 {
+    assert(start <= end);
+    assert(end <= lexer->source->length);
     return (struct esi_word){
         .text = "", .source = lexer->source, .offset = (uint32_t)start, .length = (uint32_t)(end - start)};
 }
@@ -42,7 +45,7 @@ static void skip_comment(struct esi_lexer *lexer)
     }
     if (!is_line) {
         struct esi_word word = lexer_word(lexer, start, start + 2);
-        esi_report(lexer->report, &word, "this comment has no end: */ is missing");
+        esi_diagnose(lexer->report, &word, "this comment has no end: */ is missing");
     }
 }
 
@@ -68,13 +71,13 @@ static int lexer_string(struct esi_lexer *lexer, struct esi_word *word)
     if (lexer_peek(lexer, 0) == '"')
         lexer->at++;
     else
-        esi_report(lexer->report, word, "this string has no end: \" is missing");
-    word->text = esi_memory_text(lexer->memory, lexer->source->text + start, word->length);
+        esi_diagnose(lexer->report, word, "this string has no end: \" is missing");
+    word->text = esi_arena_strndup(lexer->arena, lexer->source->text + start, word->length);
     return ESI_TOKEN_STRING;
 }
 
-/* Reports bytes that begin no token, a row of them once. */
-static int lexer_odd(struct esi_lexer *lexer, struct esi_word *word)
+/* Reports bytes that begin no token. Consecutive bytes give one error. */
+static int lexer_invalid(struct esi_lexer *lexer, struct esi_word *word)
 {
     size_t start = lexer->at;
     while (lexer->at < lexer->source->length) {
@@ -85,8 +88,8 @@ static int lexer_odd(struct esi_lexer *lexer, struct esi_word *word)
     }
     lexer->at += lexer->at == start;
     *word = lexer_word(lexer, start, lexer->at);
-    esi_report(lexer->report, word, "this means nothing in a contract");
-    return ESI_TOKEN_ODD;
+    esi_diagnose(lexer->report, word, "this means nothing in a contract");
+    return ESI_TOKEN_INVALID;
 }
 
 int esi_lexer_next(struct esi_lexer *lexer, struct esi_word *word)
@@ -104,12 +107,12 @@ int esi_lexer_next(struct esi_lexer *lexer, struct esi_word *word)
         while (is_letter(lexer_peek(lexer, 0)) || is_digit(lexer_peek(lexer, 0)))
             lexer->at++;
         *word = lexer_word(lexer, start, lexer->at);
-        if (word->length > ESI_NAME_MOST) {
-            esi_report(lexer->report, word, "this word has %u letters: %d are allowed",
-                       (unsigned)word->length, ESI_NAME_MOST);
-            word->length = ESI_NAME_MOST;
+        if (word->length > ESI_NAME_MAX) {
+            esi_diagnose(lexer->report, word, "this word has %u letters: %d are allowed",
+                         (unsigned)word->length, ESI_NAME_MAX);
+            word->length = ESI_NAME_MAX;
         }
-        word->text = esi_memory_text(lexer->memory, lexer->source->text + start, word->length);
+        word->text = esi_arena_strndup(lexer->arena, lexer->source->text + start, word->length);
         return is_digit(c) ? ESI_TOKEN_NUMBER : ESI_TOKEN_NAME;
     }
     if (c == '-' && lexer_peek(lexer, 1) == '>') {
@@ -121,8 +124,8 @@ int esi_lexer_next(struct esi_lexer *lexer, struct esi_word *word)
     if (c && strchr("{}()[];:,.@?!|", c)) {
         lexer->at++;
         *word = lexer_word(lexer, start, lexer->at);
-        word->text = esi_memory_text(lexer->memory, &c, 1);
+        word->text = esi_arena_strndup(lexer->arena, &c, 1);
         return c;
     }
-    return lexer_odd(lexer, word);
+    return lexer_invalid(lexer, word);
 }

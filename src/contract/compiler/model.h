@@ -1,20 +1,19 @@
-/* contract/compiler/model.h - what contracts say, after they were read.
+/* contract/compiler/model.h - the syntax tree of a file of contracts, which the passes annotate.
  *
- * The parser fills in the words; resolve.c finds what they name and adds what a contract has from the one that
- * it extends; sides.c makes the view of each side. A state and a message have their number as in
- * engset/contract.h. */
+ * The parser fills in the words; resolve.c resolves them and adds what a contract inherits; sides.c makes the
+ * view of each side. A state and a message have their number as in engset/contract.h. */
 #ifndef CONTRACT_COMPILER_MODEL_H
 #define CONTRACT_COMPILER_MODEL_H
 
 #include "contract/compiler/arena.h"
 #include "contract/compiler/diagnostic.h"
 
-enum { ESI_NAME_ROOM = 64 };
+enum { ESI_NAME_BYTES = 64 };
 enum { ESI_SIDE_CLIENT, ESI_SIDE_SERVER };
-enum { ESI_END = 0xffff };                                 /* the number of `end` */
-enum { ESI_STATES_MOST = 1000, ESI_MESSAGES_MOST = 1000 }; /* of a contract */
+enum { ESI_END = 0xffff };                               /* the number of `end` */
+enum { ESI_STATES_MAX = 1000, ESI_MESSAGES_MAX = 1000 }; /* of a contract */
 
-/* The hashes of contracts have these numbers. */
+/* The hash of a contract includes these numbers, so they must not change. */
 enum esi_type_kind {
     ESI_TYPE_PLAIN,  /* a number, bool, atom or pid: see `plain` */
     ESI_TYPE_STRING, /* char[count] */
@@ -36,7 +35,7 @@ struct esi_plain {
 struct esi_type {
     enum esi_type_kind kind;
     const struct esi_plain *plain;
-    uint32_t count;        /* of an array; 0: it is none */
+    uint32_t count;        /* of an array; 0 for any other */
     struct esi_word name;  /* the type, or the contract of an endpoint */
     struct esi_word state; /* of an endpoint */
     int side;              /* of an endpoint */
@@ -52,7 +51,7 @@ struct esi_type {
     unsigned derived_count;
 };
 
-/* Its name in C begins as that of a struct. */
+/* An enum. Its name in C has the same prefix as that of a struct. */
 struct esi_enum {
     struct esi_word name, *values;
     const char *prefix;
@@ -66,7 +65,7 @@ struct esi_field {
     struct esi_type type;
 };
 
-/* Its name in C begins with that of the first contract in its file. */
+/* A struct. Its name in C begins with that of the first contract in its file. */
 struct esi_record {
     struct esi_word name;
     const char *prefix;
@@ -83,7 +82,7 @@ struct esi_object {
     bool is_used;
 };
 
-/* Or a call or a cast of an interface. */
+/* A message of a contract, or a call or a cast of an interface. */
 struct esi_message {
     struct esi_word name;
     struct esi_field *fields, *results; /* only a call has results */
@@ -97,7 +96,7 @@ struct esi_step {
     struct esi_word name, next_name;
     int sender;
     uint16_t message, next;
-    uint32_t bound;  /* of a stream; 0: it is none */
+    uint32_t bound;  /* of a stream; 0 for any other */
     bool is_chained; /* the parser has named its next state */
 };
 
@@ -134,16 +133,16 @@ struct esi_side_state {
     bool fits_base; /* code that knows only the base of the contract can go on from here */
 };
 
-/* An interface is one, too: it has messages, but no states. */
+/* A contract or an interface. An interface has messages, but no states. */
 struct esi_contract {
     struct esi_word name, base_name;
     struct esi_contract *base;
     uint32_t version;
-    bool is_interface, is_forever, has_names, has_played;
+    bool is_interface, is_forever, is_resolved, is_explored;
     struct esi_message **messages;
     struct esi_state **states;
     unsigned message_count, state_count;
-    unsigned level; /* how many contracts it extends, one through the other */
+    unsigned level; /* how many contracts it extends, directly or indirectly */
     uint64_t hash;
     struct esi_side_state *sides[2]; /* one for each state */
     uint32_t room[2];                /* for messages to the client, and to the server */
@@ -169,7 +168,7 @@ struct esi_file {
     bool is_reading, is_broken;
 };
 
-/* Is it an enumeration or a bounded array, or has it one? Then not all its values in C are valid. */
+/* Returns whether the type is or contains an enum or a bounded array. Its C type then has invalid values. */
 static inline bool esi_has_range(const struct esi_type *type)
 {
     return type->enumeration || type->element || (type->record && type->record->has_range);

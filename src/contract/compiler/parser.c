@@ -1,4 +1,4 @@
-/* contract/compiler/parser.c - reads the text of a file of contracts.
+/* contract/compiler/parser.c - parses a file of contracts.
  *
  *   file     = { import | object | struct | enum | contract | interface }
  *   import   = "import" STRING ";"
@@ -13,12 +13,13 @@
  *   race     = "race" signed "|" signed ":" NAME "wins" "->" "drain" NAME ";"
  *   signed   = NAME ("?" | "!")
  *   interface = "interface" NAME ["extends" NAME] "{" { call | cast } "}"
- *   call     = "call" NAME "(" [ type NAME { "," type NAME } ] ")" [ "->" "(" type NAME { "," type NAME } ")" ] ";"
+ *   call     = "call" NAME "(" [ type NAME { "," type NAME } ] ")"
+ *              [ "->" "(" type NAME { "," type NAME } ")" ] ";"
  *   cast     = "cast" NAME "(" [ type NAME { "," type NAME } ] ")" ";"
  *   type     = NAME ["[" NUMBER "]"] ["[.." NUMBER "]"]
  *            | "move" ("bytes" | "object" NAME | NAME "." NAME "@" NAME)
  *
- * No function calls itself. After an error the parser goes on behind the next ";". */
+ * No function calls itself. After an error the parser resumes after the next ";". */
 #include <stdlib.h>
 #include <string.h>
 #include "contract/compiler/spelling.h"
@@ -28,8 +29,8 @@
 struct parser {
     struct esi_lexer lexer;
     struct esi_file *file;
-    struct esi_memory *memory;
-    struct esi_report *report;
+    struct esi_arena *arena;
+    struct esi_diagnostics *report;
     int token;
     struct esi_word word;
 };
@@ -44,27 +45,27 @@ static bool is_word(const struct parser *p, const char *text)
     return p->token == ESI_TOKEN_NAME && strcmp(p->word.text, text) == 0;
 }
 
-/* Reports the present word. `known`: words that it may be meant for, each followed by NUL, with one more at
- * the end. */
+/* Reports the current token as unexpected, and returns false. `known` lists the keywords to suggest: each
+ * ends with a NUL, and an empty one ends the list. */
 static bool not_expected(struct parser *p, const char *expected, const char *known)
 {
     const char *near = NULL;
     for (const char *word = known; word && *word && p->token == ESI_TOKEN_NAME; word += strlen(word) + 1)
         if (!near && esi_is_near(p->word.text, word))
             near = word;
-    if (p->token == ESI_TOKEN_ODD)
+    if (p->token == ESI_TOKEN_INVALID)
         return false;
     if (p->token == ESI_TOKEN_END)
-        esi_report(p->report, &p->word, "the file ends here, but %s is expected", expected);
+        esi_diagnose(p->report, &p->word, "the file ends here, but %s is expected", expected);
     else if (near)
-        esi_report(p->report, &p->word, "expected %s, but found '%s': did you mean '%s'?", expected,
-                   p->word.text, near);
+        esi_diagnose(p->report, &p->word, "expected %s, but found '%s': did you mean '%s'?", expected,
+                     p->word.text, near);
     else
-        esi_report(p->report, &p->word, "expected %s, but found '%s'", expected, p->word.text);
+        esi_diagnose(p->report, &p->word, "expected %s, but found '%s'", expected, p->word.text);
     return false;
 }
 
-static bool take_sign(struct parser *p, int sign, const char *expected)
+static bool take_punctuator(struct parser *p, int sign, const char *expected)
 {
     if (p->token != sign)
         return not_expected(p, expected, NULL);
@@ -72,17 +73,18 @@ static bool take_sign(struct parser *p, int sign, const char *expected)
     return true;
 }
 
-/* Takes the ';' at the end of something. If it is missing, the next word begins something new. */
+/* Takes the ';' that ends an item. If a name stands there instead, reports that and lets the name begin the
+ * next item. */
 static bool take_end(struct parser *p, const char *expected)
 {
-    return take_sign(p, ';', expected) || p->token == ESI_TOKEN_NAME;
+    return take_punctuator(p, ';', expected) || p->token == ESI_TOKEN_NAME;
 }
 
 static bool take_word(struct parser *p, const char *text, const char *expected)
 {
     if (!is_word(p, text)) {
-        char known[ESI_NAME_MOST + 2] = {0};
-        strncpy(known, text, ESI_NAME_MOST);
+        char known[ESI_NAME_MAX + 2] = {0};
+        strncpy(known, text, ESI_NAME_MAX);
         return not_expected(p, expected, known);
     }
     parser_next(p);
@@ -107,15 +109,15 @@ static bool take_string(struct parser *p, struct esi_word *string, const char *e
     return true;
 }
 
-/* Takes a whole number from 1 to `most`. */
-static bool take_number(struct parser *p, uint32_t *number, uint32_t most, const char *expected)
+/* Takes a whole number from 1 to `max`. */
+static bool take_number(struct parser *p, uint32_t *number, uint32_t max, const char *expected)
 {
     char *end;
     if (p->token != ESI_TOKEN_NUMBER)
         return not_expected(p, expected, NULL);
     unsigned long long value = strtoull(p->word.text, &end, 10);
-    if (*end || value < 1 || value > most) {
-        esi_report(p->report, &p->word, "expected %s, a number from 1 to %u", expected, (unsigned)most);
+    if (*end || value < 1 || value > max) {
+        esi_diagnose(p->report, &p->word, "expected %s, a number from 1 to %u", expected, (unsigned)max);
         return false;
     }
     *number = (uint32_t)value;
@@ -139,12 +141,12 @@ static bool take_time(struct parser *p, int64_t *time_ms)
             parser_next(p);
             return true;
         }
-    esi_report(p->report, &p->word,
-               "this is no time: use a whole number with ms, s, min or h behind it, such as 30s");
+    esi_diagnose(p->report, &p->word,
+                 "this is not a time: use a whole number with ms, s, min or h after it, such as 30s");
     return false;
 }
 
-/* After an error: goes behind the next ";", or to the "}" that closes the present block. */
+/* Recovers from an error: skips past the next ";", or to the "}" that closes the present block. */
 static void skip_item(struct parser *p)
 {
     for (int depth = 0; p->token != ESI_TOKEN_END; parser_next(p)) {
@@ -169,7 +171,7 @@ static const struct esi_plain plains[] = {
     {"pid", "es_pid", "PID", 8},
 };
 
-enum { ARRAY_MOST = 65536, STREAM_BOUND_MAX = 65536, ENUM_VALUES_MAX = 1000 };
+enum { ARRAY_MAX = 65536, STREAM_BOUND_MAX = 65536, ENUM_VALUES_MAX = 1000 };
 
 static bool parse_moved_type(struct parser *p, struct esi_type *type)
 {
@@ -186,34 +188,34 @@ static bool parse_moved_type(struct parser *p, struct esi_type *type)
         return take_name(p, &type->name, "the name of an object");
     }
     type->kind = ESI_TYPE_ENDPOINT;
-    if (!take_name(p, &type->name, "'bytes', 'object NAME' or CONTRACT.SIDE@STATE behind 'move'") ||
-        !take_sign(p, '.', "'.' and 'client' or 'server': only bytes, objects and endpoints move"))
+    if (!take_name(p, &type->name, "'bytes', 'object NAME' or CONTRACT.SIDE@STATE after 'move'") ||
+        !take_punctuator(p, '.', "'.' and 'client' or 'server': only bytes, objects and endpoints move"))
         return false;
     side = p->word;
     if (!is_word(p, "client") && !is_word(p, "server"))
         return not_expected(p, "'client' or 'server'", "client\0server\0");
     type->side = strcmp(side.text, "server") == 0 ? ESI_SIDE_SERVER : ESI_SIDE_CLIENT;
     parser_next(p);
-    return take_sign(p, '@', "'@' and the state of the endpoint") &&
+    return take_punctuator(p, '@', "'@' and the state of the endpoint") &&
            take_name(p, &type->state, "the state of the endpoint");
 }
 
 /* Takes "..N]". `type` becomes the element of an array. */
 static bool parse_bound(struct parser *p, struct esi_type *type)
 {
-    struct esi_type *element = esi_memory_get(p->memory, sizeof *element);
+    struct esi_type *element = esi_arena_alloc(p->arena, sizeof *element);
     if (type->kind == ESI_TYPE_STRING && !type->count) {
-        esi_report(
+        esi_diagnose(
             p->report, &type->name,
             "write string[64] for one string of any length below 64, or string[64][..8] for up to 8 of them");
         return false;
     }
     *element = *type;
     *type = (struct esi_type){.kind = ESI_TYPE_BOUNDED, .name = element->name, .element = element};
-    return take_sign(p, '.', "'..' and the bound of the array") &&
-           take_sign(p, '.', "a second '.' and the bound of the array") &&
-           take_number(p, &type->bound, ARRAY_MOST, "the bound of the array") &&
-           take_sign(p, ']', "']' behind the bound");
+    return take_punctuator(p, '.', "'..' and the bound of the array") &&
+           take_punctuator(p, '.', "a second '.' and the bound of the array") &&
+           take_number(p, &type->bound, ARRAY_MAX, "the bound of the array") &&
+           take_punctuator(p, ']', "']' after the bound");
 }
 
 static bool parse_type(struct parser *p, struct esi_type *type)
@@ -239,20 +241,20 @@ static bool parse_type(struct parser *p, struct esi_type *type)
     bool has_length = type->kind == ESI_TYPE_STRING || type->kind == ESI_TYPE_BYTES;
     if (p->token != '[') {
         if (has_length)
-            esi_report(p->report, &type->name, "'%s' needs its length in bytes: %s[64]%s", type->name.text,
-                       type->name.text,
-                       type->kind == ESI_TYPE_BYTES ? ", or 'move bytes' for a binary of any length" : "");
+            esi_diagnose(p->report, &type->name, "'%s' needs its length in bytes: %s[64]%s", type->name.text,
+                         type->name.text,
+                         type->kind == ESI_TYPE_BYTES ? ", or 'move bytes' for a binary of any length" : "");
         return !has_length;
     }
     parser_next(p);
     if (type->kind == ESI_TYPE_TERM) {
-        esi_report(p->report, &type->name, "there is no array of terms: a term can be a list");
+        esi_diagnose(p->report, &type->name, "there is no array of terms: a term can be a list");
         return false;
     }
     if (p->token == '.')
         return parse_bound(p, type);
-    if (!take_number(p, &type->count, ARRAY_MOST, "the length of the array") ||
-        !take_sign(p, ']', "']' behind the length"))
+    if (!take_number(p, &type->count, ARRAY_MAX, "the length of the array") ||
+        !take_punctuator(p, ']', "']' after the length"))
         return false;
     if (p->token != '[')
         return true;
@@ -262,16 +264,16 @@ static bool parse_type(struct parser *p, struct esi_type *type)
 
 static bool parse_field(struct parser *p, struct esi_field *field)
 {
-    return parse_type(p, &field->type) && take_name(p, &field->name, "a name behind the type");
+    return parse_type(p, &field->type) && take_name(p, &field->name, "a name after the type");
 }
 
 /* Takes the arguments of a message up to the ')'. */
 static bool parse_fields(struct parser *p, struct esi_field **fields, unsigned *count)
 {
     while (p->token != ')') {
-        if (*count && !take_sign(p, ',', "',' or ')' behind an argument"))
+        if (*count && !take_punctuator(p, ',', "',' or ')' after an argument"))
             return false;
-        if (!parse_field(p, ESI_ADD(p->memory, *fields, *count)))
+        if (!parse_field(p, ESI_ADD(p->arena, *fields, *count)))
             return false;
     }
     parser_next(p);
@@ -282,7 +284,7 @@ static bool parse_fields(struct parser *p, struct esi_field **fields, unsigned *
 
 static bool parse_message(struct parser *p, struct esi_contract *contract)
 {
-    struct esi_message *message = esi_memory_get(p->memory, sizeof *message);
+    struct esi_message *message = esi_arena_alloc(p->arena, sizeof *message);
     if (is_word(p, "optional")) {
         message->is_optional = true;
         parser_next(p);
@@ -292,25 +294,25 @@ static bool parse_message(struct parser *p, struct esi_contract *contract)
     message->sender = is_word(p, "in") ? ESI_SIDE_CLIENT : ESI_SIDE_SERVER;
     parser_next(p);
     if (!take_name(p, &message->name, "the name of the message") ||
-        !take_sign(p, '(', "'(' behind the name of the message"))
+        !take_punctuator(p, '(', "'(' after the name of the message"))
         return false;
     if (!parse_fields(p, &message->fields, &message->field_count))
         return false;
-    /* It is known, also if what follows is wrong. */
-    *ESI_ADD(p->memory, contract->messages, contract->message_count) = message;
-    return take_end(p, "';' behind the message");
+    /* The message is declared even if the ';' is missing. */
+    *ESI_ADD(p->arena, contract->messages, contract->message_count) = message;
+    return take_end(p, "';' after the message");
 }
 
-/* The message with its direction, as the server sees it. */
+/* Parses a message with its direction, as the server sees it. */
 static bool parse_signed(struct parser *p, struct esi_word *name, int *sender)
 {
     if (!take_name(p, name, "a message, 'timeout' or 'race'"))
         return false;
     if (p->token != '?' && p->token != '!' &&
         (esi_is_near(name->text, "timeout") || esi_is_near(name->text, "race"))) {
-        esi_report(p->report, name,
-                   "expected a message, 'timeout' or 'race', but found '%s': did you mean '%s'?", name->text,
-                   esi_is_near(name->text, "race") ? "race" : "timeout");
+        esi_diagnose(p->report, name,
+                     "expected a message, 'timeout' or 'race', but found '%s': did you mean '%s'?",
+                     name->text, esi_is_near(name->text, "race") ? "race" : "timeout");
         return false;
     }
     if (p->token != '?' && p->token != '!')
@@ -322,8 +324,8 @@ static bool parse_signed(struct parser *p, struct esi_word *name, int *sender)
 
 static bool parse_next(struct parser *p, struct esi_word *next)
 {
-    return take_sign(p, ESI_TOKEN_ARROW, "'->' and the next state") &&
-           take_name(p, next, "the next state, or 'end'") && take_end(p, "';' behind the next state");
+    return take_punctuator(p, ESI_TOKEN_ARROW, "'->' and the next state") &&
+           take_name(p, next, "the next state, or 'end'") && take_end(p, "';' after the next state");
 }
 
 static bool parse_timeout(struct parser *p, struct esi_state *state)
@@ -334,8 +336,8 @@ static bool parse_timeout(struct parser *p, struct esi_state *state)
     if (!take_time(p, &time_ms) || !parse_next(p, &next))
         return false;
     if (state->timeout.text) {
-        esi_report(p->report, &word, "state '%s' has a time-out already, in line %u", state->name.text,
-                   esi_line_of(&state->timeout));
+        esi_diagnose(p->report, &word, "state '%s' has a timeout already, in line %u", state->name.text,
+                     esi_line_of(&state->timeout));
         return true;
     }
     state->timeout = word;
@@ -349,16 +351,16 @@ static bool parse_race(struct parser *p, struct esi_state *state)
     struct esi_race race = {0};
     parser_next(p);
     if (!parse_signed(p, &race.both[0], &race.senders[0]) ||
-        !take_sign(p, '|', "'|' and the message that can cross it") ||
+        !take_punctuator(p, '|', "'|' and the message that can cross it") ||
         !parse_signed(p, &race.both[1], &race.senders[1]) ||
-        !take_sign(p, ':', "':' and the message that wins") ||
+        !take_punctuator(p, ':', "':' and the message that wins") ||
         !take_name(p, &race.winner_name, "the message that wins") ||
         !take_word(p, "wins", "'wins -> drain' and the message that is dropped") ||
-        !take_sign(p, ESI_TOKEN_ARROW, "'-> drain' and the message that is dropped") ||
+        !take_punctuator(p, ESI_TOKEN_ARROW, "'-> drain' and the message that is dropped") ||
         !take_word(p, "drain", "'drain' and the message that is dropped") ||
-        !take_name(p, &race.loser_name, "the message that is dropped") || !take_end(p, "';' behind the race"))
+        !take_name(p, &race.loser_name, "the message that is dropped") || !take_end(p, "';' after the race"))
         return false;
-    *ESI_ADD(p->memory, state->races, state->race_count) = race;
+    *ESI_ADD(p->arena, state->races, state->race_count) = race;
     return true;
 }
 
@@ -367,28 +369,28 @@ static bool parse_race(struct parser *p, struct esi_state *state)
 static struct esi_state *chain_state(struct parser *p, struct esi_contract *contract, struct esi_state *from,
                                      struct esi_step step)
 {
-    char name[2 * ESI_NAME_ROOM];
+    char name[2 * ESI_NAME_BYTES];
     const int length = snprintf(name, sizeof name, "%s_%s", from->name.text, step.name.text);
-    if (length > ESI_NAME_MOST) {
-        esi_report(p->report, &step.name,
-                   "the state behind this message would be '%s', but a name has at most %d letters: declare "
-                   "a state here",
-                   name, ESI_NAME_MOST);
+    if (length > ESI_NAME_MAX) {
+        esi_diagnose(p->report, &step.name,
+                     "the state after this message would be '%s', but a name has at most %d letters: declare "
+                     "a state here",
+                     name, ESI_NAME_MAX);
         return NULL;
     }
-    for (unsigned i = 0; i < from->step_count && i < ESI_MESSAGES_MOST; i++) {
+    for (unsigned i = 0; i < from->step_count && i < ESI_MESSAGES_MAX; i++) {
         const struct esi_step *same = &from->steps[i];
         if (same->is_chained && same->sender == step.sender && strcmp(same->name.text, step.name.text) == 0)
             return contract->states[same->next];
     }
-    struct esi_state *state = esi_memory_get(p->memory, sizeof *state);
+    struct esi_state *state = esi_arena_alloc(p->arena, sizeof *state);
     state->name = step.name;
-    state->name.text = esi_memory_text(p->memory, name, (size_t)length);
+    state->name.text = esi_arena_strndup(p->arena, name, (size_t)length);
     step.next_name = state->name;
     step.next = (uint16_t)contract->state_count; /* resolve.c gives it its final number */
     step.is_chained = true;
-    *ESI_ADD(p->memory, from->steps, from->step_count) = step;
-    *ESI_ADD(p->memory, contract->states, contract->state_count) = state;
+    *ESI_ADD(p->arena, from->steps, from->step_count) = step;
+    *ESI_ADD(p->arena, contract->states, contract->state_count) = state;
     return state;
 }
 
@@ -402,7 +404,7 @@ static bool parse_step(struct parser *p, struct esi_contract *contract, struct e
     if (!parse_signed(p, &step.name, &step.sender))
         return false;
     for (;;) {
-        if (!take_sign(p, ESI_TOKEN_ARROW, "'->' and the next state") ||
+        if (!take_punctuator(p, ESI_TOKEN_ARROW, "'->' and the next state") ||
             !take_name(p, &step.next_name, "the next state, or 'end'"))
             return false;
         if (p->token != '?' && p->token != '!')
@@ -419,27 +421,27 @@ static bool parse_step(struct parser *p, struct esi_contract *contract, struct e
         if (!take_number(p, &step.bound, STREAM_BOUND_MAX, "the bound of the stream"))
             return false;
     }
-    if (!take_end(p, "';' behind the next state"))
+    if (!take_end(p, "';' after the next state"))
         return false;
-    *ESI_ADD(p->memory, state->steps, state->step_count) = step;
+    *ESI_ADD(p->arena, state->steps, state->step_count) = step;
     return true;
 }
 
 static bool parse_state(struct parser *p, struct esi_contract *contract, bool is_forever)
 {
-    struct esi_state *state = esi_memory_get(p->memory, sizeof *state);
+    struct esi_state *state = esi_arena_alloc(p->arena, sizeof *state);
     state->is_forever = is_forever;
     state->is_start = is_word(p, "start");
     parser_next(p);
-    if ((state->is_start && !take_word(p, "state", "'state' behind 'start'")) ||
+    if ((state->is_start && !take_word(p, "state", "'state' after 'start'")) ||
         !take_name(p, &state->name, "the name of the state") ||
-        !take_sign(p, '{', "'{' behind the name of the state"))
+        !take_punctuator(p, '{', "'{' after the name of the state"))
         return false;
-    *ESI_ADD(p->memory, contract->states, contract->state_count) = state;
+    *ESI_ADD(p->arena, contract->states, contract->state_count) = state;
     while (p->token != '}' && p->token != ESI_TOKEN_END)
         if (!parse_step(p, contract, state))
             skip_item(p);
-    return take_sign(p, '}', "'}' at the end of the state");
+    return take_punctuator(p, '}', "'}' at the end of the state");
 }
 
 static bool parse_contract_item(struct parser *p, struct esi_contract *contract)
@@ -450,7 +452,7 @@ static bool parse_contract_item(struct parser *p, struct esi_contract *contract)
     if (is_word(p, "state") || is_word(p, "start"))
         return parse_state(p, contract, is_forever);
     if (is_forever)
-        return not_expected(p, "'state' behind 'forever'", "state\0");
+        return not_expected(p, "'state' after 'forever'", "state\0");
     if (is_word(p, "in") || is_word(p, "out") || is_word(p, "optional"))
         return parse_message(p, contract);
     return not_expected(p, "a message ('in', 'out' or 'optional') or 'state'", "in\0out\0optional\0state\0");
@@ -460,32 +462,32 @@ static bool parse_contract_item(struct parser *p, struct esi_contract *contract)
 
 static bool parse_request(struct parser *p, struct esi_contract *interface)
 {
-    struct esi_message *request = esi_memory_get(p->memory, sizeof *request);
+    struct esi_message *request = esi_arena_alloc(p->arena, sizeof *request);
     request->is_call = is_word(p, "call");
     if (!request->is_call && !is_word(p, "cast"))
         return not_expected(p, "'call' or 'cast'", "call\0cast\0");
     parser_next(p);
     if (!take_name(p, &request->name, "the name of the request") ||
-        !take_sign(p, '(', "'(' behind the name of the request") ||
+        !take_punctuator(p, '(', "'(' after the name of the request") ||
         !parse_fields(p, &request->fields, &request->field_count))
         return false;
-    *ESI_ADD(p->memory, interface->messages, interface->message_count) = request;
+    *ESI_ADD(p->arena, interface->messages, interface->message_count) = request;
     if (p->token == ESI_TOKEN_ARROW) {
         if (!request->is_call) {
-            esi_report(p->report, &p->word, "a cast has no answer: write call");
+            esi_diagnose(p->report, &p->word, "a cast has no answer: write call");
             return false;
         }
         parser_next(p);
-        if (!take_sign(p, '(', "'(' and the results") ||
+        if (!take_punctuator(p, '(', "'(' and the results") ||
             !parse_fields(p, &request->results, &request->result_count))
             return false;
     }
-    return take_end(p, "';' behind the request");
+    return take_end(p, "';' after the request");
 }
 
 static bool parse_interface(struct parser *p)
 {
-    struct esi_contract *interface = esi_memory_get(p->memory, sizeof *interface);
+    struct esi_contract *interface = esi_arena_alloc(p->arena, sizeof *interface);
     interface->is_interface = true;
     interface->version = 1;
     parser_next(p);
@@ -496,20 +498,20 @@ static bool parse_interface(struct parser *p)
         if (!take_name(p, &interface->base_name, "the interface that this one extends"))
             return false;
     }
-    if (!take_sign(p, '{', "'{' or 'extends' behind the name of the interface"))
+    if (!take_punctuator(p, '{', "'{' or 'extends' after the name of the interface"))
         return false;
-    *ESI_ADD(p->memory, p->file->contracts, p->file->contract_count) = interface;
+    *ESI_ADD(p->arena, p->file->contracts, p->file->contract_count) = interface;
     while (p->token != '}' && p->token != ESI_TOKEN_END)
         if (!parse_request(p, interface))
             skip_item(p);
-    return take_sign(p, '}', "'}' at the end of the interface");
+    return take_punctuator(p, '}', "'}' at the end of the interface");
 }
 
 /* ------------------------ the file */
 
 static bool parse_contract(struct parser *p, bool is_forever)
 {
-    struct esi_contract *contract = esi_memory_get(p->memory, sizeof *contract);
+    struct esi_contract *contract = esi_arena_alloc(p->arena, sizeof *contract);
     contract->is_forever = is_forever;
     contract->version = 1;
     parser_next(p);
@@ -533,28 +535,28 @@ static bool parse_contract(struct parser *p, bool is_forever)
             return false;
     }
     parser_next(p);
-    *ESI_ADD(p->memory, p->file->contracts, p->file->contract_count) = contract;
+    *ESI_ADD(p->arena, p->file->contracts, p->file->contract_count) = contract;
     while (p->token != '}' && p->token != ESI_TOKEN_END)
         if (!parse_contract_item(p, contract))
             skip_item(p);
-    return take_sign(p, '}', "'}' at the end of the contract");
+    return take_punctuator(p, '}', "'}' at the end of the contract");
 }
 
 static bool parse_record(struct parser *p)
 {
-    struct esi_record *record = esi_memory_get(p->memory, sizeof *record);
+    struct esi_record *record = esi_arena_alloc(p->arena, sizeof *record);
     parser_next(p);
     if (!take_name(p, &record->name, "the name of the struct") ||
-        !take_sign(p, '{', "'{' behind the name of the struct"))
+        !take_punctuator(p, '{', "'{' after the name of the struct"))
         return false;
-    *ESI_ADD(p->memory, p->file->records, p->file->record_count) = record;
+    *ESI_ADD(p->arena, p->file->records, p->file->record_count) = record;
     while (p->token != '}' && p->token != ESI_TOKEN_END)
-        if (!parse_field(p, ESI_ADD(p->memory, record->fields, record->field_count)) ||
-            !take_end(p, "';' behind the field")) {
+        if (!parse_field(p, ESI_ADD(p->arena, record->fields, record->field_count)) ||
+            !take_end(p, "';' after the field")) {
             record->field_count--;
             skip_item(p);
         }
-    if (!take_sign(p, '}', "'}' at the end of the struct"))
+    if (!take_punctuator(p, '}', "'}' at the end of the struct"))
         return false;
     if (p->token == ';')
         parser_next(p);
@@ -565,11 +567,11 @@ static bool parse_enum_values(struct parser *p, struct esi_enum *e)
 {
     do {
         if (e->value_count == ENUM_VALUES_MAX) {
-            esi_report(p->report, &p->word, "an enum has at most %d values", ENUM_VALUES_MAX);
+            esi_diagnose(p->report, &p->word, "an enum has at most %d values", ENUM_VALUES_MAX);
             return false;
         }
-        if (!take_name(p, ESI_ADD(p->memory, e->values, e->value_count), "the name of a value") ||
-            (p->token != '}' && !take_sign(p, ',', "',' or '}' behind a value")))
+        if (!take_name(p, ESI_ADD(p->arena, e->values, e->value_count), "the name of a value") ||
+            (p->token != '}' && !take_punctuator(p, ',', "',' or '}' after a value")))
             return false;
     } while (p->token != '}');
     return true;
@@ -577,12 +579,12 @@ static bool parse_enum_values(struct parser *p, struct esi_enum *e)
 
 static bool parse_enum(struct parser *p)
 {
-    struct esi_enum *e = esi_memory_get(p->memory, sizeof *e);
+    struct esi_enum *e = esi_arena_alloc(p->arena, sizeof *e);
     parser_next(p);
     if (!take_name(p, &e->name, "the name of the enum") ||
-        !take_sign(p, '{', "'{' behind the name of the enum") || !parse_enum_values(p, e))
+        !take_punctuator(p, '{', "'{' after the name of the enum") || !parse_enum_values(p, e))
         return false;
-    *ESI_ADD(p->memory, p->file->enums, p->file->enum_count) = e;
+    *ESI_ADD(p->arena, p->file->enums, p->file->enum_count) = e;
     parser_next(p);
     if (p->token == ';')
         parser_next(p);
@@ -591,7 +593,7 @@ static bool parse_enum(struct parser *p)
 
 static bool parse_object(struct parser *p)
 {
-    struct esi_object *object = esi_memory_get(p->memory, sizeof *object);
+    struct esi_object *object = esi_arena_alloc(p->arena, sizeof *object);
     parser_next(p);
     if (!take_name(p, &object->name, "the name of the object's type") ||
         !take_word(p, "from", "'from' and the header that declares the type") ||
@@ -602,8 +604,8 @@ static bool parse_object(struct parser *p)
         if (!take_name(p, &object->tag, "the field that tells which cast it is"))
             return false;
     }
-    *ESI_ADD(p->memory, p->file->objects, p->file->object_count) = object;
-    return take_end(p, "';' behind the header");
+    *ESI_ADD(p->arena, p->file->objects, p->file->object_count) = object;
+    return take_end(p, "';' after the header");
 }
 
 static bool parse_import(struct parser *p)
@@ -612,8 +614,8 @@ static bool parse_import(struct parser *p)
     parser_next(p);
     if (!take_string(p, &path, "the file in quotes"))
         return false;
-    ESI_ADD(p->memory, p->file->imports, p->file->import_count)->path = path;
-    return take_end(p, "';' behind the file");
+    ESI_ADD(p->arena, p->file->imports, p->file->import_count)->path = path;
+    return take_end(p, "';' after the file");
 }
 
 static bool parse_file_item(struct parser *p)
@@ -624,7 +626,7 @@ static bool parse_file_item(struct parser *p)
     if (is_word(p, "contract"))
         return parse_contract(p, is_forever);
     if (is_forever)
-        return not_expected(p, "'contract' behind 'forever'", "contract\0");
+        return not_expected(p, "'contract' after 'forever'", "contract\0");
     if (is_word(p, "interface"))
         return parse_interface(p);
     if (is_word(p, "struct"))
@@ -639,11 +641,11 @@ static bool parse_file_item(struct parser *p)
                         "contract\0interface\0struct\0enum\0object\0import\0forever\0");
 }
 
-void esi_parse_contracts(struct esi_file *file, struct esi_memory *memory, struct esi_report *report)
+void esi_parse_contracts(struct esi_file *file, struct esi_arena *arena, struct esi_diagnostics *report)
 {
-    struct parser p = {.lexer = {.source = &file->source, .memory = memory, .report = report},
+    struct parser p = {.lexer = {.source = &file->source, .arena = arena, .report = report},
                        .file = file,
-                       .memory = memory,
+                       .arena = arena,
                        .report = report};
     parser_next(&p);
     while (p.token != ESI_TOKEN_END)

@@ -1,8 +1,8 @@
-/* contract/compiler/sides.c - each state as the client and as the server see it, and the room for messages.
+/* contract/compiler/sides.c - projects a contract onto its two sides, and sizes their queues.
  *
  * Without a race both sides have the same steps, and what one sends the other one receives. In a race
  *
- *     state Running { Cancel? -> Stopping;  Done! -> Ready;  race Cancel? | Done! : Cancel wins -> drain Done; }
+ *     state Running { Cancel? -> Stopping; Done! -> Ready; race Cancel? | Done! : Cancel wins -> drain Done; }
  *
  * the server can be in Ready already when Cancel comes, and the client in Stopping when Done comes. Then
  *
@@ -18,14 +18,15 @@
  *   R3  the loser is not possible where it is ignored;
  *   R4  the loser ends the conversation only if the winner does so, too. */
 #include "contract/compiler/explore.h"
+#include <assert.h>
 #include "contract/compiler/sides.h"
 
 static const char *const side_names[] = {"client", "server"};
 
-struct maker {
+struct projection {
     struct esi_contract *contract;
-    struct esi_memory *memory;
-    struct esi_report *report;
+    struct esi_arena *arena;
+    struct esi_diagnostics *report;
 };
 
 struct esi_side_step *esi_side_step_of(const struct esi_side_state *state, unsigned message)
@@ -36,26 +37,27 @@ struct esi_side_step *esi_side_step_of(const struct esi_side_state *state, unsig
     return NULL;
 }
 
-static void make_steps(struct maker *m, int side)
+static void make_steps(struct projection *m, int side)
 {
+    assert(m->contract->is_resolved);
     struct esi_contract *contract = m->contract;
-    contract->sides[side] = esi_memory_get(m->memory, contract->state_count * sizeof *contract->sides[side]);
+    contract->sides[side] = esi_arena_alloc(m->arena, contract->state_count * sizeof *contract->sides[side]);
     for (unsigned i = 0; i < contract->state_count; i++) {
         const struct esi_state *state = contract->states[i];
-        struct esi_side_state *seen = &contract->sides[side][i];
+        struct esi_side_state *view = &contract->sides[side][i];
         for (unsigned j = 0; j < state->step_count; j++) {
-            struct esi_side_step *step = ESI_ADD(m->memory, seen->steps, seen->step_count);
+            struct esi_side_step *step = ESI_ADD(m->arena, view->steps, view->step_count);
             step->message = state->steps[j].message;
             step->next = state->steps[j].next;
             step->is_sent = state->steps[j].sender == side;
-            seen->may_send |= step->is_sent;
-            seen->may_receive |= !step->is_sent;
+            view->may_send |= step->is_sent;
+            view->may_receive |= !step->is_sent;
         }
     }
 }
 
-/* The side that waits in a state sees its time-out; the server, if both do. */
-static void give_timeouts(struct esi_contract *contract)
+/* The side that waits in a state sees its timeout; the server, if both do. */
+static void assign_timeouts(struct esi_contract *contract)
 {
     for (unsigned i = 0; i < contract->state_count; i++) {
         int side = contract->sides[ESI_SIDE_SERVER][i].may_receive ? ESI_SIDE_SERVER : ESI_SIDE_CLIENT;
@@ -63,40 +65,42 @@ static void give_timeouts(struct esi_contract *contract)
     }
 }
 
-static const char *message_name(const struct maker *m, uint16_t number)
+static const char *message_name(const struct projection *m, uint16_t number)
 {
     return m->contract->messages[number]->name.text;
 }
 
-static const char *name_of_state(const struct maker *m, uint16_t number)
+static const char *name_of_state(const struct projection *m, uint16_t number)
 {
     return number == ESI_END ? "end" : m->contract->states[number]->name.text;
 }
 
-static void add_late_step(struct maker *m, int side, uint16_t state, struct esi_side_step step)
+static void add_late_step(struct projection *m, int side, uint16_t state, struct esi_side_step step)
 {
-    struct esi_side_state *seen = &m->contract->sides[side][state];
-    *ESI_ADD(m->memory, seen->steps, seen->step_count) = step;
-    seen->may_receive = true;
+    assert(!step.is_sent);
+    assert(!esi_side_step_of(&m->contract->sides[side][state], step.message));
+    struct esi_side_state *view = &m->contract->sides[side][state];
+    *ESI_ADD(m->arena, view->steps, view->step_count) = step;
+    view->may_receive = true;
 }
 
-/* What the side that has sent the loser does with the winner. */
-static bool accept_winner(struct maker *m, const struct esi_race *race, uint16_t won, uint16_t lost)
+/* Lets the side that has sent the loser accept a late winner. Returns false after an error. */
+static bool accept_winner(struct projection *m, const struct esi_race *race, uint16_t won, uint16_t lost)
 {
     int side = m->contract->messages[race->loser]->sender;
     if (lost == ESI_END) {
         if (won == ESI_END)
             return true;
-        esi_report(m->report, &race->loser_name, /* R4 */
-                   "'%s' ends the conversation, so the %s could not go on to '%s' when '%s' wins",
-                   message_name(m, race->loser), side_names[side], name_of_state(m, won),
-                   message_name(m, race->winner));
+        esi_diagnose(m->report, &race->loser_name, /* R4 */
+                     "'%s' ends the conversation, so the %s could not go on to '%s' when '%s' wins",
+                     message_name(m, race->loser), side_names[side], name_of_state(m, won),
+                     message_name(m, race->winner));
         return false;
     }
-    struct esi_side_state *seen = &m->contract->sides[side][lost];
-    struct esi_side_step *same = esi_side_step_of(seen, race->winner);
-    if (seen->may_send) {
-        esi_report(
+    struct esi_side_state *view = &m->contract->sides[side][lost];
+    struct esi_side_step *same = esi_side_step_of(view, race->winner);
+    if (view->may_send) {
+        esi_diagnose(
             m->report, &race->loser_name, /* R1 */
             "'%s' leads to '%s', where the %s sends again before it can know that '%s' has won: let it "
             "wait there",
@@ -112,41 +116,41 @@ static bool accept_winner(struct maker *m, const struct esi_race *race, uint16_t
         same->is_late = true;
         return true;
     }
-    esi_report(m->report, &race->winner_name, /* R2 */
-               "a late '%s' comes in '%s', where it means something else: there it does not lead to '%s'",
-               message_name(m, race->winner), name_of_state(m, lost), name_of_state(m, won));
+    esi_diagnose(m->report, &race->winner_name, /* R2 */
+                 "a late '%s' comes in '%s', where it means something else: there it does not lead to '%s'",
+                 message_name(m, race->winner), name_of_state(m, lost), name_of_state(m, won));
     return false;
 }
 
 /* The side that has sent the winner ignores the loser in `state`, and in all states to which it gets by
  * sending. */
-static bool ignore_loser(struct maker *m, const struct esi_race *race, uint16_t state, bool *is_done)
+static bool ignore_loser(struct projection *m, const struct esi_race *race, uint16_t state, bool *is_done)
 {
     int side = m->contract->messages[race->winner]->sender;
     if (state == ESI_END || is_done[state])
         return true;
-    struct esi_side_state *seen = &m->contract->sides[side][state];
-    const struct esi_side_step *same = esi_side_step_of(seen, race->loser);
+    struct esi_side_state *view = &m->contract->sides[side][state];
+    const struct esi_side_step *same = esi_side_step_of(view, race->loser);
     is_done[state] = true;
     if (same && !same->is_ignored) {
-        esi_report(
+        esi_diagnose(
             m->report, &race->loser_name, /* R3 */
             "a late '%s' can come in '%s', where it cannot be told from a new one: use another message",
             message_name(m, race->loser), name_of_state(m, state));
         return false;
     }
-    if (!same && seen->may_receive)
+    if (!same && view->may_receive)
         add_late_step(m, side, state, (struct esi_side_step){race->loser, state, .is_ignored = true});
-    for (unsigned i = 0; i < seen->step_count; i++)
-        if (seen->steps[i].is_sent && !ignore_loser(m, race, seen->steps[i].next, is_done))
+    for (unsigned i = 0; i < view->step_count; i++)
+        if (view->steps[i].is_sent && !ignore_loser(m, race, view->steps[i].next, is_done))
             return false;
     return true;
 }
 
-static void make_race(struct maker *m, const struct esi_state *state, const struct esi_race *race)
+static void make_race(struct projection *m, const struct esi_state *state, const struct esi_race *race)
 {
     uint16_t won = ESI_END, lost = ESI_END;
-    bool *is_done = esi_memory_get(m->memory, m->contract->state_count);
+    bool *is_done = esi_arena_alloc(m->arena, m->contract->state_count);
     for (unsigned i = 0; i < state->step_count; i++)
         if (state->steps[i].message == race->winner)
             won = state->steps[i].next;
@@ -158,11 +162,11 @@ static void make_race(struct maker *m, const struct esi_state *state, const stru
 
 bool esi_races_are_possible(const struct esi_contract *contract)
 {
-    enum { SILENT = ESI_ERRORS_MOST + 1 }; /* a report only counts from here on */
+    enum { SILENT = ESI_ERRORS_MAX + 1 }; /* past the limit, errors are counted but not printed */
     struct esi_contract copy = *contract;
-    struct esi_memory memory = {0};
-    struct esi_report report = {.errors = SILENT};
-    struct maker m = {.contract = &copy, .memory = &memory, .report = &report};
+    struct esi_arena arena = {0};
+    struct esi_diagnostics report = {.errors = SILENT};
+    struct projection m = {.contract = &copy, .arena = &arena, .report = &report};
     make_steps(&m, ESI_SIDE_CLIENT);
     make_steps(&m, ESI_SIDE_SERVER);
     for (unsigned i = 0; i < copy.state_count; i++)
@@ -171,17 +175,18 @@ bool esi_races_are_possible(const struct esi_contract *contract)
             if (race->senders[0] != race->senders[1]) /* else check.c reports it */
                 make_race(&m, copy.states[i], race);
         }
-    esi_memory_free(&memory);
+    esi_arena_free(&arena);
     return report.errors == SILENT;
 }
 
-/* ------------------------ room */
+/* ------------------------ capacity */
 
-/* How many messages `side` can send from here before it receives an answer. It has no stream, and so no
- * cycle of its own (check.c). So this ends, and is as deep as there are states.
- * `known` is the result plus 1. */
+/* How many messages `side` can send from here before it receives an answer. It has no stream, and so no cycle
+ * of its own (check.c). So the number of states limits the recursion. `known` caches the result for each
+ * state, plus 1. */
 static uint32_t longest_run(const struct esi_contract *contract, int side, uint16_t state, uint32_t *known)
 {
+    assert(!contract->bound[!side]);
     uint32_t longest = 0;
     if (state == ESI_END)
         return 0;
@@ -197,44 +202,45 @@ static uint32_t longest_run(const struct esi_contract *contract, int side, uint1
 }
 
 /* Without a race, all messages that a side sends in a row can wait at once. */
-static uint32_t room_without_race(struct maker *m, int sender)
+static uint32_t capacity_without_race(struct projection *m, int sender)
 {
     if (m->contract->bound[!sender])
         return m->contract->bound[!sender];
-    uint32_t *known = esi_memory_get(m->memory, m->contract->state_count * sizeof *known), most = 0;
+    uint32_t *known = esi_arena_alloc(m->arena, m->contract->state_count * sizeof *known), max = 0;
     for (uint16_t i = 0; i < m->contract->state_count; i++) {
         uint32_t run = longest_run(m->contract, sender, i, known);
-        most = run > most ? run : most;
+        max = run > max ? run : max;
     }
-    return most;
+    return max;
 }
 
-/* With races, all orders of messages are played. That also proves that R1 to R4 are enough. */
-static void play_races(struct maker *m, const struct esi_race *race)
+/* With races, each interleaving is explored. That also proves that R1 to R4 are enough. */
+static void explore_races(struct projection *m, const struct esi_race *race)
 {
-    struct esi_play play = esi_play_contract(m->contract, m->memory);
-    m->contract->has_played = true;
-    m->contract->room[ESI_SIDE_CLIENT] = play.room[ESI_SIDE_CLIENT];
-    m->contract->room[ESI_SIDE_SERVER] = play.room[ESI_SIDE_SERVER];
-    if (play.fault == ESI_PLAY_UNKNOWN)
-        esi_report(m->report, &race->winner_name,
-                   "after a race the %s can get '%s' in '%s', where it is not possible",
-                   side_names[play.side], message_name(m, play.message), name_of_state(m, play.state));
-    else if (play.fault == ESI_PLAY_WAITING)
-        esi_report(m->report, &race->winner_name,
-                   "after a race the %s can wait in '%s' for a message that never comes",
-                   side_names[play.side], name_of_state(m, play.state));
-    else if (play.fault)
-        esi_report(m->report, &race->winner_name,
-                   "the races of this contract make too many orders of messages possible: use fewer");
+    struct esi_exploration exploration = esi_explore_contract(m->contract, m->arena);
+    m->contract->is_explored = true;
+    m->contract->room[ESI_SIDE_CLIENT] = exploration.capacity[ESI_SIDE_CLIENT];
+    m->contract->room[ESI_SIDE_SERVER] = exploration.capacity[ESI_SIDE_SERVER];
+    if (exploration.fault == ESI_EXPLORE_UNKNOWN)
+        esi_diagnose(m->report, &race->winner_name,
+                     "after a race the %s can get '%s' in '%s', where it is not possible",
+                     side_names[exploration.side], message_name(m, exploration.message),
+                     name_of_state(m, exploration.state));
+    else if (exploration.fault == ESI_EXPLORE_DEADLOCK)
+        esi_diagnose(m->report, &race->winner_name,
+                     "after a race the %s can wait in '%s' for a message that never comes",
+                     side_names[exploration.side], name_of_state(m, exploration.state));
+    else if (exploration.fault)
+        esi_diagnose(m->report, &race->winner_name,
+                     "the races of this contract make too many orders of messages possible: use fewer");
 }
 
-void esi_make_sides(struct esi_contract *contract, struct esi_memory *memory, struct esi_report *report)
+void esi_make_sides(struct esi_contract *contract, struct esi_arena *arena, struct esi_diagnostics *report)
 {
-    struct maker m = {.contract = contract, .memory = memory, .report = report};
+    struct projection m = {.contract = contract, .arena = arena, .report = report};
     make_steps(&m, ESI_SIDE_CLIENT);
     make_steps(&m, ESI_SIDE_SERVER);
-    give_timeouts(contract);
+    assign_timeouts(contract);
     const struct esi_race *first = NULL;
     unsigned errors = report->errors;
     for (unsigned i = 0; i < contract->state_count; i++)
@@ -243,9 +249,9 @@ void esi_make_sides(struct esi_contract *contract, struct esi_memory *memory, st
             make_race(&m, contract->states[i], &contract->states[i]->races[j]);
         }
     if (first && report->errors == errors) {
-        play_races(&m, first);
+        explore_races(&m, first);
     } else {
-        contract->room[ESI_SIDE_CLIENT] = room_without_race(&m, ESI_SIDE_SERVER);
-        contract->room[ESI_SIDE_SERVER] = room_without_race(&m, ESI_SIDE_CLIENT);
+        contract->room[ESI_SIDE_CLIENT] = capacity_without_race(&m, ESI_SIDE_SERVER);
+        contract->room[ESI_SIDE_SERVER] = capacity_without_race(&m, ESI_SIDE_CLIENT);
     }
 }

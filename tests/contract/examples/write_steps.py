@@ -47,7 +47,7 @@ def value(contract: Contract, kind: str, got: str, number: int) -> tuple[str, st
     array = re.fullmatch(r'(\w+)\[(\d+)\]', kind)
     endpoint = re.fullmatch(r'move (\w+)\.(\w+)@(\w+)', kind)
     if endpoint:
-        return f'{endpoint[1]}_in_{endpoint[3]}(&(struct talk){{0}})->{endpoint[2]}', f'({"_".join(endpoint.groups())}_close({got}), true)'
+        return f'{endpoint[1]}_in_{endpoint[3]}(&(struct conversation){{0}})->{endpoint[2]}', f'({"_".join(endpoint.groups())}_close({got}), true)'
     if array and array[1] == 'string':
         text = str(number).rjust(int(array[2]) - 1, 'x')
         return f'"{text}"', f'strcmp({got}, "{text}") == 0'
@@ -78,7 +78,7 @@ def step_function(contract: Contract, step: tuple[str, str, str, str], headers: 
     def keep(side: str, end: str) -> str:
         return f't->{side} = NULL;' if after == 'end' else f't->{side} = ({contract.name}_{side}_{after} *){{{end}}};'
 
-    lines = [f'static void {contract.name}_{state}_{message}_step(struct talk *t)', '{']
+    lines = [f'static void {contract.name}_{state}_{message}_step(struct conversation *t)', '{']
     if f'#define {sends}_SEND_{message}(' in headers:
         lines += [f'{sends}_SEND_{message}({arguments})', f'ES_ON(SENT{"" if after == "end" else ", next"}) {keep(sender, "next")}',
                   'ES_ON(NOT_SUPPORTED, same) EXPECT(!same);', 'ES_ON_END']
@@ -104,10 +104,10 @@ def main() -> None:
         moved |= set(re.findall(r'move (\w+)\.\w+@(\w+)', text))
         headers += (output.parent / f'{file.stem}.h').read_text()
         lines += [f'#include "{file.stem}.h"']
-    lines += [f'static struct talk *{name}_in_{state}(struct talk *t);' for name, state in sorted(moved)]
+    lines += [f'static struct conversation *{name}_in_{state}(struct conversation *t);' for name, state in sorted(moved)]
     lines += [step_function(contract, step, headers) for contract in contracts.values() for step in contract.steps]
-    lines += [f'static struct talk *{name}_in_{state}(struct talk *t) {{ {contracts[name].way_to(state)} return t; }}' for name, state in sorted(moved)]
-    lines += [f'enum {{ CONTRACT_COUNT = {len(contracts)} }};', 'static void take_each_step(struct talk *t)', '{']
+    lines += [f'static struct conversation *{name}_in_{state}(struct conversation *t) {{ {contracts[name].way_to(state)} return t; }}' for name, state in sorted(moved)]
+    lines += [f'enum {{ CONTRACT_COUNT = {len(contracts)} }};', 'static void take_each_step(struct conversation *t)', '{']
     for name, contract in contracts.items():
         for state, message, _, after in contract.steps:
             closing = '' if after == 'end' else f' {name}_client_{after}_close(t->client); {name}_server_{after}_close(t->server);'

@@ -1,4 +1,5 @@
-/* contract/compiler/emit/beam_text.c - parts of Erlang and Elixir that the writers for both share. */
+/* contract/compiler/emit/beam_text.c - prints the types and names of Erlang and Elixir. */
+#include <assert.h>
 #include <ctype.h>
 #include <string.h>
 #include "contract/compiler/emit/beam_text.h"
@@ -12,6 +13,7 @@ static const char elixir_words[] =
 /* `words` begins and ends with a blank, and `word` has none. */
 static bool is_among(const char *words, const char *word)
 {
+    assert(words[0] == ' ');
     size_t length = strlen(word);
     for (const char *at = words; length > 0 && (at = strstr(at, word)); at++)
         if (at[-1] == ' ' && at[length] == ' ')
@@ -103,11 +105,11 @@ static struct esi_c_name variable_of(const char *name, bool is_elixir)
 struct esi_c_name esi_beam_variable(const struct esi_field *fields, unsigned count, unsigned i,
                                     bool is_elixir)
 {
-    struct esi_c_name own = variable_of(fields[i].name.text, is_elixir);
-    bool is_taken = is_among(is_elixir ? elixir_words : " S To Timeout_ms ", own.text);
+    struct esi_c_name variable = variable_of(fields[i].name.text, is_elixir);
+    bool is_taken = is_among(is_elixir ? elixir_words : " S To Timeout_ms ", variable.text);
     for (unsigned j = 0; j < count; j++)
-        is_taken |= j != i && strcmp(variable_of(fields[j].name.text, is_elixir).text, own.text) == 0;
+        is_taken |= j != i && strcmp(variable_of(fields[j].name.text, is_elixir).text, variable.text) == 0;
     if (is_taken)
-        snprintf(own.text + strlen(own.text), 16, "_%u", i + 1);
-    return own;
+        snprintf(variable.text + strlen(variable.text), 16, "_%u", i + 1);
+    return variable;
 }

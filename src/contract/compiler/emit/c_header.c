@@ -1,5 +1,6 @@
-/* contract/compiler/emit/c_header.c - writes the header of a file of contracts: first what a program uses, then what
- * the macros and the compilers need. */
+/* contract/compiler/emit/c_header.c - writes the header of a file of contracts: first what a program uses,
+ * then what the macros and the compilers need. */
+#include <assert.h>
 #include <ctype.h>
 #include <inttypes.h>
 #include <string.h>
@@ -29,7 +30,7 @@ static void put_message(FILE *to, const struct esi_contract *contract, const str
     fprintf(to, "} %s_%s;\n\n", contract->name.text, message->name.text);
 }
 
-/* Any message to one side, behind its number. */
+/* Prints the tagged union of all messages to one side. */
 static void put_union(FILE *to, const struct esi_contract *contract, int receiver)
 {
     fputs("typedef struct {\n    _Alignas(8) uint32_t es_message;\n    _Alignas(8) union {\n        char "
@@ -62,34 +63,34 @@ static void put_handler_example(FILE *to, const char *name, const char *next)
         fprintf(to, " *         ES_ON(%s)\n", name);
 }
 
-/* How to receive here, ready to be copied. */
+/* Prints a comment with the handlers of a state, ready to be copied. */
 static void put_state_comment(FILE *to, const struct esi_contract *contract, int side, unsigned state)
 {
     struct esi_c_name here = esi_c_state(contract, side, state);
-    const struct esi_side_state *seen = &contract->sides[side][state];
+    const struct esi_side_state *view = &contract->sides[side][state];
     fprintf(to, "\n/* The %s in %s", esi_side_names[side], contract->states[state]->name.text);
-    if (seen->has_timeout)
+    if (view->has_timeout)
         fprintf(to, ", for at most %" PRId64 " ms", contract->states[state]->timeout_ms);
-    if (!seen->may_receive) {
+    if (!view->may_receive) {
         fputs(". */\n", to);
         return;
     }
     fprintf(to, ":\n *\n *     %s_RECV(s, m)\n", here.text);
-    for (unsigned i = 0; i < seen->step_count; i++)
-        if (esi_is_handled(&seen->steps[i]))
-            put_handler_example(to, message_name(contract, &seen->steps[i]),
-                                seen->steps[i].next == ESI_END
+    for (unsigned i = 0; i < view->step_count; i++)
+        if (esi_is_handled(&view->steps[i]))
+            put_handler_example(to, message_name(contract, &view->steps[i]),
+                                view->steps[i].next == ESI_END
                                     ? NULL
-                                    : esi_c_state(contract, side, seen->steps[i].next).text);
-    if (seen->has_timeout)
+                                    : esi_c_state(contract, side, view->steps[i].next).text);
+    if (view->has_timeout)
         put_handler_example(to, "TIMEOUT", stays_after_timeout(contract, side, state) ? here.text : NULL);
     put_handler_example(to, "PEER_GONE", NULL);
     fputs(" *     ES_ON_END\n", to);
-    for (unsigned i = 0; i < seen->step_count; i++)
-        if (seen->steps[i].is_ignored || seen->steps[i].is_late)
+    for (unsigned i = 0; i < view->step_count; i++)
+        if (view->steps[i].is_ignored || view->steps[i].is_late)
             fprintf(to, " *\n * %s comes here also when it has %s a race.%s\n",
-                    message_name(contract, &seen->steps[i]), seen->steps[i].is_late ? "won" : "lost",
-                    seen->steps[i].is_late ? "" : " It is dropped.");
+                    message_name(contract, &view->steps[i]), view->steps[i].is_late ? "won" : "lost",
+                    view->steps[i].is_late ? "" : " It is dropped.");
     fputs(" */\n", to);
 }
 
@@ -108,9 +109,9 @@ static void put_send(FILE *to, const struct esi_contract *contract, int side, un
 static void put_handler_types(FILE *to, const struct esi_contract *contract, int side, unsigned state)
 {
     struct esi_c_name here = esi_c_state(contract, side, state);
-    const struct esi_side_state *seen = &contract->sides[side][state];
-    for (unsigned i = 0; i < seen->step_count; i++) {
-        const struct esi_side_step *step = &seen->steps[i];
+    const struct esi_side_state *view = &contract->sides[side][state];
+    for (unsigned i = 0; i < view->step_count; i++) {
+        const struct esi_side_step *step = &view->steps[i];
         if (!esi_is_handled(step))
             continue;
         fprintf(to, "typedef void %s_on_%s(void *self, ", here.text, message_name(contract, step));
@@ -122,23 +123,23 @@ static void put_handler_types(FILE *to, const struct esi_contract *contract, int
     if (stays_after_timeout(contract, side, state))
         fprintf(to, "typedef void %s_on_TIMEOUT(void *self, %s *next, int64_t timeout_ms);\n", here.text,
                 here.text);
-    else if (seen->has_timeout)
+    else if (view->has_timeout)
         fprintf(to, "typedef void %s_on_TIMEOUT(void *self, int64_t timeout_ms);\n", here.text);
 }
 
 /* The handlers cannot be NULL. */
-static void put_not_null(FILE *to, const struct esi_side_state *seen)
+static void put_not_null(FILE *to, const struct esi_side_state *view)
 {
-    unsigned count = 1U + seen->has_timeout; /* PEER_GONE, and perhaps TIMEOUT */
-    for (unsigned i = 0; i < seen->step_count; i++)
-        count += esi_is_handled(&seen->steps[i]);
+    unsigned count = 1U + view->has_timeout; /* PEER_GONE, and perhaps TIMEOUT */
+    for (unsigned i = 0; i < view->step_count; i++)
+        count += esi_is_handled(&view->steps[i]);
     fputs("\n        __attribute__((nonnull(", to);
     for (unsigned i = 0; i < count; i++)
         fprintf(to, "%s%u", i ? ", " : "", i + 3);
     fputs(")))", to);
 }
 
-/* How to send a message that not every peer knows. */
+/* Prints a comment that shows how to send a message that not every peer knows. */
 static void put_refused_comment(FILE *to, const struct esi_contract *contract, int side, unsigned state,
                                 const struct esi_side_step *step)
 {
@@ -168,27 +169,27 @@ static void put_conversions(FILE *to, const struct esi_contract *contract, int s
 static void put_state(FILE *to, const struct esi_contract *contract, int side, unsigned state)
 {
     struct esi_c_name here = esi_c_state(contract, side, state);
-    const struct esi_side_state *seen = &contract->sides[side][state];
+    const struct esi_side_state *view = &contract->sides[side][state];
     put_state_comment(to, contract, side, state);
-    for (unsigned i = 0; i < seen->step_count; i++)
-        if (esi_may_be_refused(contract, &seen->steps[i]))
-            put_refused_comment(to, contract, side, state, &seen->steps[i]);
-        else if (seen->steps[i].is_sent)
-            put_send(to, contract, side, state, &seen->steps[i]);
-    for (unsigned i = 0; i < seen->step_count; i++)
-        if (seen->steps[i].is_sent && contract->messages[seen->steps[i].message]->is_optional)
+    for (unsigned i = 0; i < view->step_count; i++)
+        if (esi_may_be_refused(contract, &view->steps[i]))
+            put_refused_comment(to, contract, side, state, &view->steps[i]);
+        else if (view->steps[i].is_sent)
+            put_send(to, contract, side, state, &view->steps[i]);
+    for (unsigned i = 0; i < view->step_count; i++)
+        if (view->steps[i].is_sent && contract->messages[view->steps[i].message]->is_optional)
             fprintf(to, "bool %s_knows_%s(const %s *s); /* does the other side? */\n", here.text,
-                    message_name(contract, &seen->steps[i]), here.text);
+                    message_name(contract, &view->steps[i]), here.text);
     fprintf(to, "void %s_close(%s *s) ESI_TAKES(1);\n", here.text, here.text);
     if (esi_may_wait_to_send(contract, side, state))
         fprintf(to, "bool %s_is_peer_gone(const %s *s);\n", here.text, here.text);
-    if (seen->fits_base)
+    if (view->fits_base)
         put_conversions(to, contract, side, state);
-    if (seen->may_receive) {
+    if (view->may_receive) {
         put_handler_types(to, contract, side, state);
         esi_c_dispatch_head(to, contract, side, state);
         fputs(" ESI_TAKES(1)", to);
-        put_not_null(to, seen);
+        put_not_null(to, view);
         fputs(";\n", to);
     }
 }
@@ -199,45 +200,45 @@ static void put_recv_macro(FILE *to, const struct esi_contract *contract, int si
                            bool has_limit)
 {
     struct esi_c_name here = esi_c_state(contract, side, state), next;
-    const struct esi_side_state *seen = &contract->sides[side][state];
+    const struct esi_side_state *view = &contract->sides[side][state];
     const char *after_timeout = stays_after_timeout(contract, side, state) ? here.text : NULL;
     struct esi_macro macro = {.to = to};
     ESI_MACRO_LINE(&macro, "#define %s_%s", here.text,
                    has_limit ? "RECV_WAIT(s, m, timeout_ms)" : "RECV(s, m)");
     esi_macro_put(&macro, "    ESI_RECV(");
-    for (unsigned i = 0; i < seen->step_count; i++)
-        if (esi_is_handled(&seen->steps[i]))
-            esi_macro_put_label(&macro, message_name(contract, &seen->steps[i]),
-                                seen->steps[i].next != ESI_END);
-    if (seen->has_timeout)
+    for (unsigned i = 0; i < view->step_count; i++)
+        if (esi_is_handled(&view->steps[i]))
+            esi_macro_put_label(&macro, message_name(contract, &view->steps[i]),
+                                view->steps[i].next != ESI_END);
+    if (view->has_timeout)
         esi_macro_put_label(&macro, "TIMEOUT", after_timeout);
     if (has_limit)
         esi_macro_put_label(&macro, "NOTHING", true);
     ESI_MACRO_LINE(&macro, "es_on_PEER_GONE)");
     ESI_MACRO_LINE(&macro, "    %s_to_%s m __attribute__((unused));", contract->name.text,
                    esi_side_names[side]);
-    for (unsigned i = 0; i < seen->step_count; i++)
-        if (esi_is_handled(&seen->steps[i]) && seen->steps[i].next != ESI_END) {
-            next = esi_c_state(contract, side, seen->steps[i].next);
-            esi_macro_put_variable(&macro, message_name(contract, &seen->steps[i]), next.text);
+    for (unsigned i = 0; i < view->step_count; i++)
+        if (esi_is_handled(&view->steps[i]) && view->steps[i].next != ESI_END) {
+            next = esi_c_state(contract, side, view->steps[i].next);
+            esi_macro_put_variable(&macro, message_name(contract, &view->steps[i]), next.text);
         }
     esi_macro_put_variable(&macro, "TIMEOUT", after_timeout);
     esi_macro_put_variable(&macro, "NOTHING", has_limit ? here.text : NULL);
     ESI_MACRO_LINE(&macro, "    void *es_next = NULL;");
-    /* gcc gives a call that is an argument the place of the call around it: both are watched. */
+    /* gcc gives a nested call the location of the outer call, so both need ESI_WATCHED(). */
     ESI_MACRO_LINE(&macro, "    switch (ESI_WATCHED(%s_recv_)(", here.text);
     ESI_MACRO_LINE(&macro, "        ESI_WATCHED(%s_take_)(s), &m, &es_next, %s)) {", here.text,
                    has_limit ? "(timeout_ms)" : "ES_INFINITY");
-    for (unsigned i = 0; i < seen->step_count; i++)
-        if (esi_is_handled(&seen->steps[i])) {
+    for (unsigned i = 0; i < view->step_count; i++)
+        if (esi_is_handled(&view->steps[i])) {
             char number[16];
             snprintf(number, sizeof number, "%u", i);
-            if (seen->steps[i].next != ESI_END)
-                next = esi_c_state(contract, side, seen->steps[i].next);
-            esi_macro_put_case(&macro, number, message_name(contract, &seen->steps[i]),
-                               seen->steps[i].next == ESI_END ? NULL : next.text);
+            if (view->steps[i].next != ESI_END)
+                next = esi_c_state(contract, side, view->steps[i].next);
+            esi_macro_put_case(&macro, number, message_name(contract, &view->steps[i]),
+                               view->steps[i].next == ESI_END ? NULL : next.text);
         }
-    if (seen->has_timeout)
+    if (view->has_timeout)
         esi_macro_put_case(&macro, "ESI_TALK_TIMEOUT", "TIMEOUT", after_timeout);
     if (has_limit)
         esi_macro_put_case(&macro, "ESI_TALK_NOTHING", "NOTHING", here.text);
@@ -247,8 +248,8 @@ static void put_recv_macro(FILE *to, const struct esi_contract *contract, int si
     fputs("    {\n\n", to);
 }
 
-/* gcc follows one argument of a function: that is the first object of a message. Returns its number, or that of
- * the fields if there is none. */
+/* gcc follows one argument of a function: that is the first object of a message. Returns its number, or that
+ * of the fields if there is none. */
 static unsigned first_object(const struct esi_message *message)
 {
     unsigned i = 0;
@@ -264,8 +265,8 @@ static bool is_given_by_macro(const struct esi_message *message, unsigned field)
     return esi_is_moved_pointer(&message->fields[field].type) && field != first_object(message);
 }
 
-/* The sizeof checks the type. */
-static void put_gift(struct esi_macro *macro, const char *type, const char *argument)
+/* Prints an argument that the caller gives away. The sizeof checks its type. */
+static void put_given_argument(struct esi_macro *macro, const char *type, const char *argument)
 {
     esi_macro_end_line(macro);
     esi_macro_put(macro, "        ESI_WATCHED(esi_given)(((void)sizeof((%s *){%s}), %s))", type, argument,
@@ -276,7 +277,7 @@ static void put_gift(struct esi_macro *macro, const char *type, const char *argu
 static void put_moved(struct esi_macro *macro, const struct esi_type *type, const char *argument)
 {
     if (!type->derived_count) {
-        put_gift(macro, esi_c_type(type).text, argument);
+        put_given_argument(macro, esi_c_type(type).text, argument);
         return;
     }
     esi_macro_end_line(macro);
@@ -288,10 +289,10 @@ static void put_moved(struct esi_macro *macro, const struct esi_type *type, cons
     esi_macro_put(macro, "            default: (%s))}), %s))", argument, argument);
 }
 
-enum arguments { AS_PARAMETERS, AS_VALUES, AS_GIFTS };
+enum arguments { AS_PARAMETERS, AS_VALUES, AS_GIVEN };
 
-/* The arguments of a message in a macro, each behind a comma. As few as possible have a name, since a compound
- * literal in such a place needs parentheses. */
+/* Prints the arguments of a message in a macro, each after a comma. As few as possible have a name, since a
+ * compound literal for a named parameter needs parentheses. */
 static void put_arguments(struct esi_macro *macro, const struct esi_message *message, enum arguments how)
 {
     unsigned named = message->field_count;
@@ -301,7 +302,7 @@ static void put_arguments(struct esi_macro *macro, const struct esi_message *mes
         char name[16];
         snprintf(name, sizeof name, "es_%u", i);
         esi_macro_put(macro, ", ");
-        if (how == AS_GIFTS && is_given_by_macro(message, i))
+        if (how == AS_GIVEN && is_given_by_macro(message, i))
             put_moved(macro, &message->fields[i].type, name);
         else
             esi_macro_put(macro, "%s", name);
@@ -318,7 +319,7 @@ static void put_try_to_move(struct esi_macro *macro, const char *here, const str
     ESI_MACRO_LINE(macro, "    switch ((int)%s_may_%s_(es_next)) {", here, message->name.text);
     ESI_MACRO_LINE(macro, "    case 1:");
     esi_macro_put(macro, "        (void)ESI_WATCHED(%s_try_%s_)(es_next, &es_next", here, message->name.text);
-    put_arguments(macro, message, AS_GIFTS);
+    put_arguments(macro, message, AS_GIVEN);
     ESI_MACRO_LINE(macro, ");");
     esi_macro_put_jump(macro, "SENT", next);
     ESI_MACRO_LINE(macro, "    default:");
@@ -372,25 +373,25 @@ static void put_send_macro(FILE *to, const struct esi_contract *contract, int si
 }
 
 /* Does a macro take the state? */
-static bool has_take(const struct esi_contract *contract, const struct esi_side_state *seen)
+static bool has_take(const struct esi_contract *contract, const struct esi_side_state *view)
 {
-    for (unsigned i = 0; i < seen->step_count; i++)
-        if (esi_may_be_refused(contract, &seen->steps[i]))
+    for (unsigned i = 0; i < view->step_count; i++)
+        if (esi_may_be_refused(contract, &view->steps[i]))
             return true;
-    return seen->may_receive;
+    return view->may_receive;
 }
 
 /* The macros, and the functions that they call. */
 static void put_macros(FILE *to, const struct esi_contract *contract, int side, unsigned state)
 {
     struct esi_c_name here = esi_c_state(contract, side, state);
-    const struct esi_side_state *seen = &contract->sides[side][state];
-    if (has_take(contract, seen))
+    const struct esi_side_state *view = &contract->sides[side][state];
+    if (has_take(contract, view))
         fprintf(to, "void *%s_take_(%s *s) ESI_TAKES(1);\n", here.text, here.text);
-    for (unsigned i = 0; i < seen->step_count; i++)
-        if (esi_may_be_refused(contract, &seen->steps[i]))
-            put_send_macro(to, contract, side, state, &seen->steps[i]);
-    if (seen->may_receive) {
+    for (unsigned i = 0; i < view->step_count; i++)
+        if (esi_may_be_refused(contract, &view->steps[i]))
+            put_send_macro(to, contract, side, state, &view->steps[i]);
+    if (view->may_receive) {
         fprintf(to, "unsigned %s_recv_(void *taken, %s_to_%s *m, void **next, int64_t timeout_ms);\n",
                 here.text, contract->name.text, esi_side_names[side]);
         put_recv_macro(to, contract, side, state, false);
@@ -400,61 +401,62 @@ static void put_macros(FILE *to, const struct esi_contract *contract, int side, 
 
 /* ------------------------ what gcc checks */
 
-/* The functions after which a state is invalid. gcc follows one argument of a function only, so those that
- * take a second pointer are left out: see put_givers(). */
-static void put_enders(FILE *to, const struct esi_contract *contract, int side, unsigned state)
+/* Declares the functions that invalidate a state as its deallocators. gcc follows one argument of a function
+ * only, so those that take a second pointer are left out: see put_moving_sends(). */
+static void put_deallocators(FILE *to, const struct esi_contract *contract, int side, unsigned state)
 {
     struct esi_c_name here = esi_c_state(contract, side, state);
-    const struct esi_side_state *seen = &contract->sides[side][state];
+    const struct esi_side_state *view = &contract->sides[side][state];
     struct esi_macro macro = {.to = to};
     ESI_MACRO_LINE(&macro, "#define %s_ENDS_", here.text);
     esi_macro_put(&macro,
                   "    __attribute__((malloc(%s_close, 1), malloc(es_chan_give, 2), malloc(esi_given, 1)",
                   here.text);
-    if (has_take(contract, seen)) {
+    if (has_take(contract, view)) {
         ESI_MACRO_LINE(&macro, ",");
         esi_macro_put(&macro, "                   malloc(%s_take_, 1)", here.text);
     }
-    for (unsigned i = 0; i < seen->step_count; i++)
-        if (seen->steps[i].is_sent && !esi_may_be_refused(contract, &seen->steps[i]) &&
-            !esi_moves_pointer(contract->messages[seen->steps[i].message])) {
+    for (unsigned i = 0; i < view->step_count; i++)
+        if (view->steps[i].is_sent && !esi_may_be_refused(contract, &view->steps[i]) &&
+            !esi_moves_pointer(contract->messages[view->steps[i].message])) {
             ESI_MACRO_LINE(&macro, ",");
             esi_macro_put(&macro, "                   malloc(%s_send_%s, 1)", here.text,
-                          message_name(contract, &seen->steps[i]));
+                          message_name(contract, &view->steps[i]));
         }
     fputs("))\n", to);
 }
 
-static void put_maker(FILE *to, const char *function, const char *suffix, const char *state)
+static void put_allocator(FILE *to, const char *function, const char *suffix, const char *state)
 {
     fprintf(to, "extern __typeof__(%s%s) %s%s %s_ENDS_;\n", function, suffix, function, suffix, state);
 }
 
-static void put_makers(FILE *to, const struct esi_contract *contract, int side, unsigned state)
+static void put_allocators(FILE *to, const struct esi_contract *contract, int side, unsigned state)
 {
     struct esi_c_name here = esi_c_state(contract, side, state);
-    const struct esi_side_state *seen = &contract->sides[side][state];
-    put_maker(to, here.text, "_next_", here.text);
-    for (unsigned i = 0; i < seen->step_count; i++) {
-        char suffix[ESI_NAME_ROOM + 8];
-        if (!seen->steps[i].is_sent || seen->steps[i].next == ESI_END ||
-            esi_may_be_refused(contract, &seen->steps[i]))
+    const struct esi_side_state *view = &contract->sides[side][state];
+    put_allocator(to, here.text, "_next_", here.text);
+    for (unsigned i = 0; i < view->step_count; i++) {
+        char suffix[ESI_NAME_BYTES + 8];
+        if (!view->steps[i].is_sent || view->steps[i].next == ESI_END ||
+            esi_may_be_refused(contract, &view->steps[i]))
             continue;
-        snprintf(suffix, sizeof suffix, "_send_%s", message_name(contract, &seen->steps[i]));
-        put_maker(to, here.text, suffix, esi_c_state(contract, side, seen->steps[i].next).text);
+        snprintf(suffix, sizeof suffix, "_send_%s", message_name(contract, &view->steps[i]));
+        put_allocator(to, here.text, suffix, esi_c_state(contract, side, view->steps[i].next).text);
     }
 }
 
-/* A send that moves pointers takes its first object itself. A macro of its name gives the state and the rest. */
-static void put_givers(FILE *to, const struct esi_contract *contract, int side, unsigned state)
+/* A send that moves pointers takes its first object itself. A macro of its name gives the state and the
+ * rest. */
+static void put_moving_sends(FILE *to, const struct esi_contract *contract, int side, unsigned state)
 {
     struct esi_c_name here = esi_c_state(contract, side, state);
-    const struct esi_side_state *seen = &contract->sides[side][state];
-    for (unsigned i = 0; i < seen->step_count; i++) {
-        const struct esi_message *message = contract->messages[seen->steps[i].message];
+    const struct esi_side_state *view = &contract->sides[side][state];
+    for (unsigned i = 0; i < view->step_count; i++) {
+        const struct esi_message *message = contract->messages[view->steps[i].message];
         const char *name = message->name.text;
         struct esi_macro macro = {.to = to};
-        if (!seen->steps[i].is_sent || esi_may_be_refused(contract, &seen->steps[i]) ||
+        if (!view->steps[i].is_sent || esi_may_be_refused(contract, &view->steps[i]) ||
             !esi_moves_pointer(message))
             continue;
         if (first_object(message) < message->field_count)
@@ -462,12 +464,12 @@ static void put_givers(FILE *to, const struct esi_contract *contract, int side, 
         esi_macro_put(&macro, "#define %s_send_%s(es_s", here.text, name);
         put_arguments(&macro, message, AS_PARAMETERS);
         ESI_MACRO_LINE(&macro, ")");
-        if (seen->steps[i].next == ESI_END)
+        if (view->steps[i].next == ESI_END)
             esi_macro_put(&macro, "    ESI_WATCHED(%s_send_%s)(", here.text, name);
         else
             esi_macro_put(&macro, "    ESI_MUST_USE(%s_send_%s,", here.text, name);
-        put_gift(&macro, here.text, "es_s");
-        put_arguments(&macro, message, AS_GIFTS);
+        put_given_argument(&macro, here.text, "es_s");
+        put_arguments(&macro, message, AS_GIVEN);
         fputs(")\n", to);
     }
 }
@@ -479,22 +481,23 @@ static void put_checked_call(FILE *to, const char *prefix, const char *suffix)
     fprintf(to, "#define %s%s(...) ESI_MUST_USE(%s%s, __VA_ARGS__)\n", prefix, suffix, prefix, suffix);
 }
 
-/* The sends that return a state. For gcc those that move pointers are macros already: see put_givers(). */
+/* The sends that return a state. For gcc those that move pointers are macros already: see
+ * put_moving_sends(). */
 static void put_checked_sends(FILE *to, const struct esi_contract *contract, int side, unsigned state)
 {
     struct esi_c_name here = esi_c_state(contract, side, state);
-    const struct esi_side_state *seen = &contract->sides[side][state];
-    for (unsigned i = 0; i < seen->step_count; i++) {
-        const struct esi_side_step *step = &seen->steps[i];
-        char suffix[ESI_NAME_ROOM + 8];
+    const struct esi_side_state *view = &contract->sides[side][state];
+    for (unsigned i = 0; i < view->step_count; i++) {
+        const struct esi_side_step *step = &view->steps[i];
+        char suffix[ESI_NAME_BYTES + 8];
         if (!step->is_sent || step->next == ESI_END || esi_may_be_refused(contract, step))
             continue;
-        bool is_giver = esi_moves_pointer(contract->messages[step->message]);
+        bool moves_pointer = esi_moves_pointer(contract->messages[step->message]);
         snprintf(suffix, sizeof suffix, "_send_%s", message_name(contract, step));
-        if (is_giver)
+        if (moves_pointer)
             fprintf(to, "#ifndef %s%s\n", here.text, suffix);
         put_checked_call(to, here.text, suffix);
-        if (is_giver)
+        if (moves_pointer)
             fputs("#endif\n", to);
     }
 }
@@ -516,7 +519,8 @@ static void put_next_function(FILE *to, const struct esi_contract *contract, int
     fprintf(to, "%s *%s_next_(void *next) ESI_FRESH;\n", here.text, here.text);
 }
 
-/* Then each compiler needs the macros of put_givers(). */
+/* Returns whether a message accepts a derived endpoint. Each C compiler then needs the macros of
+ * put_moving_sends(). */
 static bool takes_derived(const struct esi_contract *contract)
 {
     for (unsigned i = 0; i < contract->message_count; i++)
@@ -528,17 +532,17 @@ static bool takes_derived(const struct esi_contract *contract)
 
 static void put_start(FILE *to, const struct esi_contract *contract, unsigned state)
 {
-    const char *name = contract->name.text, *own = contract->states[state]->name.text;
+    const char *name = contract->name.text, *state_name = contract->states[state]->name.text;
     const struct esi_c_name client = esi_c_state(contract, ESI_SIDE_CLIENT, state),
                             server = esi_c_state(contract, ESI_SIDE_SERVER, state);
-    fprintf(to, "/* The same, with both ends in %s. */\nvoid %s_new_%s(%s **client, %s **server);\n", own,
-            name, own, client.text, server.text);
+    fprintf(to, "/* The same, with both ends in %s. */\nvoid %s_new_%s(%s **client, %s **server);\n",
+            state_name, name, state_name, client.text, server.text);
     fprintf(to, "#define %s_new_%s(client, server) ESI_TALK_NEW(%s_new_%s, %s, %s, client, server)\n\n", name,
-            own, name, own, client.text, server.text);
+            state_name, name, state_name, client.text, server.text);
 }
 
-/* The ways to begin a conversation. */
-static void put_beginnings(FILE *to, const struct esi_contract *contract)
+/* Declares the functions that begin a conversation. */
+static void put_constructors(FILE *to, const struct esi_contract *contract)
 {
     const char *name = contract->name.text;
     struct esi_c_name client = esi_c_state(contract, ESI_SIDE_CLIENT, 0);
@@ -578,7 +582,7 @@ static void put_contract(FILE *to, const struct esi_contract *contract)
         put_message(to, contract, contract->messages[i]);
     put_union(to, contract, ESI_SIDE_SERVER);
     put_union(to, contract, ESI_SIDE_CLIENT);
-    put_beginnings(to, contract);
+    put_constructors(to, contract);
     for_each_state(to, contract, put_state);
     fprintf(to, "\n/* ------------------------ contract %s: for the macros */\n\n", name);
     fprintf(to, "extern const struct es_contract %s_contract_;\n", name);
@@ -589,12 +593,12 @@ static void put_contract(FILE *to, const struct esi_contract *contract)
             "/* ------------------------ contract %s: for gcc, which finds states that are used twice */\n\n"
             "#if defined(__GNUC__) && !defined(__clang__) && __GNUC__ >= 11\n",
             name);
-    for_each_state(to, contract, put_enders);
-    for_each_state(to, contract, put_makers);
-    put_maker(to, name, "_connect", esi_c_state(contract, ESI_SIDE_CLIENT, 0).text);
-    put_maker(to, name, "_accept", esi_c_state(contract, ESI_SIDE_SERVER, 0).text);
+    for_each_state(to, contract, put_deallocators);
+    for_each_state(to, contract, put_allocators);
+    put_allocator(to, name, "_connect", esi_c_state(contract, ESI_SIDE_CLIENT, 0).text);
+    put_allocator(to, name, "_accept", esi_c_state(contract, ESI_SIDE_SERVER, 0).text);
     fputs(takes_derived(contract) ? "#endif\n" : "", to);
-    for_each_state(to, contract, put_givers);
+    for_each_state(to, contract, put_moving_sends);
     fputs(takes_derived(contract) ? "" : "#endif\n", to);
     fputs("\n#ifdef ESI_STRICT_PER_CALL /* a state that is ignored: see engset/strict.h */\n", to);
     put_checked_call(to, name, "_connect");
@@ -660,6 +664,8 @@ static void put_strict_names(FILE *to, const struct esi_file *file, bool defines
 
 void esi_write_header(FILE *to, const struct esi_file *file, const char *stem)
 {
+    assert(!file->is_broken);
+    assert(file->contract_count > 0);
     fprintf(to,
             "/* %s.h - what %s.contract says, for C.\n"
             " *\n"

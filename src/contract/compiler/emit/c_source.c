@@ -1,5 +1,6 @@
-/* contract/compiler/emit/c_source.c - writes the source of a file of contracts: its tables, and the functions, which
- * pass a place in the tables to the library. */
+/* contract/compiler/emit/c_source.c - writes the source of a file of contracts: its tables, and the
+ * functions, which pass their contract, side and state to the library. */
+#include <assert.h>
 #include <inttypes.h>
 #include "contract/compiler/emit/c_text.h"
 #include "contract/compiler/emit/emit.h"
@@ -26,9 +27,9 @@ static void put_record_table(FILE *to, const struct esi_record *record)
             name, record->field_count, prefix, name, prefix, name);
 }
 
-/* The place of an endpoint that is an argument. */
-static void put_argument_places(FILE *to, const struct esi_contract *contract,
-                                const struct esi_message *message)
+/* Prints the contract, side and state of each endpoint that is an argument. */
+static void put_endpoint_types(FILE *to, const struct esi_contract *contract,
+                               const struct esi_message *message)
 {
     for (unsigned i = 0; i < message->field_count; i++) {
         const struct esi_type *type = &message->fields[i].type;
@@ -58,7 +59,7 @@ static void put_fields(FILE *to, const struct esi_contract *contract, const stru
 {
     if (message->field_count == 0)
         return;
-    put_argument_places(to, contract, message);
+    put_endpoint_types(to, contract, message);
     fprintf(to, "static const struct es_contract_field %s_%s_fields_[] = {\n", contract->name.text,
             message->name.text);
     for (unsigned i = 0; i < message->field_count; i++) {
@@ -119,14 +120,14 @@ static void put_next(FILE *to, uint16_t next)
 
 static void put_steps(FILE *to, const struct esi_contract *contract, int side, unsigned state)
 {
-    const struct esi_side_state *seen = &contract->sides[side][state];
+    const struct esi_side_state *view = &contract->sides[side][state];
     fprintf(to, "static const struct es_contract_step %s_steps_[] = {\n",
             esi_c_state(contract, side, state).text);
-    for (unsigned i = 0; i < seen->step_count; i++) {
-        fprintf(to, "    {.message = %u, .next = ", seen->steps[i].message);
-        put_next(to, seen->steps[i].next);
-        fprintf(to, "%s}, /* %s */\n", seen->steps[i].is_ignored ? ", .is_ignored = true" : "",
-                contract->messages[seen->steps[i].message]->name.text);
+    for (unsigned i = 0; i < view->step_count; i++) {
+        fprintf(to, "    {.message = %u, .next = ", view->steps[i].message);
+        put_next(to, view->steps[i].next);
+        fprintf(to, "%s}, /* %s */\n", view->steps[i].is_ignored ? ", .is_ignored = true" : "",
+                contract->messages[view->steps[i].message]->name.text);
     }
     fputs("};\n", to);
 }
@@ -138,10 +139,10 @@ static void put_states(FILE *to, const struct esi_contract *contract, int side)
     fprintf(to, "static const struct es_contract_state %s_%s_states_[] = {\n", contract->name.text,
             esi_side_names[side]);
     for (unsigned i = 0; i < contract->state_count; i++) {
-        const struct esi_side_state *seen = &contract->sides[side][i];
+        const struct esi_side_state *view = &contract->sides[side][i];
         fprintf(to, "    {.name = \"%s\", .steps = %s_steps_, .step_count = %u",
-                contract->states[i]->name.text, esi_c_state(contract, side, i).text, seen->step_count);
-        if (seen->has_timeout) {
+                contract->states[i]->name.text, esi_c_state(contract, side, i).text, view->step_count);
+        if (view->has_timeout) {
             fprintf(to,
                     ",\n     .timeout_ms = %" PRId64 ", .timeout_next = ", contract->states[i]->timeout_ms);
             put_next(to, contract->states[i]->timeout_next);
@@ -151,7 +152,7 @@ static void put_states(FILE *to, const struct esi_contract *contract, int side)
     fputs("};\n\n", to);
 }
 
-/* The oldest contract first. As deep as contracts extend each other: their files limit that. */
+/* Prints the levels, the oldest first. It recurses once for each base; the limits of a file bound that. */
 static void put_levels(FILE *to, const struct esi_contract *contract)
 {
     if (contract->base)
@@ -243,7 +244,9 @@ static void put_send_function(FILE *to, const struct esi_contract *contract, int
     if (has_range)
         fprintf(to, "    esi_contract_check_ranges(&%s_contract_, %u, &es_m);\n", contract->name.text,
                 step->message);
-    fprintf(to, "    %sesi_talk_send(%s, &%s_place_, %u, &es_m);\n%s}\n\n",
+    fprintf(to,
+            "    %s"
+            "esi_talk_send(%s, &%s_place_, %u, &es_m);\n%s}\n\n",
             may_be_refused          ? "*es_next = "
             : step->next == ESI_END ? "(void)"
                                     : "return ",
@@ -254,7 +257,7 @@ static void put_send_function(FILE *to, const struct esi_contract *contract, int
 static void put_receive_functions(FILE *to, const struct esi_contract *contract, int side, unsigned state)
 {
     struct esi_c_name here = esi_c_state(contract, side, state);
-    const struct esi_side_state *seen = &contract->sides[side][state];
+    const struct esi_side_state *view = &contract->sides[side][state];
     const char *name = contract->name.text, *side_name = esi_side_names[side];
     fprintf(to,
             "unsigned %s_recv_(void *taken, %s_to_%s *m, void **next, int64_t timeout_ms)\n"
@@ -265,13 +268,13 @@ static void put_receive_functions(FILE *to, const struct esi_contract *contract,
             "\n{\n    %s_to_%s m;\n    void *next = NULL;\n"
             "    switch (esi_talk_recv(s, &%s_place_, &m, &next, ES_INFINITY)) {\n",
             name, side_name, here.text);
-    for (unsigned i = 0; i < seen->step_count; i++) {
-        const char *message = contract->messages[seen->steps[i].message]->name.text;
-        if (esi_is_handled(&seen->steps[i]))
+    for (unsigned i = 0; i < view->step_count; i++) {
+        const char *message = contract->messages[view->steps[i].message]->name.text;
+        if (esi_is_handled(&view->steps[i]))
             fprintf(to, "    case %u:\n        on_%s(self, %s&m.%s);\n        break;\n", i, message,
-                    seen->steps[i].next == ESI_END ? "" : "next, ", message);
+                    view->steps[i].next == ESI_END ? "" : "next, ", message);
     }
-    if (seen->has_timeout)
+    if (view->has_timeout)
         fprintf(to, "    case ESI_TALK_TIMEOUT:\n        on_TIMEOUT(self, %s%" PRId64 ");\n        break;\n",
                 contract->states[state]->timeout_next == ESI_END ? "" : "next, ",
                 contract->states[state]->timeout_ms);
@@ -303,17 +306,17 @@ static void put_start(FILE *to, const struct esi_contract *contract, unsigned st
 static void put_state_functions(FILE *to, const struct esi_contract *contract, int side, unsigned state)
 {
     struct esi_c_name here = esi_c_state(contract, side, state);
-    const struct esi_side_state *seen = &contract->sides[side][state];
-    bool has_take = seen->may_receive;
-    if (seen->step_count)
+    const struct esi_side_state *view = &contract->sides[side][state];
+    bool has_take = view->may_receive;
+    if (view->step_count)
         fprintf(to, "static const struct es_contract_place %s_place_ = {&%s_contract_, ESI_%s, %u};\n\n",
                 here.text, contract->name.text, side == ESI_SIDE_SERVER ? "SERVER" : "CLIENT", state);
-    for (unsigned i = 0; i < seen->step_count; i++) {
-        const struct esi_message *message = contract->messages[seen->steps[i].message];
-        if (!seen->steps[i].is_sent)
+    for (unsigned i = 0; i < view->step_count; i++) {
+        const struct esi_message *message = contract->messages[view->steps[i].message];
+        if (!view->steps[i].is_sent)
             continue;
         put_send_function(to, contract, side, state, i);
-        has_take |= esi_may_be_refused(contract, &seen->steps[i]);
+        has_take |= esi_may_be_refused(contract, &view->steps[i]);
         if (message->is_optional)
             fprintf(to,
                     "bool %s_knows_%s(const %s *s)\n{\n    return esi_talk_knows(s, &%s_place_, %u);\n}\n\n",
@@ -322,11 +325,11 @@ static void put_state_functions(FILE *to, const struct esi_contract *contract, i
     if (esi_may_wait_to_send(contract, side, state))
         fprintf(to, "bool %s_is_peer_gone(const %s *s)\n{\n    return esi_talk_is_peer_gone(s);\n}\n\n",
                 here.text, here.text);
-    if (seen->fits_base)
+    if (view->fits_base)
         put_conversions(to, contract, side, state);
     if (has_take)
         fprintf(to, "void *%s_take_(%s *s)\n{\n    return s;\n}\n\n", here.text, here.text);
-    if (seen->may_receive)
+    if (view->may_receive)
         put_receive_functions(to, contract, side, state);
     fprintf(to,
             "void %s_close(%s *s)\n{\n    esi_talk_close(s);\n}\n\n"
@@ -381,6 +384,7 @@ static bool has_kind(const struct esi_file *file, enum esi_type_kind kind)
 
 void esi_write_source(FILE *to, const struct esi_file *file, const char *stem)
 {
+    assert(!file->is_broken);
     fprintf(to,
             "/* %s.c - what %s.contract says, for C.\n"
             " *\n"

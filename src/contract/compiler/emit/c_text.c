@@ -1,4 +1,5 @@
 /* contract/compiler/emit/c_text.c - parts of C that the header and the source of a contract share. */
+#include <assert.h>
 #include <ctype.h>
 #include <string.h>
 #include "contract/compiler/emit/c_text.h"
@@ -9,6 +10,7 @@ const char *const esi_side_names[2] = {"client", "server"};
 
 struct esi_c_name esi_c_state(const struct esi_contract *contract, int side, unsigned state)
 {
+    assert(state < contract->state_count);
     struct esi_c_name c;
     snprintf(c.text, sizeof c.text, "%s_%s_%s", contract->name.text, esi_side_names[side],
              contract->states[state]->name.text);
@@ -41,6 +43,7 @@ bool esi_is_moved_pointer(const struct esi_type *type)
 
 struct esi_c_name esi_term_name(const char *name)
 {
+    assert(strlen(name) < ESI_NAME_BYTES);
     struct esi_c_name c = {""};
     size_t length = 0;
     for (size_t i = 0; name[i]; i++) {
@@ -64,6 +67,7 @@ void esi_c_put_field(FILE *to, const char *indent, const struct esi_field *field
 
 void esi_c_put_kind(FILE *to, const struct esi_type *type)
 {
+    assert(type->kind <= ESI_TYPE_ENDPOINT);
     static const char *const kinds[] = {
         [ESI_TYPE_STRING] = "CHAR",       [ESI_TYPE_BYTES] = "U8",      [ESI_TYPE_TERM] = "TERM",
         [ESI_TYPE_MOVED_BYTES] = "BYTES", [ESI_TYPE_RECORD] = "STRUCT", [ESI_TYPE_OBJECT] = "OBJECT",
@@ -98,11 +102,11 @@ const char *esi_c_state_parameter(const struct esi_message *message)
     return "s";
 }
 
-/* Returns the column behind the parameter. */
+/* Returns the column after the parameter. */
 static int put_parameter(FILE *to, const struct esi_field *field, int column)
 {
     const struct esi_type *type = &field->type;
-    char text[5 * ESI_NAME_ROOM];
+    char text[5 * ESI_NAME_BYTES];
     int length;
     if (type->kind == ESI_TYPE_STRING)
         length = snprintf(text, sizeof text, "const char *%s", field->name.text);
@@ -154,15 +158,15 @@ bool esi_may_be_refused(const struct esi_contract *contract, const struct esi_si
 void esi_c_dispatch_head(FILE *to, const struct esi_contract *contract, int side, unsigned state)
 {
     struct esi_c_name here = esi_c_state(contract, side, state);
-    const struct esi_side_state *seen = &contract->sides[side][state];
+    const struct esi_side_state *view = &contract->sides[side][state];
     fprintf(to, "void %s_dispatch(%s *s, void *self", here.text, here.text);
-    for (unsigned i = 0; i < seen->step_count; i++)
-        if (esi_is_handled(&seen->steps[i])) {
-            const char *name = contract->messages[seen->steps[i].message]->name.text;
+    for (unsigned i = 0; i < view->step_count; i++)
+        if (esi_is_handled(&view->steps[i])) {
+            const char *name = contract->messages[view->steps[i].message]->name.text;
             fprintf(to, ",\n        %s_on_%s *on_%s", here.text, name, name);
         }
     fprintf(to, ",\n        %s_on_PEER_GONE *on_PEER_GONE", here.text);
-    if (seen->has_timeout)
+    if (view->has_timeout)
         fprintf(to, ",\n        %s_on_TIMEOUT *on_TIMEOUT", here.text);
     fputc(')', to);
 }

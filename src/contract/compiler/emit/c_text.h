@@ -8,7 +8,7 @@ extern const char *const esi_side_names[2]; /* client, server */
 
 /* A name in C: it is composed of up to three names. */
 struct esi_c_name {
-    char text[3 * ESI_NAME_ROOM];
+    char text[3 * ESI_NAME_BYTES];
 };
 
 /* The type of a state. All names of its functions begin with it. */
@@ -20,7 +20,8 @@ struct esi_c_name esi_c_type(const struct esi_type *type);
 /* Is the value a pointer that its sender gives away? */
 bool esi_is_moved_pointer(const struct esi_type *type);
 
-/* The name of a message in terms: that of CouldNot is could_not. src/contract/runtime/wire.c has the same rule. */
+/* The name of a message in terms: that of CouldNot is could_not. src/contract/runtime/wire.c has the same
+ * rule. */
 struct esi_c_name esi_term_name(const char *name);
 
 /* Prints the declaration of a field, a line. */
@@ -29,7 +30,7 @@ void esi_c_put_field(FILE *to, const char *indent, const struct esi_field *field
 /* Prints the constant for the kind of a value in the tables. */
 void esi_c_put_kind(FILE *to, const struct esi_type *type);
 
-/* Does a message have such a value? */
+/* Does a message move an object or an endpoint? */
 bool esi_moves_pointer(const struct esi_message *message);
 
 /* Does the side send in this state, and have a stream? */
@@ -49,13 +50,14 @@ void esi_c_try_head(FILE *to, const struct esi_contract *contract, int side, uns
 /* Must the sender handle that the other side does not know the message? Then a macro sends it. */
 bool esi_may_be_refused(const struct esi_contract *contract, const struct esi_side_step *step);
 
-/* The name of the parameter for the state: an argument can have the usual one, s. */
+/* Returns the name of the state parameter: s, or es_s if an argument is named s. */
 const char *esi_c_state_parameter(const struct esi_message *message);
 
 /* Prints the head of the function that receives a message and calls a handler. */
 void esi_c_dispatch_head(FILE *to, const struct esi_contract *contract, int side, unsigned state);
 
-/* Is the name of the message a macro with ES_STRICT_CONTRACTS? A program uses names such as `add` otherwise. */
+/* Is the name of the message a macro with ES_STRICT_CONTRACTS? A lowercase name such as `add` is not, since
+ * programs use it for other things. */
 bool esi_c_has_strict_name(const struct esi_message *message);
 
 /* Ends the declaration of a message in the union of all: its name, and what that macro stands for. */

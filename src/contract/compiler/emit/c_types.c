@@ -26,7 +26,7 @@ void esi_write_field_type(FILE *to, const char *name, const struct esi_type *typ
     }
 }
 
-/* `member`: what the array NAME_parts_ before it is. */
+/* Ends the array NAME_parts_, and prints the type whose field `member` points to it. */
 static void put_type_table(FILE *to, const char *c_name, const char *name, unsigned count, const char *member)
 {
     fprintf(to,

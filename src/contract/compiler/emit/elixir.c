@@ -1,4 +1,5 @@
 /* contract/compiler/emit/elixir.c - writes a module of Elixir for an interface. */
+#include <assert.h>
 #include <ctype.h>
 #include <string.h>
 #include "contract/compiler/emit/beam_text.h"
@@ -54,6 +55,7 @@ static void put_request(FILE *to, const struct esi_message *request)
 
 void esi_write_elixir(FILE *to, const struct esi_contract *interface, const char *stem)
 {
+    assert(interface->is_interface);
     fprintf(to,
             "# %s.ex - the interface %s of %s.contract, for Elixir.\n"
             "# Written by: engset contract --elixir %s.contract\n"

@@ -1,4 +1,5 @@
-/* contract/compiler/emit/emit.h - writes the C files and the picture of a file of contracts, and modules of Erlang and Elixir. */
+/* contract/compiler/emit/emit.h - writes the C files and the picture of a file of contracts, and modules of
+ * Erlang and Elixir. */
 #ifndef CONTRACT_COMPILER_EMIT_EMIT_H
 #define CONTRACT_COMPILER_EMIT_EMIT_H
 
@@ -14,7 +15,7 @@ void esi_write_interfaces_source(FILE *to, const struct esi_file *file);
 
 void esi_write_dot(FILE *to, const struct esi_file *file);
 
-/* A module for an interface or a contract, and one for an interface. */
+/* Each writes one module. Elixir has modules for interfaces only. */
 void esi_write_erlang(FILE *to, const struct esi_contract *contract, const char *stem);
 void esi_write_elixir(FILE *to, const struct esi_contract *interface, const char *stem);
 

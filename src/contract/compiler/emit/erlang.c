@@ -1,7 +1,8 @@
 /* contract/compiler/emit/erlang.c - writes a module of Erlang for an interface, and one for a contract.
  *
- * The module of a contract does for an Erlang process what src/contract/runtime/relay.c does for a process of C: it begins a
- * conversation by a call, knows the state, and ends the process if a message is not allowed in it. */
+ * The module of a contract does for an Erlang process what src/contract/runtime/relay.c does for a process of
+ * C: it begins a conversation by a call, knows the state, and ends the process if a message is not allowed in
+ * it. */
 #include <inttypes.h>
 #include <string.h>
 #include "contract/compiler/emit/beam_text.h"
@@ -71,7 +72,7 @@ static void put_result_type(FILE *to, const struct esi_message *request)
     fputs(request->result_count > 1 ? "}" : "", to);
 }
 
-/* `timeout`: the last parameter, or its value. */
+/* `parameter` declares the timeout and `value` passes it. Each is empty, or begins with a comma. */
 static void put_request(FILE *to, const struct esi_message *request, const char *parameter, const char *value)
 {
     struct esi_c_name function = esi_term_name(request->name.text);
@@ -108,19 +109,20 @@ static void put_senders(FILE *to, const struct esi_contract *contract)
 {
     for (unsigned i = 0; i < contract->message_count; i++) {
         const struct esi_message *message = contract->messages[i];
-        struct esi_c_name own = esi_term_name(message->name.text);
+        struct esi_c_name name = esi_term_name(message->name.text);
         bool may_be_refused = !message->is_optional && message->level > 0;
-        fprintf(to, "%%%% %s sends it.%s\n-spec send_%s(talk()",
+        fprintf(to, "%%%% %s sends it.%s\n-spec send_%s(conversation()",
                 message->sender == ESI_SIDE_SERVER ? "The server" : "The client",
-                may_be_refused ? " {not_supported, Talk}: the other side is older, and does not know it."
-                               : "",
-                own.text);
+                may_be_refused
+                    ? " {not_supported, Conversation}: the other side is older, and does not know it."
+                    : "",
+                name.text);
         put_types(to, message);
-        fprintf(to, ") -> talk() | over%s.\nsend_%s(S", may_be_refused ? " | {not_supported, talk()}" : "",
-                own.text);
+        fprintf(to, ") -> conversation() | over%s.\nsend_%s(S",
+                may_be_refused ? " | {not_supported, conversation()}" : "", name.text);
         put_variables(to, message);
         fputs(") ->\n    send(S, ", to);
-        esi_beam_put_atom(to, own.text);
+        esi_beam_put_atom(to, name.text);
         fputs(", [", to);
         for (unsigned j = 0; j < message->field_count; j++)
             fprintf(to, "%s%s", j ? ", " : "",
@@ -143,10 +145,10 @@ static void put_steps(FILE *to, const struct esi_contract *contract)
     fputs("%% {Message, its name in the contract, what this side does with it, the next state}\n", to);
     for (int side = 0; side < 2; side++)
         for (unsigned i = 0; i < contract->state_count; i++) {
-            const struct esi_side_state *seen = &contract->sides[side][i];
+            const struct esi_side_state *view = &contract->sides[side][i];
             fprintf(to, "steps(%s, '%s') ->\n    [", esi_side_names[side], contract->states[i]->name.text);
-            for (unsigned j = 0; j < seen->step_count; j++) {
-                const struct esi_side_step *step = &seen->steps[j];
+            for (unsigned j = 0; j < view->step_count; j++) {
+                const struct esi_side_step *step = &view->steps[j];
                 const char *name = contract->messages[step->message]->name.text;
                 fputs(j ? ",\n     {" : "{", to);
                 esi_beam_put_atom(to, esi_term_name(name).text);
@@ -175,7 +177,7 @@ static void put_timeouts(FILE *to, const struct esi_contract *contract)
     fputs("limit(_, _) -> none.\n\n", to);
 }
 
-/* ------------------------ arguments that came */
+/* ------------------------ checks of arguments */
 
 /* Conditions for one value; lists are compared by their length only. */
 static void put_guard(FILE *to, const struct esi_type *type, const char *value)
@@ -221,43 +223,43 @@ static void put_guard(FILE *to, const struct esi_type *type, const char *value)
                         ranges[i].high);
 }
 
-/* A fun that tells whether a term has the type, and `value` behind it. It checks each part, which a guard
- * cannot do. As deep as types are nested. */
+/* Prints a fun that returns whether a term has the type, followed by `value`. The fun checks each part, which
+ * a guard cannot do. The nesting of types limits the recursion. */
 static void put_range_check(FILE *to, const struct esi_type *type, const char *value, int depth)
 {
-    char own[16], part[48];
-    snprintf(own, sizeof own, "V%d", depth);
-    fprintf(to, "(fun(%s) when ", own);
+    char name[16], part[48];
+    snprintf(name, sizeof name, "V%d", depth);
+    fprintf(to, "(fun(%s) when ", name);
     if (type->element && esi_beam_is_binary(type)) {
-        fprintf(to, "is_binary(%s) -> byte_size(%s) =< %u", own, own, (unsigned)type->bound);
+        fprintf(to, "is_binary(%s) -> byte_size(%s) =< %u", name, name, (unsigned)type->bound);
     } else if (type->element || (type->count && !esi_beam_is_binary(type))) {
         struct esi_type one = *type;
         one.count = 0;
-        fprintf(to, "length(%s) %s %u -> lists:all(", own,
+        fprintf(to, "length(%s) %s %u -> lists:all(", name,
                 type->element ? "=<" : "=:=", (unsigned)(type->element ? type->bound : type->count));
         put_range_check(to, type->element ? type->element : &one, "", depth + 1);
-        fprintf(to, ", %s)", own);
+        fprintf(to, ", %s)", name);
     } else if (type->enumeration) {
-        fprintf(to, "is_atom(%s) -> lists:member(%s, [", own, own);
+        fprintf(to, "is_atom(%s) -> lists:member(%s, [", name, name);
         for (unsigned i = 0; i < type->enumeration->value_count; i++)
             fprintf(to, "%s'%s'", i ? ", " : "", esi_term_name(type->enumeration->values[i].text).text);
         fputs("])", to);
     } else if (type->record) {
-        fprintf(to, "tuple_size(%s) =:= %u -> element(1, %s) =:= '%s'", own, type->record->field_count + 1,
-                own, type->name.text);
+        fprintf(to, "tuple_size(%s) =:= %u -> element(1, %s) =:= '%s'", name, type->record->field_count + 1,
+                name, type->name.text);
         for (unsigned i = 0; i < type->record->field_count; i++) {
-            snprintf(part, sizeof part, "(element(%u, %s))", i + 2, own);
+            snprintf(part, sizeof part, "(element(%u, %s))", i + 2, name);
             fputs("\n        andalso ", to);
             put_range_check(to, &type->record->fields[i].type, part, depth + 1);
         }
     } else {
-        put_guard(to, type, own);
+        put_guard(to, type, name);
         fputs(" -> true", to);
     }
     fprintf(to, "; (_) -> false end)%s", value);
 }
 
-/* Such a message stays in its node. */
+/* A message that moves an endpoint cannot leave its node. */
 static bool has_endpoint(const struct esi_message *message)
 {
     for (unsigned i = 0; i < message->field_count; i++)
@@ -300,7 +302,7 @@ static void put_checks(FILE *to, const struct esi_contract *contract)
     fputs("is_right(_, _) -> false.\n\n", to);
 }
 
-/* As deep as contracts extend each other. */
+/* Prints the levels, the oldest first. It recurses once for each base. */
 static void put_levels(FILE *to, const struct esi_contract *contract)
 {
     if (contract->base) {
@@ -328,20 +330,22 @@ static void put_ages(FILE *to, const struct esi_contract *contract)
 }
 
 /* What all contracts have in common; NAME is the contract. */
-static const char talk_text[] =
+static const char conversation_text[] =
     "-export([open/1, open/2, accept/2, recv/1, recv/2, close/1]).\n"
     "-export([is_requested/1, is_peer_gone/1]).\n"
-    "-export_type([talk/0]).\n\n"
+    "-export_type([conversation/0, talk/0]).\n\n"
+    "-type talk() :: conversation().\n\n"
     "%% A conversation in one state, of the process that has begun it. Each function returns the next one.\n"
     "%% run: how many messages this side has sent since it has heard from the other one.\n"
-    "-opaque talk() :: {talk, Side :: client | server, State :: atom(), reference(), pid(), reference(),\n"
+    "-opaque conversation() :: {talk, Side :: client | server, State :: atom(), reference(), pid(), "
+    "reference(),\n"
     "                   #{count := pos_integer(), run := non_neg_integer() | gone, entered_ms := "
     "integer()}}.\n"
     "\n"
     "%% Begins a conversation with a server, which accepts it.\n"
-    "-spec open(gen_server:server_ref()) -> {ok, talk()} | {error, term()}.\n"
+    "-spec open(gen_server:server_ref()) -> {ok, conversation()} | {error, term()}.\n"
     "open(To) -> open(To, 5000).\n\n"
-    "-spec open(gen_server:server_ref(), timeout()) -> {ok, talk()} | {error, term()}.\n"
+    "-spec open(gen_server:server_ref(), timeout()) -> {ok, conversation()} | {error, term()}.\n"
     "open(To, Timeout_ms) ->\n"
     "    Ref = make_ref(),\n"
     "    case gen_server:call(To, {'$converse', self(), Ref, <<\"NAME\">>, levels()}, Timeout_ms) of\n"
@@ -351,7 +355,7 @@ static const char talk_text[] =
     "%% Accepts the call of a client, and answers it: for handle_call/3. The caller of accept/2 is the "
     "server then.\n"
     "%% no_conversation: it is another call or for another contract, and is not answered.\n"
-    "-spec accept(gen_server:from(), term()) -> {ok, talk()} | {error, no_conversation | "
+    "-spec accept(gen_server:from(), term()) -> {ok, conversation()} | {error, no_conversation | "
     "no_common_version}.\n"
     "accept(From, {'$converse', Client, Ref, _Name, Levels}) ->\n"
     "    IsRelated = lists:any(fun({Name, _, _}) -> lists:keymember(Name, 1, Levels) end, levels()),\n"
@@ -373,7 +377,7 @@ static const char talk_text[] =
     "is_requested(_) -> false.\n"
     "\n"
     "%% Has a send at the bound of a stream found that the other side has closed its end, or ended?\n"
-    "-spec is_peer_gone(talk()) -> boolean().\n"
+    "-spec is_peer_gone(conversation()) -> boolean().\n"
     "is_peer_gone(S) -> map_get(run, element(7, S)) =:= gone.\n"
     "\n"
     "set(Key, S, Value) -> setelement(7, S, (element(7, S))#{Key := Value}).\n\n"
@@ -389,9 +393,9 @@ static const char talk_text[] =
     "time of the\n"
     "%% contract is over. nothing: `Timeout_ms` is over. Another message ends the process with {protocol, "
     "...}.\n"
-    "-spec recv(talk()) -> {Message :: atom() | tuple(), talk() | over}.\n"
+    "-spec recv(conversation()) -> {Message :: atom() | tuple(), conversation() | over}.\n"
     "recv(S) -> recv(S, infinity).\n\n"
-    "-spec recv(talk(), timeout()) -> {Message :: atom() | tuple(), talk() | over}.\n"
+    "-spec recv(conversation(), timeout()) -> {Message :: atom() | tuple(), conversation() | over}.\n"
     "recv({talk, Side, State, _, _, _, #{entered_ms := Entered_ms}} = S, Timeout_ms) ->\n"
     "    Until_ms = if Timeout_ms =:= infinity -> infinity; true -> now_ms() + Timeout_ms end,\n"
     "    case limit(Side, State) of\n"
@@ -399,29 +403,29 @@ static const char talk_text[] =
     "        _ -> recv(S, Until_ms, nothing, State)\n"
     "    end.\n"
     "\n"
-    "recv({talk, Side, State, Ref, Peer, Monitor, _} = S, Until_ms, Why, AfterThat) ->\n"
+    "recv({talk, Side, State, Ref, Peer, Monitor, _} = S, Until_ms, Event, AfterThat) ->\n"
     "    Timeout_ms = if Until_ms =:= infinity -> infinity; true -> max(0, Until_ms - now_ms()) end,\n"
     "    Heard = set(run, S, 0),\n"
     "    receive\n"
     "        {_, Ref, '$closed'} -> {{peer_gone, normal}, go_on(S, over)};\n"
     "        {_, Ref, '$closed', Reason} -> {{peer_gone, Reason}, go_on(S, over)};\n"
-    "        {_, Ref, '$sync'} -> Peer ! {'NAME', Ref, '$synced'}, recv(S, Until_ms, Why, AfterThat);\n"
+    "        {_, Ref, '$sync'} -> Peer ! {'NAME', Ref, '$synced'}, recv(S, Until_ms, Event, AfterThat);\n"
     "        Term when tuple_size(Term) > 2, element(2, Term) =:= Ref -> %% an older release has another "
     "name\n"
     "            [Name | Arguments] = tl(tl(tuple_to_list(Term))),\n"
     "            case {lists:keyfind(Name, 1, steps(Side, State)), is_right(Name, Arguments)} of\n"
     "                {{_, _, gets, Next}, true} when Arguments =:= [] -> {Name, go_on(Heard, Next)};\n"
     "                {{_, _, gets, Next}, true} -> {list_to_tuple([Name | Arguments]), go_on(Heard, Next)};\n"
-    "                {{_, _, ignores, _}, _} -> recv(S, Until_ms, Why, AfterThat);\n"
+    "                {{_, _, ignores, _}, _} -> recv(S, Until_ms, Event, AfterThat);\n"
     "                _ -> breach(S, Name)\n"
     "            end;\n"
     "        {'DOWN', Monitor, process, Peer, Reason} -> {{peer_gone, Reason}, over}\n"
     "    after Timeout_ms ->\n"
-    "        AfterThat =:= over andalso close(S), %% this side alone sees the time-out\n"
-    "        {Why, if Why =:= nothing -> S; true -> go_on(S, AfterThat) end}\n"
+    "        AfterThat =:= over andalso close(S), %% this side alone sees the timeout\n"
+    "        {Event, if Event =:= nothing -> S; true -> go_on(S, AfterThat) end}\n"
     "    end.\n\n"
     "%% Ends the conversation in any state.\n"
-    "-spec close(talk()) -> ok.\n"
+    "-spec close(conversation()) -> ok.\n"
     "close({talk, _, _, Ref, Peer, Monitor, _}) ->\n"
     "    demonitor(Monitor, [flush]),\n"
     "    Peer ! {'NAME', Ref, '$closed'},\n"
@@ -460,14 +464,14 @@ static const char talk_text[] =
     "    self() ! {'DOWN', Monitor, process, Peer, Reason},\n"
     "    gone.\n"
     "\n"
-    "-spec breach(talk(), term()) -> no_return().\n"
+    "-spec breach(conversation(), term()) -> no_return().\n"
     "breach({talk, Side, State, _, _, _, _}, Got) ->\n"
     "    exit({protocol, 'NAME', State, [Own || {_, Own, _, _} <- steps(Side, State)], Got}).\n\n";
 
 /* Prints the text with the contract's name for NAME, and its first state for FIRST. */
-static void put_talk(FILE *to, const struct esi_contract *contract)
+static void put_conversation(FILE *to, const struct esi_contract *contract)
 {
-    for (const char *c = talk_text; *c;) {
+    for (const char *c = conversation_text; *c;) {
         if (strncmp(c, "NAME", 4) == 0) {
             fputs(contract->name.text, to);
             c += 4;
@@ -487,7 +491,7 @@ static void write_contract(FILE *to, const struct esi_contract *contract, const 
         fprintf(to, "%ssend_%s/%u", i ? ", " : "", esi_term_name(contract->messages[i]->name.text).text,
                 contract->messages[i]->field_count + 1);
     fputs("]).\n", to);
-    put_talk(to, contract);
+    put_conversation(to, contract);
     put_senders(to, contract);
     fputs("levels() -> [", to);
     put_levels(to, contract);

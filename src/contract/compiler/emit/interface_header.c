@@ -1,5 +1,5 @@
-/* contract/compiler/emit/interface_header.c - writes the part of the header for an interface: the functions that send each request,
- * and the macros that find the handler of one that has come. */
+/* contract/compiler/emit/interface_header.c - writes the part of the header for an interface: the functions
+ * that send each request, and the macros that find the handler of one that has come. */
 #include <inttypes.h>
 #include <string.h>
 #include "contract/compiler/emit/c_text.h"
@@ -29,20 +29,21 @@ static void put_arguments(FILE *to, const struct esi_contract *interface)
 static void put_declarations(FILE *to, const struct esi_contract *interface,
                              const struct esi_message *request)
 {
-    const char *name = interface->name.text, *own = request->name.text;
+    const char *name = interface->name.text, *request_name = request->name.text;
     esi_request_head(to, interface, request);
     fputs(request->is_call ? " ES_CHECKED" : "", to);
     fputs(esi_object_of(request) ? " ESI_TAKES(2);\n" : ";\n", to);
     if (esi_object_of(request))
-        fprintf(to, "ESI_TAKES_OBJECT(%s_%s, 2)\n", name, own);
+        fprintf(to, "ESI_TAKES_OBJECT(%s_%s, 2)\n", name, request_name);
     if (request->is_call)
         fprintf(to, "#define %s_%s(to, ...) ESI_MUST_USE(%s_%s, esi_lend(ESI_TO(to)), __VA_ARGS__)\n", name,
-                own, name, own);
+                request_name, name, request_name);
     else if (request->field_count)
         fprintf(to, "#define %s_%s(to, ...) ESI_WATCHED(%s_%s)(esi_lend(ESI_TO(to)), __VA_ARGS__)\n", name,
-                own, name, own);
+                request_name, name, request_name);
     else
-        fprintf(to, "#define %s_%s(to) ESI_WATCHED(%s_%s)(esi_lend(ESI_TO(to)))\n", name, own, name, own);
+        fprintf(to, "#define %s_%s(to) ESI_WATCHED(%s_%s)(esi_lend(ESI_TO(to)))\n", name, request_name, name,
+                request_name);
     if (request->is_call) {
         esi_reply_head(to, interface, request, false);
         fputs(";\n", to);
@@ -106,7 +107,8 @@ static void put_dispatch(FILE *to, const struct esi_contract *interface, bool is
     fputs("    {\n\n", to);
 }
 
-/* Tells a cast in the tag of its object; never 0. It stays when the interface grows, and no other interface has it. */
+/* Returns the tag that identifies a cast in its object; never 0. It stays the same when the interface grows,
+ * and no other interface has it. */
 static uint32_t tag_of(const struct esi_contract *interface, const struct esi_message *request)
 {
     const struct esi_contract *owner = interface;
@@ -119,7 +121,7 @@ static uint32_t tag_of(const struct esi_contract *interface, const struct esi_me
     return (hash & INT32_MAX) | 1;
 }
 
-/* The number of a cast that moves `object`, as a name. */
+/* Prints a constant for the tag of each cast that has one. */
 static void put_tags(FILE *to, const struct esi_contract *interface)
 {
     for (unsigned i = 0; i < interface->message_count; i++) {
@@ -147,7 +149,7 @@ static void put_given(FILE *to, const struct esi_contract *interface, const stru
     ESI_MACRO_LINE(&macro, "    switch ((object)->%s) {", object->tag.text);
     for (unsigned i = 0; i < interface->message_count; i++)
         if (esi_object_of(interface->messages[i]) == object) {
-            char number[3 * ESI_NAME_ROOM];
+            char number[3 * ESI_NAME_BYTES];
             snprintf(number, sizeof number, "%s_%s_tag_", name, interface->messages[i]->name.text);
             esi_macro_put_case(&macro, number, interface->messages[i]->name.text, NULL);
         }

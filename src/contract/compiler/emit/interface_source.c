@@ -1,5 +1,5 @@
-/* contract/compiler/emit/interface_source.c - writes the part of the source for interfaces. Requests and answers are literals, as a
- * program would write them; tables tell the library how to read them. */
+/* contract/compiler/emit/interface_source.c - writes the part of the source for interfaces. Requests and
+ * answers are literals, as a program would write them; tables tell the library how to read them. */
 #include <string.h>
 #include "contract/compiler/emit/c_text.h"
 #include "contract/compiler/interface.h"
@@ -32,7 +32,7 @@ static void put_record(FILE *to, const struct esi_record *record, const char *va
 {
     fprintf(to, "ES_TUPLE(%s_%s_name_", record->prefix, record->name.text);
     for (unsigned i = 0; i < record->field_count; i++) {
-        char field[3 * ESI_NAME_ROOM];
+        char field[3 * ESI_NAME_BYTES];
         snprintf(field, sizeof field, "%s.%s", value, record->fields[i].name.text);
         fputs(", ", to);
         put_plain(to, &record->fields[i].type, field, true);
@@ -52,7 +52,7 @@ static void put_value(FILE *to, const struct esi_field *field)
     }
     fputs("ES_LIST(", to);
     for (unsigned i = 0; i < field->type.count; i++) {
-        char item[2 * ESI_NAME_ROOM];
+        char item[2 * ESI_NAME_BYTES];
         snprintf(item, sizeof item, "%s[%u]", field->name.text, i);
         fputs(i ? ", " : "", to);
         put_record(to, field->type.record, item);
@@ -89,23 +89,23 @@ static void put_answer_term(FILE *to, const struct esi_message *request)
 
 /* ------------------------ tables and functions */
 
-/* `place` is what the fields are in: a struct, or a member of one, which ends with a point. */
+/* Prints the table of the arguments of a request, or of its results. */
 static void put_table(FILE *to, const struct esi_contract *interface, const struct esi_message *request,
                       const struct esi_field *fields, unsigned count, bool is_result)
 {
-    const char *name = interface->name.text, *own = request->name.text,
+    const char *name = interface->name.text, *request_name = request->name.text,
                *what = is_result ? "results" : "fields";
     if (count == 0)
         return;
-    fprintf(to, "static const struct es_contract_field %s_%s_%s_[] = {\n", name, own, what);
+    fprintf(to, "static const struct es_contract_field %s_%s_%s_[] = {\n", name, request_name, what);
     for (unsigned i = 0; i < count; i++) {
         const struct esi_type *type = &fields[i].type;
         const char *field = fields[i].name.text;
         if (is_result)
-            fprintf(to, "    {ESI_PLACE(struct %s_%s_results_, %s), ", name, own, field);
+            fprintf(to, "    {ESI_PLACE(struct %s_%s_results_, %s), ", name, request_name, field);
         else
             fprintf(to, "    {\"%s\", offsetof(%s_request, %s.%s), sizeof(((%s_request *)0)->%s.%s), ", field,
-                    name, own, field, name, own, field);
+                    name, request_name, field, name, request_name, field);
         esi_c_put_kind(to, type);
         if (type->kind == ESI_TYPE_RECORD)
             fprintf(to, ", &%s_%s_struct_},\n", type->record->prefix, type->record->name.text);
@@ -130,12 +130,12 @@ static void put_results(FILE *to, const struct esi_contract *interface, const st
 
 static void put_call(FILE *to, const struct esi_contract *interface, const struct esi_message *request)
 {
-    const char *name = interface->name.text, *own = request->name.text;
+    const char *name = interface->name.text, *request_name = request->name.text;
     put_results(to, interface, request);
     esi_request_head(to, interface, request);
     fputs("\n{\n", to);
     if (request->result_count)
-        fprintf(to, "    struct %s_%s_results_ es_r;\n    es_err es_error = ", name, own);
+        fprintf(to, "    struct %s_%s_results_ es_r;\n    es_err es_error = ", name, request_name);
     else
         fputs("    return ", to);
     fputs("esi_interface_call(to, es_lend(", to);
@@ -144,7 +144,7 @@ static void put_call(FILE *to, const struct esi_contract *interface, const struc
         fprintf(to,
                 "), timeout_ms,\n        %s_%s_results_, %u, &es_r);\n    if (es_error != ES_OK)\n        "
                 "return es_error;\n",
-                name, own, request->result_count);
+                name, request_name, request->result_count);
     else
         fputs("), timeout_ms, NULL, 0, NULL);\n", to);
     for (unsigned i = 0; i < request->result_count; i++) {
@@ -165,14 +165,15 @@ static void put_call(FILE *to, const struct esi_contract *interface, const struc
 
 static void put_cast(FILE *to, const struct esi_contract *interface, const struct esi_message *request)
 {
-    const char *name = interface->name.text, *own = request->name.text;
+    const char *name = interface->name.text, *request_name = request->name.text;
     const struct esi_object *object = esi_object_of(request);
     esi_request_head(to, interface, request);
     fputs("\n{\n", to);
     if (object && object->tag.text)
-        fprintf(to, "    %s->%s = %s_%s_tag_;\n", request->fields[0].name.text, object->tag.text, name, own);
+        fprintf(to, "    %s->%s = %s_%s_tag_;\n", request->fields[0].name.text, object->tag.text, name,
+                request_name);
     if (object)
-        fprintf(to, "    return esi_interface_give(to, %s_%s_name_, %s);\n}\n\n", name, own,
+        fprintf(to, "    return esi_interface_give(to, %s_%s_name_, %s);\n}\n\n", name, request_name,
                 request->fields[0].name.text);
     else {
         fputs("    return es_cast(to, ", to);
@@ -181,23 +182,23 @@ static void put_cast(FILE *to, const struct esi_contract *interface, const struc
     }
 }
 
-/* Takes a message that is the object itself. */
+/* Prints the code that takes a message that is the object itself. */
 static void put_taken(FILE *to, const struct esi_contract *interface, unsigned first)
 {
     const struct esi_object *object = esi_object_of(interface->messages[first]);
-    const char *type = object->name.text, *own = interface->messages[first]->name.text;
+    const char *type = object->name.text, *request_name = interface->messages[first]->name.text;
     fprintf(to, "    %s *es_%s = es_struct_of(%s, term);\n", type, type, type);
     for (unsigned i = first; i < interface->message_count; i++) {
         const struct esi_message *request = interface->messages[i];
         if (esi_object_of(request) != object)
             continue;
-        own = request->name.text;
+        request_name = request->name.text;
         if (object->tag.text)
             fprintf(to, "    if (es_%s && es_%s->%s == %s_%s_tag_) {\n", type, type, object->tag.text,
-                    interface->name.text, own);
+                    interface->name.text, request_name);
         else
             fprintf(to, "    if (es_%s) {\n", type);
-        fprintf(to, "        m->%s.%s = es_%s;\n        return %u;\n    }\n", own,
+        fprintf(to, "        m->%s.%s = es_%s;\n        return %u;\n    }\n", request_name,
                 request->fields[0].name.text, type, i);
     }
     if (object->tag.text)

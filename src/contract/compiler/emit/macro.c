@@ -1,4 +1,4 @@
-/* contract/compiler/emit/macro.c - writes C macros of many lines. */
+/* contract/compiler/emit/macro.c - writes multi-line C macros. */
 #include <stdarg.h>
 #include <string.h>
 #include "contract/compiler/emit/macro.h"

@@ -1,4 +1,4 @@
-/* contract/compiler/emit/macro.h - writes C macros of many lines. */
+/* contract/compiler/emit/macro.h - writes multi-line C macros. */
 #ifndef CONTRACT_COMPILER_EMIT_MACRO_H
 #define CONTRACT_COMPILER_EMIT_MACRO_H
 

@@ -1,4 +1,4 @@
-/* contract/compiler/emit/request_text.c - the heads of the functions that interfaces have in C. */
+/* contract/compiler/emit/request_text.c - prints the C prototypes of the functions of an interface. */
 #include <string.h>
 #include "contract/compiler/emit/c_text.h"
 #include "contract/compiler/emit/request_text.h"
@@ -25,7 +25,7 @@ static void head_add(struct head *head, const char *parameter)
 static void head_add_value(struct head *head, const struct esi_field *field)
 {
     const struct esi_type *type = &field->type;
-    char text[5 * ESI_NAME_ROOM];
+    char text[5 * ESI_NAME_BYTES];
     if (type->kind == ESI_TYPE_STRING)
         snprintf(text, sizeof text, "const char *%s", field->name.text);
     else if (type->count)
@@ -37,11 +37,11 @@ static void head_add_value(struct head *head, const struct esi_field *field)
     head_add(head, text);
 }
 
-/* Where the result goes. */
-static void head_add_place(struct head *head, const struct esi_field *field)
+/* Adds the output parameter for a result. */
+static void head_add_result(struct head *head, const struct esi_field *field)
 {
     const struct esi_type *type = &field->type;
-    char text[5 * ESI_NAME_ROOM];
+    char text[5 * ESI_NAME_BYTES];
     if (type->count)
         snprintf(text, sizeof text, "%s %s[static %u]", esi_c_type(type).text, field->name.text,
                  (unsigned)type->count);
@@ -60,7 +60,7 @@ void esi_request_head(FILE *to, const struct esi_contract *interface, const stru
     if (request->is_call)
         head_add(&head, "int64_t timeout_ms");
     for (unsigned i = 0; i < request->result_count; i++)
-        head_add_place(&head, &request->results[i]);
+        head_add_result(&head, &request->results[i]);
     fputc(')', to);
 }
 
