@@ -323,6 +323,7 @@ static void test_a_module_of_erlang_has_times_and_releases(void **state)
     has("}, {<<\"u\">>, 9, 16#");
     has("-spec send_more(conversation(), N :: 0..255) -> conversation() | over | {not_supported, "
         "conversation()}.");
+    has("-export_type([conversation/0, talk/0]). -type talk() :: conversation().");
     has("The client sends it. -spec send_hint(conversation()) -> conversation() | over.");
     has("The server sends it. -spec send_tell(");
 }

@@ -77,6 +77,27 @@ static void test_a_late_message_is_told_from_a_new_one(void **state)
         "1:98: a late 'B' can come in 'T', where it cannot be told from a new one: use another message\n");
 }
 
+static void test_a_race_in_a_stream_is_refused_with_the_way_out(void **state)
+{
+    (void)state;
+    static const char *const rules[] = {"", "race X? | Y! : X wins -> drain Y;",
+                                        "race X? | Y! : Y wins -> drain X;"};
+    for (unsigned i = 0; i < COUNT(rules); i++) {
+        expect_errors(
+            text_of("contract t { in X(); out Y(); state A { X? -> end; Y! -> A stream 8; %s } }", rules[i]),
+            "1:41: state 'A' is in the cycle of a stream, where only the server may send and no race is "
+            "allowed: let the client close its end to stop the stream, or send 'X' in a second "
+            "conversation\n");
+        expect_first_error(
+            text_of("contract t { in X(); out Y(); state A { X? -> X? -> A stream 8; ^Y! -> end; %s } }",
+                    rules[i]),
+            "state 'A' is in the cycle of a stream, where only the client may send");
+    }
+    /* A race may lead to a stream. */
+    expect_right("contract t { in X(); out Y(); out Z(); state A { X? -> B; Y! -> C; race X? | Y! : X wins "
+                 "-> drain Y; } forever state B { Z! -> B stream 8; } state C { X? -> B; } }");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -84,6 +105,7 @@ int main(void)
         cmocka_unit_test(test_a_race_names_two_messages_that_can_cross),
         cmocka_unit_test(test_the_loser_waits_until_it_knows),
         cmocka_unit_test(test_a_late_message_is_told_from_a_new_one),
+        cmocka_unit_test(test_a_race_in_a_stream_is_refused_with_the_way_out),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

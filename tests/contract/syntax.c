@@ -115,6 +115,24 @@ static void test_after_twenty_errors_no_more_are_shown(void **state)
     free(printed);
 }
 
+static void test_numbers_in_an_enum_are_one_error_with_the_way_out(void **state)
+{
+    (void)state;
+    expect_errors("enum e { Ok = 200, Bad = 400 } contract t { in X(e x); " STATES,
+                  "1:13: the values of an enum cannot be given numbers, since they travel as atoms: write "
+                  "only the names, or send the number as an integer such as u16\n");
+}
+
+static void test_a_nested_declaration_is_one_error_with_the_way_out(void **state)
+{
+    (void)state;
+    expect_errors("contract t { enum e { P, Q } in X(e x); " STATES,
+                  "1:14: 'enum' is allowed only at the top level of the file: move it before 'contract t'\n");
+    expect_errors(
+        "interface t { struct s { u8 n; }; cast x(s y); }",
+        "1:15: 'struct' is allowed only at the top level of the file: move it before 'interface t'\n");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -126,6 +144,8 @@ int main(void)
         cmocka_unit_test(test_types_have_their_length_where_they_need_one),
         cmocka_unit_test(test_names_have_63_letters_at_most),
         cmocka_unit_test(test_after_twenty_errors_no_more_are_shown),
+        cmocka_unit_test(test_numbers_in_an_enum_are_one_error_with_the_way_out),
+        cmocka_unit_test(test_a_nested_declaration_is_one_error_with_the_way_out),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

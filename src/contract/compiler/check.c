@@ -136,6 +136,41 @@ static void check_direction(struct checker *c, struct esi_state *state)
         }
 }
 
+/* Marks the states that `side` reaches from `state` by sending: in is_reached[N][1] if the path has a step of
+ * a stream, else in is_reached[N][0]. The recursion visits each state at most twice. */
+static void mark_sent_paths(const struct esi_contract *contract, const struct esi_state *state, int side,
+                            bool has_stream, bool is_reached[][2])
+{
+    for (unsigned i = 0; i < state->step_count; i++) {
+        const struct esi_step *step = &state->steps[i];
+        const bool streams = has_stream || step->bound;
+        if (step->sender == side && step->next != ESI_END && !is_reached[step->next][streams]) {
+            is_reached[step->next][streams] = true;
+            mark_sent_paths(contract, contract->states[step->next], side, streams, is_reached);
+        }
+    }
+}
+
+/* Checks a state in which both sides send. In the cycle of a stream each race rule would break a rule of
+ * sides.c, whose errors do not name the cause. */
+static void check_mixed_state(struct checker *c, struct esi_state *state, unsigned number)
+{
+    for (int side = ESI_SIDE_CLIENT; side <= ESI_SIDE_SERVER; side++) {
+        bool is_reached[ESI_STATES_MAX][2] = {0};
+        mark_sent_paths(c->contract, state, side, false, is_reached);
+        if (is_reached[number][1]) {
+            const struct esi_word *name = &first_sent(state, !side)->name;
+            esi_diagnose(
+                c->report, name,
+                "state '%s' is in the cycle of a stream, where only the %s may send and no race is allowed: "
+                "let the %s close its end to stop the stream, or send '%s' in a second conversation",
+                state->name.text, sides[side], sides[!side], name->text);
+            return;
+        }
+    }
+    check_direction(c, state);
+}
+
 static bool is_one_of(const struct esi_race *race, uint16_t message, const struct checker *c)
 {
     const char *name = c->contract->messages[message]->name.text;
@@ -372,7 +407,7 @@ void esi_check_contract(struct esi_contract *contract, struct esi_arena *arena,
         struct esi_state *state = contract->states[i];
         check_is_deterministic(&c, state);
         if (first_sent(state, ESI_SIDE_CLIENT) && first_sent(state, ESI_SIDE_SERVER))
-            check_direction(&c, state);
+            check_mixed_state(&c, state, i);
         if (state->step_count == 0)
             esi_diagnose(report, &state->name, "state '%s' has no message: write 'end' instead of it",
                          state->name.text);

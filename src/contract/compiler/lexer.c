@@ -121,7 +121,8 @@ int esi_lexer_next(struct esi_lexer *lexer, struct esi_word *word)
         word->text = "->";
         return ESI_TOKEN_ARROW;
     }
-    if (c && strchr("{}()[];:,.@?!|", c)) {
+    if ((c && strchr("{}()[];:,.@?!|", c)) ||
+        (c == '=' && lexer_peek(lexer, 1) != '>')) { /* => is one error */
         lexer->at++;
         *word = lexer_word(lexer, start, lexer->at);
         word->text = esi_arena_strndup(lexer->arena, &c, 1);

@@ -444,6 +444,20 @@ static bool parse_state(struct parser *p, struct esi_contract *contract, bool is
     return take_punctuator(p, '}', "'}' at the end of the state");
 }
 
+/* Reports and skips a declaration that belongs at file scope. Returns false if none begins here. */
+static bool skip_misplaced(struct parser *p, const struct esi_contract *contract)
+{
+    if (!is_word(p, "enum") && !is_word(p, "struct") && !is_word(p, "object") && !is_word(p, "import"))
+        return false;
+    esi_diagnose(p->report, &p->word,
+                 "'%s' is allowed only at the top level of the file: move it before '%s %s'", p->word.text,
+                 contract->is_interface ? "interface" : "contract", contract->name.text);
+    skip_item(p);
+    if (p->token == ';')
+        parser_next(p);
+    return true;
+}
+
 static bool parse_contract_item(struct parser *p, struct esi_contract *contract)
 {
     bool is_forever = is_word(p, "forever");
@@ -502,7 +516,7 @@ static bool parse_interface(struct parser *p)
         return false;
     *ESI_ADD(p->arena, p->file->contracts, p->file->contract_count) = interface;
     while (p->token != '}' && p->token != ESI_TOKEN_END)
-        if (!parse_request(p, interface))
+        if (!skip_misplaced(p, interface) && !parse_request(p, interface))
             skip_item(p);
     return take_punctuator(p, '}', "'}' at the end of the interface");
 }
@@ -537,7 +551,7 @@ static bool parse_contract(struct parser *p, bool is_forever)
     parser_next(p);
     *ESI_ADD(p->arena, p->file->contracts, p->file->contract_count) = contract;
     while (p->token != '}' && p->token != ESI_TOKEN_END)
-        if (!parse_contract_item(p, contract))
+        if (!skip_misplaced(p, contract) && !parse_contract_item(p, contract))
             skip_item(p);
     return take_punctuator(p, '}', "'}' at the end of the contract");
 }
@@ -570,8 +584,15 @@ static bool parse_enum_values(struct parser *p, struct esi_enum *e)
             esi_diagnose(p->report, &p->word, "an enum has at most %d values", ENUM_VALUES_MAX);
             return false;
         }
-        if (!take_name(p, ESI_ADD(p->arena, e->values, e->value_count), "the name of a value") ||
-            (p->token != '}' && !take_punctuator(p, ',', "',' or '}' after a value")))
+        if (!take_name(p, ESI_ADD(p->arena, e->values, e->value_count), "the name of a value"))
+            return false;
+        if (p->token == '=') {
+            esi_diagnose(p->report, &p->word,
+                         "the values of an enum cannot be given numbers, since they travel as atoms: write "
+                         "only the names, or send the number as an integer such as u16");
+            return false;
+        }
+        if (p->token != '}' && !take_punctuator(p, ',', "',' or '}' after a value"))
             return false;
     } while (p->token != '}');
     return true;
