@@ -157,7 +157,8 @@ static const char *read_payload(struct esi_peer *peer, struct payload payload, e
 }
 
 /* Signals between a process of the other node and a local one: {Number, From, To ...}. */
-static const char *act_between(struct esi_peer *peer, int64_t number, es_term control, struct payload payload)
+static const char *dispatch_between(struct esi_peer *peer, int64_t number, es_term control,
+                                    struct payload payload)
 {
     es_pid from, to = ES_NO_PID;
     es_ref ref;
@@ -220,8 +221,12 @@ static es_err exit_alternative(unsigned flags, es_pid from, es_term to, es_term 
 }
 
 /* {37, Flags, From, To}: a message or an exit signal, maybe with priority. */
-static const char *act_on_alternative(struct esi_peer *peer, es_term control, struct payload payload)
+static const char *dispatch_alternative(struct esi_peer *peer, int64_t number, es_term control,
+                                        struct payload payload)
 {
+    (void)number;
+    if (es_tuple_size(control) < 4 || !(peer->flags & ESI_NODE_ALTERNATIVE))
+        return invalid;
     const unsigned both = ESI_ALTERNATIVE_TO_ALIAS | ESI_ALTERNATIVE_TO_NAME;
     es_term to = es_tuple_get(control, 3), reason = es_none();
     es_pid from;
@@ -243,7 +248,8 @@ static const char *act_on_alternative(struct esi_peer *peer, es_term control, st
 }
 
 /* {28, Object, To, Ref} with the reason: a monitored process of the other node has ended. */
-static const char *act_on_down(struct esi_peer *peer, int64_t number, es_term control, struct payload payload)
+static const char *dispatch_down(struct esi_peer *peer, int64_t number, es_term control,
+                                 struct payload payload)
 {
     es_ref ref;
     es_term reason = es_none();
@@ -261,8 +267,10 @@ static const char *act_on_down(struct esi_peer *peer, int64_t number, es_term co
 }
 
 /* {35 or 36, Id, From, To} */
-static const char *act_on_unlink(struct esi_peer *peer, int64_t number, es_term control)
+static const char *dispatch_unlink(struct esi_peer *peer, int64_t number, es_term control,
+                                   struct payload payload)
 {
+    (void)payload;
     es_pid from, to;
     uint64_t id;
     if (!es_get_uint64(es_tuple_get(control, 1), &id) || id == 0 ||
@@ -331,8 +339,12 @@ static const char *refuse_link(struct esi_peer *peer, es_term control)
     return tell_carrier(peer, ES_TUPLE(signal_, ES_TUPLE(ESI_CONTROL_PAYLOAD_EXIT, to, from), notsup));
 }
 
-static const char *act_on_spawn(struct esi_peer *peer, es_term control, struct payload payload)
+/* ---- the other handlers, and their table ---- */
+
+static const char *dispatch_spawn(struct esi_peer *peer, int64_t number, es_term control,
+                                  struct payload payload)
 {
+    (void)number;
     es_term arguments = es_none();
     const char *fault = read_payload(peer, payload, &arguments);
     if (!fault)
@@ -343,15 +355,17 @@ static const char *act_on_spawn(struct esi_peer *peer, es_term control, struct p
 
 /* {31, Ref, To, Flags, Result}: the answer to es_spawn_link_at(). The link begins before a signal of the new
  * process comes. */
-static const char *act_on_spawned(const struct esi_peer *peer, es_term control)
+static const char *dispatch_spawned(struct esi_peer *peer, int64_t number, es_term control,
+                                    struct payload payload)
 {
+    (void)number, (void)payload;
     enum { IS_LINKED = 1 };
     es_ref ref;
     es_pid to, pid;
     int64_t flags;
     es_term result = es_tuple_get(control, 4);
-    if (!es_get_ref(es_tuple_get(control, 1), &ref) || !es_get_pid(es_tuple_get(control, 2), &to) ||
-        !es_get_int64(es_tuple_get(control, 3), &flags))
+    if (peer->child || !es_get_ref(es_tuple_get(control, 1), &ref) ||
+        !es_get_pid(es_tuple_get(control, 2), &to) || !es_get_int64(es_tuple_get(control, 3), &flags))
         return invalid;
     if (to.node)
         return NULL; /* of an earlier life of this node */
@@ -363,27 +377,66 @@ static const char *act_on_spawned(const struct esi_peer *peer, es_term control)
 }
 
 /* {7, Leader, To}: group_leader/2. */
-static const char *act_on_leader(const struct esi_peer *peer, es_term control)
+static const char *dispatch_leader(struct esi_peer *peer, int64_t number, es_term control,
+                                   struct payload payload)
 {
+    (void)number, (void)payload;
     es_pid leader, to;
     if (!es_match(control, ES_TUPLE(ES_ANY, &leader, &to)))
         return invalid;
     return to.node || esi_remote_only_messages || peer->child ? NULL : what_is(esi_leader_give(to, leader));
 }
 
-/* A signal that is traced (seq_trace) has another number, and a token behind its other elements, but before
- * an exit reason. Returns the number of the same signal without a token. */
+static const char *dispatch_send(struct esi_peer *peer, int64_t number, es_term control,
+                                 struct payload payload)
+{
+    (void)number;
+    return send_to_pid(peer, es_tuple_get(control, 2), payload);
+}
+
+static const char *dispatch_reg_send(struct esi_peer *peer, int64_t number, es_term control,
+                                     struct payload payload)
+{
+    (void)number;
+    return send_to_name(peer, es_tuple_get(control, 3), payload);
+}
+
+static const char *dispatch_alias_send(struct esi_peer *peer, int64_t number, es_term control,
+                                       struct payload payload)
+{
+    (void)number;
+    return send_to_alias(peer, es_tuple_get(control, 2), false, payload);
+}
+
+static const char *dispatch_old_unlink(struct esi_peer *peer, int64_t number, es_term control,
+                                       struct payload payload)
+{
+    if (!(esi_older_lacks(peer->flags) & ESI_NODE_UNLINK_ID))
+        return invalid;
+    return dispatch_between(peer, number, control, payload);
+}
+
+/* Returns NULL, or an error text. `number` is that of the message without a token. */
+typedef const char *control_handler(struct esi_peer *peer, int64_t number, es_term control,
+                                    struct payload payload);
+
+#define HANDLER(name, number, traced, size, sender, needs, handler) [name] = (handler),
+static control_handler *const handlers[] = {ESI_CONTROLS(HANDLER)};
+enum { HANDLER_COUNT = sizeof handlers / sizeof *handlers };
+
+/* A traced signal (seq_trace) has another number, and a token after its other elements, but before an exit
+ * reason. Returns the number of the same signal without a token; 0: `number` is unknown. */
 static int64_t without_token(int64_t number, size_t *size)
 {
-    static const uint8_t plain[] = {
-        [12] = ESI_CONTROL_SEND,         [16] = ESI_CONTROL_REG_SEND,      [23] = ESI_CONTROL_SEND_SENDER,
-        [25] = ESI_CONTROL_PAYLOAD_EXIT, [27] = ESI_CONTROL_PAYLOAD_EXIT2, [30] = ESI_CONTROL_SPAWN_REQUEST,
-        [34] = ESI_CONTROL_ALIAS_SEND,   [13] = ESI_CONTROL_EXIT,          [18] = ESI_CONTROL_EXIT2,
-        [32] = ESI_CONTROL_SPAWN_REPLY};
-    if (number < 0 || number >= (int64_t)sizeof plain || !plain[number])
+    if (number <= 0)
+        return 0;
+    if (number < HANDLER_COUNT && handlers[number])
         return number;
     *size -= 1;
-    return plain[number];
+    for (int64_t plain = 1; plain < HANDLER_COUNT; plain++)
+        if (esi_control_get(plain)->traced == number)
+            return plain;
+    return 0;
 }
 
 static const char *act(struct esi_peer *peer, es_term control, struct payload payload)
@@ -393,55 +446,18 @@ static const char *act(struct esi_peer *peer, es_term control, struct payload pa
         return invalid;
     size_t size = es_tuple_size(control);
     number = without_token(number, &size);
-    es_term second = es_tuple_get(control, 2), third = es_tuple_get(control, 3);
     const bool is_plain_message =
         number == ESI_CONTROL_SEND || number == ESI_CONTROL_SEND_SENDER || number == ESI_CONTROL_REG_SEND;
     if (!is_plain_message)
         esi_receive_flush(peer); /* no signal overtakes a message */
     if (peer->child && (is_plain_message || number == ESI_CONTROL_ALIAS_SEND))
-        return send_for_child(peer, number == ESI_CONTROL_REG_SEND ? third : second, payload);
+        return send_for_child(peer, es_tuple_get(control, number == ESI_CONTROL_REG_SEND ? 3 : 2), payload);
     if (peer->child && number == ESI_CONTROL_LINK)
         return refuse_link(peer, control);
-    switch (number) {
-    case ESI_CONTROL_SEND:
-    case ESI_CONTROL_SEND_SENDER:
-        return size == 3 ? send_to_pid(peer, second, payload) : invalid;
-    case ESI_CONTROL_REG_SEND:
-        return size == 4 ? send_to_name(peer, third, payload) : invalid;
-    case ESI_CONTROL_ALIAS_SEND:
-        return size == 3 ? send_to_alias(peer, second, false, payload) : invalid;
-    case ESI_CONTROL_ALTERNATIVE:
-        return size >= 4 && (peer->flags & ESI_NODE_ALTERNATIVE) ? act_on_alternative(peer, control, payload)
-                                                                 : invalid;
-    case ESI_CONTROL_OLD_UNLINK:
-        return size == 3 && (esi_older_lacks(peer->flags) & ESI_NODE_UNLINK_ID)
-                   ? act_between(peer, number, control, payload)
-                   : invalid;
-    case ESI_CONTROL_LINK:
-    case ESI_CONTROL_PAYLOAD_EXIT:
-    case ESI_CONTROL_PAYLOAD_EXIT2:
-        return size == 3 ? act_between(peer, number, control, payload) : invalid;
-    case ESI_CONTROL_MONITOR:
-    case ESI_CONTROL_DEMONITOR:
-    case ESI_CONTROL_EXIT:
-    case ESI_CONTROL_EXIT2:
-        return size == 4 ? act_between(peer, number, control, payload) : invalid;
-    case ESI_CONTROL_PAYLOAD_MONITOR_EXIT:
-        return size == 4 ? act_on_down(peer, number, control, payload) : invalid;
-    case ESI_CONTROL_MONITOR_EXIT:
-        return size == 5 ? act_on_down(peer, number, control, payload) : invalid;
-    case ESI_CONTROL_UNLINK:
-    case ESI_CONTROL_UNLINK_ACK:
-        return size == 4 ? act_on_unlink(peer, number, control) : invalid;
-    case ESI_CONTROL_SPAWN_REQUEST:
-        return size == 6 ? act_on_spawn(peer, control, payload) : invalid;
-    case ESI_CONTROL_SPAWN_REPLY:
-        return size == 5 && !peer->child ? act_on_spawned(peer, control) : invalid;
-    case ESI_CONTROL_GROUP_LEADER:
-        return act_on_leader(peer, control);
-    default:
+    const size_t expected = esi_control_get(number)->size;
+    if (!handlers[number] || (expected && size != expected))
         return invalid;
-    }
+    return handlers[number](peer, number, control, payload);
 }
 
 /* Decodes the control message at `bytes` into memory of the peer. `*length`: its bytes. */
@@ -478,7 +494,7 @@ static const char *read_control(struct esi_peer *peer, const uint8_t *bytes, siz
 static const char other_version[] = "a frame of another version of Erlang's protocol";
 
 /* A frame without a list of atoms: each term has its version byte. */
-static const char *act_on_plain(struct esi_peer *peer, const uint8_t *frame, size_t size)
+static const char *dispatch_plain(struct esi_peer *peer, const uint8_t *frame, size_t size)
 {
     struct payload payload = {0};
     es_term control = es_none();
@@ -544,8 +560,8 @@ static const char *read_head(struct esi_peer *peer, const uint8_t **at, const ui
 }
 
 /* A fragment: `control` is that of the first one. Acts on the message when it is whole. */
-static const char *act_on_part(struct esi_peer *peer, const uint8_t *numbers, es_term control,
-                               const uint8_t *bytes, size_t size)
+static const char *dispatch_part(struct esi_peer *peer, const uint8_t *numbers, es_term control,
+                                 const uint8_t *bytes, size_t size)
 {
     struct esi_whole whole;
     peer->head_size = 0; /* the list gets the atoms of the first fragment */
@@ -570,7 +586,7 @@ uint8_t *esi_receive_place(const struct esi_peer *peer, const uint8_t *head, siz
 
 const char *esi_receive_placed(struct esi_peer *peer, const uint8_t *head, const uint8_t *place, size_t size)
 {
-    const char *fault = act_on_part(peer, head + 2, es_none(), place, size);
+    const char *fault = dispatch_part(peer, head + 2, es_none(), place, size);
     esi_receive_flush(peer);
     return fault;
 }
@@ -581,7 +597,7 @@ const char *esi_receive_frame(struct esi_peer *peer, const uint8_t *frame, size_
     const uint8_t *end = frame + size, *at = frame + 2;
     es_term control = es_none();
     if (!(peer->flags & (ESI_NODE_ATOM_CACHE | ESI_NODE_FRAGMENTS)))
-        return act_on_plain(peer, frame, size);
+        return dispatch_plain(peer, frame, size);
     if (size < 2 || frame[0] != ESI_EXTERNAL_VERSION || frame[1] < ESI_FRAME_WHOLE ||
         frame[1] > ESI_FRAME_NEXT)
         return other_version;
@@ -591,11 +607,11 @@ const char *esi_receive_frame(struct esi_peer *peer, const uint8_t *frame, size_
         at += NUMBERS;
     }
     if (frame[1] == ESI_FRAME_NEXT)
-        return act_on_part(peer, frame + 2, control, at, (size_t)(end - at));
+        return dispatch_part(peer, frame + 2, control, at, (size_t)(end - at));
     const char *fault = read_head(peer, &at, end, &control);
     if (fault)
         return fault;
     if (frame[1] == ESI_FRAME_FIRST)
-        return act_on_part(peer, frame + 2, control, at, (size_t)(end - at));
+        return dispatch_part(peer, frame + 2, control, at, (size_t)(end - at));
     return act(peer, control, (struct payload){at == end ? NULL : at, (size_t)(end - at), NULL});
 }

@@ -303,11 +303,8 @@ static es_pid sender_of(const struct esi_outgoing *out, es_term control)
 {
     if (out->alias)
         return ES_NO_PID;
-    int64_t number = number_of(control);
     es_pid sender = ES_NO_PID;
-    bool is_second =
-        number == ESI_CONTROL_UNLINK || number == ESI_CONTROL_UNLINK_ACK || number == ESI_CONTROL_ALTERNATIVE;
-    es_get_pid(es_tuple_get(control, is_second ? 2 : 1), &sender);
+    es_get_pid(es_tuple_get(control, esi_control_get(number_of(control))->sender), &sender);
     return sender;
 }
 

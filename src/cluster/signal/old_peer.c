@@ -13,28 +13,12 @@ ES_ATOMS(spawn_reply, notsup);
 
 uint64_t esi_older_lacks(uint64_t flags)
 {
-    const uint64_t all =
-        ESI_NODE_MONITOR | ESI_NODE_MONITOR_NAME | ESI_NODE_UNLINK_ID | ESI_NODE_SPAWN | ESI_NODE_ALIAS;
+#define NEEDS(name, number, traced, size, sender, needs, handler) all |= (needs);
+    uint64_t all = 0;
+    ESI_CONTROLS(NEEDS)
+#undef NEEDS
     /* An isolated child has had no handshake, and reads all. */
     return flags & (ESI_NODE_DEMANDED | ESI_NODE_ALL_OF_25) ? all & ~flags : 0;
-}
-
-static uint64_t older_ability_for(int64_t number)
-{
-    switch (number) {
-    case ESI_CONTROL_MONITOR:
-    case ESI_CONTROL_DEMONITOR:
-        return ESI_NODE_MONITOR | ESI_NODE_MONITOR_NAME; /* erl_interface offers the first, and reads none */
-    case ESI_CONTROL_UNLINK:
-    case ESI_CONTROL_UNLINK_ACK:
-        return ESI_NODE_UNLINK_ID;
-    case ESI_CONTROL_SPAWN_REQUEST:
-        return ESI_NODE_SPAWN;
-    case ESI_CONTROL_ALTERNATIVE:
-        return ESI_NODE_ALIAS;
-    default:
-        return 0;
-    }
 }
 
 bool esi_older_replace(uint64_t lacks, es_term control, struct esi_outgoing *out)
@@ -44,7 +28,7 @@ bool esi_older_replace(uint64_t lacks, es_term control, struct esi_outgoing *out
     es_pid from, to;
     es_ref request;
     es_get_int64(es_tuple_get(control, 0), &number);
-    if (!(lacks & older_ability_for(number)))
+    if (!(lacks & esi_control_get(number)->needs))
         return false;
     if (es_match(control, ES_TUPLE(ESI_CONTROL_UNLINK, &id, &from, &to))) {
         esi_outgoing_add(out, es_lend(ES_TUPLE(ESI_CONTROL_OLD_UNLINK, from, to)), es_none(), 0);
