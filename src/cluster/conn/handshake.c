@@ -3,7 +3,29 @@
 
 #include <stdio.h>
 #include <string.h>
+#include "base/assert.h"
 #include "cluster/conn/md5.h"
+
+/* No other function assigns the state. An unexpected message fails the handshake even after its end. */
+static void handshake_set_state(struct esi_handshake *h, enum esi_handshake_state state)
+{
+#define TO(name) (1u << ESI_HANDSHAKE_##name)
+    static const unsigned allowed[] = {
+        [ESI_HANDSHAKE_NEW] = TO(STATUS) | TO(NAME),
+        [ESI_HANDSHAKE_STATUS] = TO(CHALLENGE) | TO(FAILED),
+        [ESI_HANDSHAKE_CHALLENGE] = TO(ACK) | TO(FAILED),
+        [ESI_HANDSHAKE_ACK] = TO(DONE) | TO(FAILED),
+        [ESI_HANDSHAKE_NAME] = TO(ASKS) | TO(FAILED),
+        [ESI_HANDSHAKE_ASKS] = TO(ALIVE) | TO(REPLY) | TO(FAILED),
+        [ESI_HANDSHAKE_ALIVE] = TO(REPLY) | TO(FAILED),
+        [ESI_HANDSHAKE_REPLY] = TO(DONE) | TO(FAILED),
+        [ESI_HANDSHAKE_DONE] = TO(FAILED),
+        [ESI_HANDSHAKE_FAILED] = TO(FAILED),
+    };
+#undef TO
+    esi_assert(allowed[h->state] & 1u << state);
+    h->state = state;
+}
 
 /* ---- bytes ---- */
 
@@ -70,7 +92,7 @@ bool esi_node_name_is_valid(const char *name, size_t length)
 
 static void handshake_fail(struct esi_handshake *h, const char *why)
 {
-    h->state = ESI_HANDSHAKE_FAILED;
+    handshake_set_state(h, ESI_HANDSHAKE_FAILED);
     h->why = why;
 }
 
@@ -125,7 +147,7 @@ static void take_status(struct esi_handshake *h, const uint8_t *message, size_t 
         handshake_fail(h, "the other node does not allow this one to connect");
         return;
     }
-    h->state = ESI_HANDSHAKE_CHALLENGE;
+    handshake_set_state(h, ESI_HANDSHAKE_CHALLENGE);
 }
 
 static void take_challenge(struct esi_handshake *h, const uint8_t *message, size_t size)
@@ -150,7 +172,7 @@ static void take_challenge(struct esi_handshake *h, const uint8_t *message, size
     put_head(h, 'r', 1 + 4 + DIGEST);
     put_number(h, h->own_challenge, 4);
     put(h, digest, DIGEST);
-    h->state = ESI_HANDSHAKE_ACK;
+    handshake_set_state(h, ESI_HANDSHAKE_ACK);
 }
 
 static void take_ack(struct esi_handshake *h, const uint8_t *message, size_t size)
@@ -158,7 +180,7 @@ static void take_ack(struct esi_handshake *h, const uint8_t *message, size_t siz
     if (size != 1 + DIGEST || !is_proof(h, message + 1))
         handshake_fail(h, "the other node has another cookie");
     else
-        h->state = ESI_HANDSHAKE_DONE;
+        handshake_set_state(h, ESI_HANDSHAKE_DONE);
 }
 
 /* ---- the called node ---- */
@@ -202,7 +224,7 @@ static void take_caller(struct esi_handshake *h, const uint8_t *message, size_t 
     }
     h->peer_flags = number_at(message + 1, 8);
     h->peer_creation = (uint32_t)number_at(message + 9, 4);
-    h->state = ESI_HANDSHAKE_ASKS;
+    handshake_set_state(h, ESI_HANDSHAKE_ASKS);
     if (!has_demanded(h->peer_flags)) {
         esi_handshake_admit(h, ESI_HANDSHAKE_NOT_ALLOWED);
         h->why = what_is_lacking(h->peer_flags);
@@ -219,7 +241,7 @@ static void send_challenge(struct esi_handshake *h)
     put_number(h, h->own_creation, 4);
     put_number(h, length, 2);
     put(h, h->own_name, length);
-    h->state = ESI_HANDSHAKE_REPLY;
+    handshake_set_state(h, ESI_HANDSHAKE_REPLY);
 }
 
 static void send_given_name(struct esi_handshake *h)
@@ -236,6 +258,7 @@ static void send_given_name(struct esi_handshake *h)
 void esi_handshake_admit(struct esi_handshake *h, enum esi_handshake_status status)
 {
     static const char *const texts[] = {"ok", "ok_simultaneous", "nok", "not_allowed", "alive"};
+    esi_assert(h->state == ESI_HANDSHAKE_ASKS);
     h->out_size = 0;
     if (status == ESI_HANDSHAKE_OK && h->wants_name) {
         send_given_name(h);
@@ -246,7 +269,7 @@ void esi_handshake_admit(struct esi_handshake *h, enum esi_handshake_status stat
     if (status == ESI_HANDSHAKE_OK || status == ESI_HANDSHAKE_OK_SIMULTANEOUS)
         send_challenge(h);
     else if (status == ESI_HANDSHAKE_IS_ALIVE)
-        h->state = ESI_HANDSHAKE_ALIVE;
+        handshake_set_state(h, ESI_HANDSHAKE_ALIVE);
     else if ((h->is_refused_as_busy = status == ESI_HANDSHAKE_NOK))
         handshake_fail(h, "this node's own call to the other one goes on");
     else
@@ -273,17 +296,14 @@ static void take_reply(struct esi_handshake *h, const uint8_t *message, size_t s
     digest_of(h, (uint32_t)number_at(message + 1, 4), digest);
     put_head(h, 'a', 1 + DIGEST);
     put(h, digest, DIGEST);
-    h->state = ESI_HANDSHAKE_DONE;
+    handshake_set_state(h, ESI_HANDSHAKE_DONE);
 }
 
 /* ---- both ---- */
 
 void esi_handshake_begin(struct esi_handshake *h)
 {
-    h->out_size = 0;
-    h->why = NULL;
-    h->is_refused_as_busy = false;
-    h->state = h->wanted ? ESI_HANDSHAKE_STATUS : ESI_HANDSHAKE_NAME;
+    handshake_set_state(h, h->wanted ? ESI_HANDSHAKE_STATUS : ESI_HANDSHAKE_NAME);
     if (h->wanted)
         send_name(h);
 }
@@ -298,6 +318,7 @@ void esi_handshake_take(struct esi_handshake *h, const uint8_t *message, size_t 
         [ESI_HANDSHAKE_ACK] = {'a', take_ack},       [ESI_HANDSHAKE_NAME] = {'N', take_caller},
         [ESI_HANDSHAKE_ALIVE] = {'s', take_alive},   [ESI_HANDSHAKE_REPLY] = {'r', take_reply},
     };
+    esi_assert(h->state != ESI_HANDSHAKE_NEW);
     h->out_size = 0;
     if (h->state > ESI_HANDSHAKE_REPLY || size == 0 || message[0] != (uint8_t)steps[h->state].tag)
         handshake_fail(h, "a message that the handshake does not have at this point");

@@ -35,6 +35,7 @@ enum { ESI_NODE_NAME_MOST = 255, ESI_HANDSHAKE_MOST = 2 + 1 + 8 + 4 + 4 + 2 + ES
 #define ESI_NODE_UNNAMED "dyn_00000000_0000"
 
 enum esi_handshake_state {
+    ESI_HANDSHAKE_NEW,    /* before esi_handshake_begin() */
     ESI_HANDSHAKE_STATUS, /* the caller waits for these three */
     ESI_HANDSHAKE_CHALLENGE,
     ESI_HANDSHAKE_ACK,
@@ -80,6 +81,7 @@ struct esi_handshake {
     size_t out_size;
 };
 
+/* Starts the handshake. All fields are zero, except those that the caller sets. */
 void esi_handshake_begin(struct esi_handshake *h);
 
 /* Takes the next message of the other node. */
