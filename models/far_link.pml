@@ -1,16 +1,18 @@
-/* far_link.pml - a link between processes of two nodes, whose connection is lost at any moment (cluster/signal/link_table.c, link/far.c).
+/* remote_link.pml - a link between processes of two nodes, whose connection may be lost at any moment
+ * (cluster/signal/link_table.c, link/link.c).
  *
- * Each process has its half of the link: none, LINKED, or UNLINKING until the answer with that id comes. A connection carries signals in order,
- * and when it is lost, all that are under way are. Each node notices the loss by itself, at another time. Then a linked process gets an EXIT
- * with `noconnection`, and an UNLINK that had no answer counts as answered. The next signal makes a new connection; a node takes nothing from
- * that before it has noticed the end of the old one.
+ * Each process has its half of the link: none, LINKED, or UNLINKING until the ACK with that id comes. A
+ * connection delivers signals in order. When it is lost, so are all signals in transit. Each node notices the
+ * loss at its own time. Then a linked process gets an EXIT with `noconnection`, and a pending UNLINK counts
+ * as acknowledged. The next signal makes a new connection; a node reads nothing from it before it has noticed
+ * the end of the old one.
  *
- * Proved, of both: no EXIT after es_unlink() has returned, unless the process linked again or a LINK came since; when nothing is under way
- * both are linked or neither is.
+ * Proved for both processes: no EXIT comes after es_unlink() has returned, unless the process has linked
+ * again or received a LINK; when no signal is in transit, both are linked or neither is.
  * BUG=1  an ACK takes the half away whatever its id
  * BUG=2  the loss of the connection leaves a half that is UNLINKING
  * BUG=3  a node takes signals of the new connection before it has noticed the end of the old one
- * BUG=4  the loss of the connection also tells a process that has unlinked */
+ * BUG=4  the loss of the connection also notifies a process that has unlinked */
 #define NONE   0
 #define LINKED 1
 #define CALLS  3
@@ -68,7 +70,7 @@ inline handle()
     kind = 0; number = 0
 }
 
-/* tie_ended() */
+/* entry_ended() of link_table.c */
 inline notice()
 {
     is_lost[me] = false;

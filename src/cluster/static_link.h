@@ -1,6 +1,6 @@
-/* cluster/static_link.h - makes a static link include the files that only register something before main(): the
- * linker takes from libengset.a only what an object refers to. node/membership.c refers to these functions, which do
- * nothing. */
+/* cluster/static_link.h - makes a static link include the files that only register something before main():
+ * the linker takes from libengset.a only what an object refers to. node/membership.c refers to these
+ * functions, which do nothing. */
 #ifndef CLUSTER_STATIC_LINK_H
 #define CLUSTER_STATIC_LINK_H
 

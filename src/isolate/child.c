@@ -1,5 +1,5 @@
-/* child.c - the OS process of an isolated child. Its first process, the keeper, starts the child and tells
- * the node how it ends. */
+/* child.c - the OS process of an isolated child. Its first process, the keeper, starts the child and reports
+ * to the node how it ends. */
 #include "isolate/isolate.h"
 
 #include <engset/event.h>
@@ -18,6 +18,7 @@
 #include <sys/socket.h>
 #include <sys/resource.h>
 #include <unistd.h>
+#include "base/assert.h"
 #include "base/text.h"
 #include "behaviour/isolated.h"
 #include "behaviour/part.h"
@@ -36,7 +37,7 @@ static struct {
     int fd; /* the connection to the node */
     es_ref report;
     const es_behaviour *behaviour;
-    es_pid carrier, child;
+    es_pid conn, child;
     const char *unconfined; /* why it could not be confined; NULL: it is, or need not be */
 } inside;
 
@@ -75,27 +76,29 @@ static const es_behaviour *behaviour_find(const char *module, uint64_t offset, e
 /* The node knows the child's pid before the first signal of the child comes. */
 static void isolated_begin(es_term args)
 {
-    if (!esi_isolated_write(inside.fd, ES_T(es_self()), NULL) || es_send(inside.carrier, go) != ES_OK)
+    if (!esi_isolated_write(inside.fd, ES_T(es_self()), NULL) || es_send(inside.conn, go) != ES_OK)
         es_exit(es_am_noconnection);
     inside.behaviour->main(args);
 }
 
-/* Starts the child, and tells the node whether it is ready. */
+/* Starts the child, and reports to the node whether it is ready. */
 static bool start_child(es_bin name, es_term args, es_ref *monitor)
 {
+    esi_assert(!inside.unconfined);
+    esi_assert(inside.behaviour);
     const es_behaviour begins = {inside.behaviour->name, isolated_begin, 0, NULL};
     char text[256];
-    es_term why = es_none();
+    es_term reason = es_none();
     snprintf(text, sizeof text, "%.*s", (int)name.size, (const char *)name.data);
     es_err error = es_try_start(ES_WITH(.name = text[0] ? text : NULL, .link = true, .monitor = monitor),
-                                &begins, args, &inside.child, &why);
+                                &begins, args, &inside.child, &reason);
     if (error == ES_OK)
         es_send(inside.report, ES_TUPLE(inside.report, up, es_self()));
     else if (error == ES_EIGNORE)
         es_send(inside.report, ES_TUPLE(inside.report, refused, ignore));
     else
-        es_send(inside.report, ES_TUPLE(inside.report, refused, ES_TUPLE(es_am_error, why)));
-    es_drop(why);
+        es_send(inside.report, ES_TUPLE(inside.report, refused, ES_TUPLE(es_am_error, reason)));
+    es_drop(reason);
     return error == ES_OK;
 }
 
@@ -135,23 +138,24 @@ static void relay_main(void)
 
 /* ---- the keeper ---- */
 
-/* The reason cannot reach the node. The output does, and needs no memory. */
+/* Without memory the exit reason cannot be sent. The standard error reaches the node's log, and needs
+ * none. */
 static ES_NORETURN void keeper_lacks_memory(void)
 {
     (void)!fputs("engset: the child has run out of memory; see .isolation.memory_bytes\n", stderr);
-    (void)fflush(NULL); /* nobody is left to be told */
+    (void)fflush(NULL); /* an error could not be reported */
     _exit(STATUS);
 }
 
-/* What was sent goes out before the OS process ends. */
+/* Waits until the queued signals are written, before the OS process ends. */
 static void close_connection(void)
 {
-    if (es_send_exit(inside.carrier, es_am_shutdown) == ES_ENOMEM)
+    if (es_send_exit(inside.conn, es_am_shutdown) == ES_ENOMEM)
         keeper_lacks_memory();
     es_receive {
-        es_case(ES_TUPLE(es_am_EXIT, inside.carrier, es_am_system_limit))
+        es_case(ES_TUPLE(es_am_EXIT, inside.conn, es_am_system_limit))
             keeper_lacks_memory();
-        es_case(ES_TUPLE(es_am_EXIT, inside.carrier, ES_ANY)) {
+        es_case(ES_TUPLE(es_am_EXIT, inside.conn, ES_ANY)) {
         }
     }
 }
@@ -171,9 +175,9 @@ static void keep(es_ref monitor)
                 es_drop(reason);
                 is_over = true;
             }
-            es_case(ES_TUPLE(es_am_EXIT, inside.carrier, es_am_system_limit))
+            es_case(ES_TUPLE(es_am_EXIT, inside.conn, es_am_system_limit))
                 keeper_lacks_memory();
-            es_case(ES_TUPLE(es_am_EXIT, inside.carrier, ES_ANY))
+            es_case(ES_TUPLE(es_am_EXIT, inside.conn, ES_ANY))
                 es_halt(STATUS); /* the node is gone */
             es_case(ES_ANY) {
             }
@@ -189,7 +193,7 @@ static bool own_connection(void)
     return error == ES_OK;
 }
 
-/* Tells the node why the child does not run. */
+/* Reports to the node why the child does not run. */
 static ES_NORETURN void keeper_refuse(const char *reason)
 {
     (void)esi_isolated_write(inside.fd, ES_TUPLE(refused, reason), NULL); /* else the node sees the status */
@@ -231,7 +235,7 @@ static void isolated_keeper(void *unused)
         keeper_refuse_behaviour(path, behaviour);
     esi_node_set(node, creation);
     esi_home = esi_isolated_home();
-    inside.carrier = esi_isolated_connect(inside.fd, esi_home, 0, ES_NO_PID, ES_NO_PID);
+    inside.conn = esi_isolated_connect(inside.fd, esi_home, 0, ES_NO_PID, ES_NO_PID);
     esi_home_relay = es_spawn(relay_main).id;
     if (!esi_home_relay)
         es_halt(STATUS);
@@ -279,6 +283,6 @@ void esi_isolated_run(void)
     if (is_confined)
         inside.unconfined = esi_isolated_confine();
     int status = es_run(isolated_keeper, NULL, &(es_options){.schedulers = isolated_schedulers()});
-    (void)fflush(NULL); /* nobody is left to be told */
+    (void)fflush(NULL); /* an error could not be reported */
     _exit(status);
 }

@@ -7,17 +7,18 @@
 #include <engset/port.h>
 #include <engset/process.h>
 #include <engset/receive.h>
-#include "cluster/conn/handshake.h"
-#include "cluster/conn/encode.h"
-#include "cluster/conn/control.h"
-#include "cluster/conn/reader.h"
 #include "cluster/conn/connection_table.h"
-#include "cluster/signal/link_table.h"
+#include "cluster/conn/control.h"
+#include "cluster/conn/encode.h"
+#include "cluster/conn/handshake.h"
+#include "cluster/conn/reader.h"
 #include "cluster/conn/writer.h"
+#include "cluster/signal/link_table.h"
+#include "platform/clock.h"
 
 ES_ATOMS(go, node);
 
-enum { GO_MS = 60000, FRAME_MS = 10000, FRAME_MOST = 64 << 20, NS_PER_MS = 1000000 };
+enum { GO_MS = 60000, FRAME_MS = 10000, FRAME_MAX = 64 << 20 };
 
 es_atom esi_isolated_home(void)
 {
@@ -30,7 +31,8 @@ bool esi_isolated_write(int fd, es_literal term, const struct esi_alias *alias)
     esi_outgoing_init(&out, 0, alias);
     esi_outgoing_add(&out, es_lend(term), es_none(), 0);
     int64_t size = (int64_t)out.used;
-    bool is_written = es_write(fd, out.bytes, out.used, es_now_ns() + FRAME_MS * (int64_t)NS_PER_MS) == size;
+    bool is_written =
+        es_write(fd, out.bytes, out.used, es_now_ns() + FRAME_MS * (int64_t)ESI_NS_PER_MS) == size;
     es_free(out.bytes);
     return is_written;
 }
@@ -38,11 +40,11 @@ bool esi_isolated_write(int fd, es_literal term, const struct esi_alias *alias)
 bool esi_isolated_read(int fd, unsigned flags, es_term *out)
 {
     uint8_t head[4];
-    const int64_t deadline_ns = es_now_ns() + FRAME_MS * (int64_t)NS_PER_MS;
+    const int64_t deadline_ns = es_now_ns() + FRAME_MS * (int64_t)ESI_NS_PER_MS;
     if (es_read_exactly(fd, head, sizeof head, deadline_ns) != sizeof head)
         return false;
     size_t size = (size_t)head[0] << 24 | (size_t)head[1] << 16 | (size_t)head[2] << 8 | head[3];
-    if (size == 0 || size > FRAME_MOST)
+    if (size == 0 || size > FRAME_MAX)
         return false;
     uint8_t *bytes = es_alloc(size);
     bool is_read = es_read_exactly(fd, bytes, size, deadline_ns) == (int64_t)size &&
@@ -51,7 +53,7 @@ bool esi_isolated_read(int fd, unsigned flags, es_term *out)
     return is_read;
 }
 
-static void isolated_carry(es_term about)
+static void isolated_connection(es_term about)
 {
     const uint64_t flags = ESI_NODE_ATOM_CACHE | ESI_NODE_FRAGMENTS;
     int fd = -1;
@@ -74,17 +76,17 @@ static void isolated_carry(es_term about)
         es_exit(es_am_noconnection);
     esi_write_signals(fd, peer, flags, here.id ? &alias : NULL);
     esi_read_end(reader);
-    esi_tie_end_all();
+    esi_link_table_end_all();
     esi_route_drop(peer, es_self());
     es_exit(es_am_noconnection);
 }
 
 es_pid esi_isolated_connect(int fd, es_atom peer, uint32_t creation, es_pid here, es_pid there)
 {
-    es_pid carrier = es_spawn_link(isolated_carry, ES_TUPLE(fd, peer, creation, here, there));
-    /* From now on signals to the peer wait in the carrier's mailbox. */
-    if (es_pid_is_none(carrier) || !es_pid_equal(esi_route_claim(peer, carrier), carrier) ||
-        es_fd_give(fd, carrier) != ES_OK)
+    es_pid conn = es_spawn_link(isolated_connection, ES_TUPLE(fd, peer, creation, here, there));
+    /* From now on signals to the peer wait in the connection process's mailbox. */
+    if (es_pid_is_none(conn) || !es_pid_equal(esi_conn_table_claim(peer, conn), conn) ||
+        es_fd_give(fd, conn) != ES_OK)
         es_exit(es_am_system_limit);
-    return carrier;
+    return conn;
 }

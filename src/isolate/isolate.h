@@ -3,13 +3,13 @@
  *     supervisor === parent.c === connection.c ......... connection.c === child.c === the child
  *     '------------ the node ------------'         '--- its own OS process ---------'
  *
- * The process of parent.c stands for the child in the node: it has the pid, the name, the links and the
+ * The process of parent.c is the child's proxy in the node: it has the pid, the name, the links and the
  * monitors that others know, passes on what it gets, and ends as the child has ended. A connection with the
  * frames of Erlang's distribution protocol goes from there to the OS process of the child, in which child.c
- * starts the child. The child may be hostile: message_policy.c says what it may send.
+ * starts the child. The child may be hostile: message_policy.c decides what it may send.
  *
  * The node's side first writes a frame with {{Module, Offset, Behaviour}, Name, Report, Node, Creation,
- * Args}. The child answers with its pid, and then both sides carry signals. Or it answers {refused, Text} and
+ * Args}. The child answers with its pid, and then both sides send signals. Or it answers {refused, Text} and
  * ends. */
 #ifndef ISOLATE_ISOLATE_H
 #define ISOLATE_ISOLATE_H
@@ -20,13 +20,13 @@
 enum { ESI_ISOLATED_REASON_BYTES = 256 }; /* of Text */
 
 /* Terms between parent.c and child.c: {Report, up, Keeper}, {Report, refused, Answer}, {Report, ended,
- * Reason}, {Report, log, Level, Text}. Report is an alias of parent.c's process. Keeper gets {stop, Reason}.
- * */
+ * Reason}, {Report, log, Level, Text}. Report is an alias of parent.c's process. Keeper gets {stop,
+ * Reason}. */
 
-/* Starts the process that carries signals over `fd` to `peer`, and returns its pid. It is linked to the
- * caller, begins when it gets `go`, and ends with `noconnection` when the connection is lost. `here` and
- * `there`: see struct esi_alias; both are ES_NO_PID at the child's side. Without memory the caller ends with
- * system_limit. Process only: the owner of `fd`. */
+/* Starts the process that sends signals over `fd` to `peer`, and returns its pid. It is linked to the caller,
+ * begins when it gets `go`, and ends with `noconnection` when the connection is lost. `here` and `there`: see
+ * struct esi_alias; both are ES_NO_PID at the child's side. Without memory the caller ends with system_limit.
+ * Process only: the owner of `fd`. */
 es_pid esi_isolated_connect(int fd, es_atom peer, uint32_t creation, es_pid here, es_pid there);
 
 /* Writes a frame with `term` to `fd`, or reads one as a term that the caller owns; `flags` are those of
@@ -37,8 +37,8 @@ bool esi_isolated_read(int fd, unsigned flags, es_term *out);
 /* The name of the node on such a connection. */
 es_atom esi_isolated_home(void);
 
-/* May the child, for which the process `child` stands, send `message` to `to`, a pid, name or reference?
- * If so, `*receiver` is the process that was checked. Send to it and not to `to`, which may stand for another
+/* Returns true if the child with the proxy `child` may send `message` to `to`, a pid, name or reference. If
+ * so, `*receiver` is the process that was checked. Send to it and not to `to`, which may stand for another
  * process by then. It is ES_NO_PID for a reference, and if there is no such process. */
 bool esi_isolated_may_send(es_pid child, es_term to, es_term message, es_pid *receiver);
 
@@ -50,7 +50,8 @@ void esi_isolated_run(void);
  * why it cannot; some rights may be gone then. Before a node runs. */
 const char *esi_isolated_confine(void);
 
-/* Its last step: allows only the system calls of filter.c. False: the kernel refuses. */
+/* The last step of esi_isolated_confine(): allows only the system calls of filter.c. False: the kernel
+ * refuses. */
 bool esi_isolated_filter(void);
 
 #endif

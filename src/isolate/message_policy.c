@@ -1,5 +1,5 @@
-/* message_policy.c - what an isolated child may send, and to whom: to processes of the node, not to those of other
- * nodes. It may send messages and ask questions. It reaches no process that the library has marked as its
+/* message_policy.c - what an isolated child may send, and to whom: to processes of the node, not to those of
+ * other nodes. It may send messages and make calls. It reaches no process that the library has marked as its
  * own, and no supervisor but for the answer to its own heartbeat. It cannot pretend that a signal or a
  * request of `sys` came. */
 #include "isolate/isolate.h"
@@ -12,7 +12,7 @@ ES_ATOMS(heartbeat);
 
 /* NULL: `id` has ended, or is not complete yet. acquire: pairs with esi_inbox_open(), so that the mark is
  * that of `id` and not of the process that had the slot before. */
-static struct esi_process *guard_find(uint64_t id)
+static struct esi_process *policy_find(uint64_t id)
 {
     struct esi_process *p = id ? esi_process_slot(id) : NULL;
     if (!p || !esi_process_is(p, id))
@@ -28,17 +28,17 @@ bool esi_isolated_may_send(es_pid child, es_term to, es_term message, es_pid *re
     es_term first = es_tuple_get(message, 0);
     *receiver = ES_NO_PID;
     if (es_get_ref(to, &ref))
-        return true; /* whoever made the alias gave it away */
+        return true; /* the owner of the alias has given it to the child */
     if (es_get_atom(to, &name))
         pid.id = esi_id_by_name(name);
     else if (!es_get_pid(to, &pid))
         return false;
     if (pid.node || es_is(first, es_am_system) || es_is(first, es_am_EXIT) || es_is(first, es_am_DOWN))
         return false;
-    struct esi_process *p = guard_find(pid.id);
+    struct esi_process *p = policy_find(pid.id);
     if (!p)
         return true;
-    /* relaxed: guard_find() has ordered the mark, and a supervisor sets its flags before it starts a
+    /* relaxed: policy_find() has ordered the mark, and a supervisor sets its flags before it starts a
      * child. */
     const bool is_marked = atomic_load_explicit(&p->origin, memory_order_relaxed) & ESI_ORIGIN_MARKED;
     const bool is_supervisor = atomic_load_explicit(&p->flags, memory_order_relaxed) &

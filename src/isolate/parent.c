@@ -1,4 +1,5 @@
-/* parent.c - the process that stands for an isolated child in the node. */
+/* parent.c - the proxy of an isolated child: the process in the node that starts the child's OS process,
+ * forwards messages to the child, and ends with its exit reason. */
 #include "isolate/isolate.h"
 
 #include <engset/child.h>
@@ -20,13 +21,14 @@
 #include <sys/socket.h>
 #include <string.h>
 #include <unistd.h>
+#include "base/assert.h"
 #include "behaviour/isolated.h"
-#include "cluster/conn/dispatch.h"
-#include "cluster/conn/handshake.h"
-#include "cluster/conn/encode.h"
 #include "cluster/conn/control.h"
-#include "cluster/static_link.h"
+#include "cluster/conn/dispatch.h"
+#include "cluster/conn/encode.h"
+#include "cluster/conn/handshake.h"
 #include "cluster/conn/writer.h"
+#include "cluster/static_link.h"
 #include "platform/module_address.h"
 #include "platform/program.h"
 #include "proc/process/process.h"
@@ -38,13 +40,12 @@ ES_ATOM(nothing, "");
 enum {
     STATUS_MS = 2000,
     LINE_BYTES = 2048,
-    HEAD_MOST = 64,
-    BATCH_BYTES = 131072, /* go to the carrier at once */
+    HEAD_MAX = 64,
+    BATCH_BYTES = 131072, /* a batch of this size is flushed */
     SOCKET_BYTES = 1 << 20,
-    NS_PER_MS = 1000000
 };
 
-struct outside {
+struct proxy {
     const es_behaviour *behaviour;
     es_bin name; /* empty: none */
     es_isolation limits;
@@ -56,13 +57,13 @@ struct outside {
     es_ref report;
     es_atom node; /* the child's OS process */
     uint32_t creation;
-    es_pid carrier, keeper, child;
+    es_pid conn, keeper, child;
 
-    /* The messages for the child, as frames. The carrier gets them when the mailbox is empty, or many at
-     * once: a message of its own for each would cost more than the frame. */
+    /* The messages for the child, as frames. The connection process gets them when the mailbox is empty, or
+     * many at once: a message of its own for each would cost more than the frame. */
     struct esi_alias alias;
     struct esi_outgoing out;
-    uint8_t head[HEAD_MOST]; /* of each frame */
+    uint8_t head[HEAD_MAX]; /* of each frame */
     size_t head_size;
     es_term to_child; /* the control message in `head` */
 };
@@ -89,14 +90,14 @@ static void log_lines(es_term output)
         es_log(ES_LOG_NOTICE, "%.*s", (int)used, text);
 }
 
-static es_err start_program(struct outside *o)
+static es_err start_program(struct proxy *p)
 {
     int ends[2];
     char program[ESI_PROGRAM_PATH_BYTES];
-    /* The others are for the node alone. */
-    const char *const environment[] = {o->limits.confined ? ESI_ISOLATED "=confined" : ESI_ISOLATED "=open",
+    /* A name without a value is removed: these variables apply to the node alone. */
+    const char *const environment[] = {p->limits.confined ? ESI_ISOLATED "=confined" : ESI_ISOLATED "=open",
                                        "ENGSET_NODE", "ENGSET_READY_FILE", "NOTIFY_SOCKET", NULL};
-    const rlim_t memory = (rlim_t)o->limits.memory_bytes, cpu = (rlim_t)o->limits.cpu_s;
+    const rlim_t memory = (rlim_t)p->limits.memory_bytes, cpu = (rlim_t)p->limits.cpu_s;
     es_child_limit limits[2];
     int count = 0;
     if (memory)
@@ -108,8 +109,8 @@ static es_err start_program(struct outside *o)
     es_err error = es_stream_pair(ends);
     if (error != ES_OK)
         return error;
-    /* A carrier that finds the socket full runs again only when a busy scheduler reads the poller. Until then the
-     * child has nothing to do. The system may allow less. */
+    /* A connection process that finds the socket full runs again only when a busy scheduler reads the poller.
+     * Until then the child has nothing to do. The system may allow less. */
     (void)setsockopt(ends[0], SOL_SOCKET, SO_SNDBUF, &(int){SOCKET_BYTES}, sizeof(int));
     (void)fcntl(ends[1], F_SETFL, 0); /* es_child_start() wants a descriptor that blocks */
     error = es_child_start(&(es_child_options){.program = program,
@@ -122,31 +123,31 @@ static es_err start_program(struct outside *o)
                                                .grace_ms = -2, /* SIGKILL at once */
                                                .limits = limits,
                                                .limit_count = count},
-                           &o->program);
+                           &p->program);
     es_close(ends[1]);
-    o->fd = ends[0];
+    p->fd = ends[0];
     return error;
 }
 
-static ES_NORETURN void not_started(const char *why)
+static ES_NORETURN void not_started(const char *reason)
 {
-    es_init_ack(ES_TUPLE(es_am_error, ES_TUPLE(isolated, why)));
+    es_init_ack(ES_TUPLE(es_am_error, ES_TUPLE(isolated, reason)));
     es_exit(es_am_normal);
 }
 
-/* Tells the OS process what to run, and learns the child's pid. */
-static bool greet(struct outside *o)
+/* Sends the behaviour and its arguments to the OS process, and reads the child's pid. */
+static bool greet(struct proxy *p)
 {
     char module[ESI_MODULE_NAME_MOST];
     uint64_t offset;
     es_term answer = es_none();
-    const struct esi_alias alias = {.node = esi_isolated_home(), .maker = esi_atom_index(o->node)};
-    if (!esi_module_address_of(o->behaviour, module, &offset))
+    const struct esi_alias alias = {.node = esi_isolated_home(), .maker = esi_atom_index(p->node)};
+    if (!esi_module_address_of(p->behaviour, module, &offset))
         return false;
-    es_literal what = ES_TUPLE(ES_TUPLE(module, offset, o->behaviour->name), o->name, o->report, o->node,
-                               o->creation, o->args);
-    bool is_there = esi_isolated_write(o->fd, what, &alias) && esi_isolated_read(o->fd, 0, &answer) &&
-                    es_get_pid(answer, &o->child) && o->child.node == esi_atom_index(o->node);
+    es_literal what = ES_TUPLE(ES_TUPLE(module, offset, p->behaviour->name), p->name, p->report, p->node,
+                               p->creation, p->args);
+    bool is_there = esi_isolated_write(p->fd, what, &alias) && esi_isolated_read(p->fd, 0, &answer) &&
+                    es_get_pid(answer, &p->child) && p->child.node == esi_atom_index(p->node);
     es_bin reason;
     if (es_match(answer, ES_TUPLE(refused, &reason))) {
         char text[ESI_ISOLATED_REASON_BYTES];
@@ -178,67 +179,69 @@ static ES_NORETURN void end_as(int status)
 }
 
 /* The connection is lost: the OS process has ended, or ends now. */
-static ES_NORETURN void end_as_program(struct outside *o)
+static ES_NORETURN void end_as_program(struct proxy *p)
 {
     int status = 0;
     for (int64_t wait_ms = STATUS_MS;; wait_ms = ES_INFINITY) {
         es_receive {
-            es_case(ES_TUPLE(es_am_child_exit, o->program.ref, &status))
+            es_case(ES_TUPLE(es_am_child_exit, p->program.ref, &status))
                 end_as(status);
             es_after(wait_ms)
-                es_child_kill(o->program, SIGKILL);
+                es_child_kill(p->program, SIGKILL);
         }
     }
 }
 
 /* ---- messages for the child ---- */
 
-static void outgoing_begin(struct outside *o)
+static void outgoing_begin(struct proxy *p)
 {
-    o->to_child = es_keep(ES_TUPLE(ESI_CONTROL_SEND, nothing, o->child));
-    o->alias = (struct esi_alias){esi_isolated_home(), es_self().id, o->child, o->child.node};
-    esi_outgoing_init(&o->out, ESI_NODE_FRAGMENTS, &o->alias);
-    esi_outgoing_add(&o->out, o->to_child, es_none(), 0);
-    esi_assert(o->out.used <= sizeof o->head);
-    memcpy(o->head, o->out.bytes, o->head_size = o->out.used);
-    (void)esi_outgoing_written(&o->out);
+    p->to_child = es_keep(ES_TUPLE(ESI_CONTROL_SEND, nothing, p->child));
+    p->alias = (struct esi_alias){esi_isolated_home(), es_self().id, p->child, p->child.node};
+    esi_outgoing_init(&p->out, ESI_NODE_FRAGMENTS, &p->alias);
+    esi_outgoing_add(&p->out, p->to_child, es_none(), 0);
+    esi_assert(p->out.used <= sizeof p->head);
+    memcpy(p->head, p->out.bytes, p->head_size = p->out.used);
+    (void)esi_outgoing_written(&p->out);
 }
 
-/* Gives the carrier the frames that are ready. Does not wait: as bytes they take a third of the memory that they
- * take in the mailbox. */
-static void flush(struct outside *o)
+/* Gives the connection process the frames that are ready. Does not wait: as bytes they take a third of the
+ * memory that they take in the mailbox. */
+static void flush(struct proxy *p)
 {
-    if (o->out.used == 0)
+    if (p->out.used == 0)
         return;
-    if (esi_carrier_tell(o->carrier, ES_TUPLE(signal_, frames, es_bytes(o->out.bytes, o->out.used))) != ES_OK)
+    if (esi_carrier_tell(p->conn, ES_TUPLE(signal_, frames, es_bytes(p->out.bytes, p->out.used))) != ES_OK)
         es_exit(es_am_system_limit);
-    (void)esi_outgoing_written(&o->out);
+    (void)esi_outgoing_written(&p->out);
 }
 
-static inline void pass_message(struct outside *o, es_term message)
+static inline void pass_message(struct proxy *p, es_term message)
 {
-    if (!esi_outgoing_add_behind(&o->out, o->head, o->head_size, message)) {
-        flush(o);
-        es_send(o->carrier, ES_TUPLE(signal_, o->to_child, message));
+    esi_check(p->head_size > 0);
+    if (!esi_outgoing_add_behind(&p->out, p->head, p->head_size, message)) {
+        flush(p);
+        es_send(p->conn, ES_TUPLE(signal_, p->to_child, message));
     }
-    if (o->out.used >= BATCH_BYTES)
-        flush(o);
+    if (p->out.used >= BATCH_BYTES)
+        flush(p);
 }
 
-/* ---- its work ---- */
+/* ---- the proxy's loop ---- */
 
-static void pass_exit(struct outside *o, es_pid from, es_term reason)
+static void pass_exit(struct proxy *p, es_pid from, es_term reason)
 {
-    flush(o); /* the messages that came before */
-    if (es_pid_equal(from, o->carrier))
-        end_as_program(o);
-    if (es_pid_equal(from, o->supervisor) && !es_pid_is_none(o->keeper))
-        es_send(o->keeper, ES_TUPLE(stop, reason));
-    else if (es_pid_equal(from, o->supervisor))
+    flush(p); /* the messages that came before */
+    esi_assert(p->out.used == 0);
+    if (es_pid_equal(from, p->conn))
+        end_as_program(p);
+    if (es_pid_equal(from, p->supervisor) && !es_pid_is_none(p->keeper))
+        es_send(p->keeper, ES_TUPLE(stop, reason));
+    else if (es_pid_equal(from, p->supervisor))
         esi_exit(reason); /* the child is not ready: it is killed */
     else
         (void)!esi_carrier_tell(
-            o->carrier, ES_TUPLE(signal_, ES_TUPLE(ESI_CONTROL_PAYLOAD_EXIT2, from, o->child), reason));
+            p->conn, ES_TUPLE(signal_, ES_TUPLE(ESI_CONTROL_PAYLOAD_EXIT2, from, p->child), reason));
 }
 
 static void write_log(es_term level, es_term text)
@@ -251,19 +254,19 @@ static void write_log(es_term level, es_term text)
                (const char *)line.data);
 }
 
-static bool is_report(const struct outside *o, es_term message)
+static bool is_report(const struct proxy *p, es_term message)
 {
     es_ref ref;
-    return es_get_ref(es_tuple_get(message, 0), &ref) && es_ref_equal(ref, o->report);
+    return es_get_ref(es_tuple_get(message, 0), &ref) && es_ref_equal(ref, p->report);
 }
 
-/* What the keeper says: see isolate.h. */
-static void outside_take_report(struct outside *o, es_term message)
+/* Handles a report of the keeper (isolate.h). */
+static void proxy_take_report(struct proxy *p, es_term message)
 {
     es_term what = es_tuple_get(message, 1), about = es_tuple_get(message, 2);
     if (es_is(what, log_)) {
         write_log(about, es_tuple_get(message, 3));
-    } else if (es_is(what, up) && es_get_pid(about, &o->keeper)) {
+    } else if (es_is(what, up) && es_get_pid(about, &p->keeper)) {
         es_init_ack(es_am_ok);
     } else if (es_is(what, refused)) {
         es_init_ack(about);
@@ -273,82 +276,82 @@ static void outside_take_report(struct outside *o, es_term message)
     }
 }
 
-/* The OS process has ended. What it has said before may still be on its way: the connection ends behind that.
- * */
-static ES_NORETURN void take_the_rest(struct outside *o, int status)
+/* The OS process has ended, but its last reports may be in transit. Handles them until the connection
+ * ends. */
+static ES_NORETURN void proxy_drain(struct proxy *p, int status)
 {
     for (es_term message;;)
         es_receive {
-            es_case_when(&message, is_report(o, message))
-                outside_take_report(o, message);
-            es_case(ES_TUPLE(es_am_EXIT, o->carrier, ES_ANY))
+            es_case_when(&message, is_report(p, message))
+                proxy_take_report(p, message);
+            es_case(ES_TUPLE(es_am_EXIT, p->conn, ES_ANY))
                 end_as(status);
             es_after(STATUS_MS)
                 end_as(status);
         }
 }
 
-/* Most messages are for the child, and are told apart by their first element. */
-static void take_message(struct outside *o, es_term message)
+/* Most messages are for the child, and are recognised by their first element. */
+static void take_message(struct proxy *p, es_term message)
 {
     es_term first = es_tuple_get(message, 0), reason;
     es_pid from;
     int status;
-    if (is_report(o, message))
-        outside_take_report(o, message);
+    if (is_report(p, message))
+        proxy_take_report(p, message);
     else if (es_is(first, es_am_child_exit) &&
-             es_match(message, ES_TUPLE(es_am_child_exit, o->program.ref, &status)))
-        take_the_rest(o, status);
+             es_match(message, ES_TUPLE(es_am_child_exit, p->program.ref, &status)))
+        proxy_drain(p, status);
     else if (es_is(first, es_am_EXIT) && es_match(message, ES_TUPLE(es_am_EXIT, &from, &reason)))
-        pass_exit(o, from, reason);
+        pass_exit(p, from, reason);
     else
-        pass_message(o, message);
+        pass_message(p, message);
 }
 
-static ES_NORETURN void stand_for(struct outside *o)
+static ES_NORETURN void proxy_loop(struct proxy *p)
 {
     for (es_term message;;)
         es_receive {
             es_case(&message)
-                take_message(o, message);
-            es_after(o->out.used ? 0 : ES_INFINITY)
-                flush(o);
+                take_message(p, message);
+            es_after(p->out.used ? 0 : ES_INFINITY)
+                flush(p);
         }
 }
 
-static void outside_main(es_term about)
+static void proxy_main(es_term about)
 {
     static _Atomic(uint32_t) creations;
-    struct outside o = {.behaviour = NULL};
+    struct proxy p = {.behaviour = NULL};
     uint64_t behaviour;
     char text[256];
-    if (!es_match(about, ES_TUPLE(&behaviour, &o.name, &o.limits.memory_bytes, &o.limits.cpu_s,
-                                  &o.limits.confined, &o.supervisor, &o.args)))
+    if (!es_match(about, ES_TUPLE(&behaviour, &p.name, &p.limits.memory_bytes, &p.limits.cpu_s,
+                                  &p.limits.confined, &p.supervisor, &p.args)))
         es_exit(es_am_badarg);
     es_trap_exit(true);
-    o.behaviour = (const es_behaviour *)(uintptr_t)behaviour;
-    o.report = es_alias(ES_ALIAS_EXPLICIT_UNALIAS);
-    o.creation = 1 + atomic_fetch_add_explicit(&creations, 1, memory_order_relaxed) % INT32_MAX;
+    p.behaviour = (const es_behaviour *)(uintptr_t)behaviour;
+    p.report = es_alias(ES_ALIAS_EXPLICIT_UNALIAS);
+    p.creation = 1 + atomic_fetch_add_explicit(&creations, 1, memory_order_relaxed) % INT32_MAX;
     snprintf(text, sizeof text, "isolated-%llu", (unsigned long long)esi_process_place(es_self().id));
-    if (es_atom_make(text, strlen(text), &o.node) != ES_OK)
+    if (es_atom_make(text, strlen(text), &p.node) != ES_OK)
         not_started("the table of atoms is full");
-    if (start_program(&o) != ES_OK) {
+    if (start_program(&p) != ES_OK) {
         snprintf(text, sizeof text, "%s", es_last_detail());
         not_started(text);
     }
-    es_pid lines = es_spawn(log_lines, o.program.output);
-    if (es_pid_is_none(lines) || es_fd_give(o.program.output, lines) != ES_OK)
+    es_pid lines = es_spawn(log_lines, p.program.output);
+    if (es_pid_is_none(lines) || es_fd_give(p.program.output, lines) != ES_OK)
         es_exit(es_am_system_limit);
-    if (!greet(&o))
-        end_as_program(&o);
-    o.carrier = esi_isolated_connect(o.fd, o.node, o.creation, es_self(), o.child);
-    outgoing_begin(&o);
-    if (es_send(o.carrier, go) != ES_OK)
+    if (!greet(&p))
+        end_as_program(&p);
+    p.conn = esi_isolated_connect(p.fd, p.node, p.creation, es_self(), p.child);
+    outgoing_begin(&p);
+    if (es_send(p.conn, go) != ES_OK)
         es_exit(es_am_system_limit);
-    stand_for(&o);
+    proxy_loop(&p);
 }
 
-static const es_behaviour outside = {"isolated", outside_main, 0, NULL};
+static const es_behaviour proxy = {"isolated", proxy_main, 0, NULL};
 
 static void (*const wanted[])(void) __attribute__((used)) = {esi_carry_is_wanted};
 
@@ -356,9 +359,9 @@ void esi_isolated_is_wanted(void)
 {
 }
 
-__attribute__((constructor(150))) static void outside_register(void)
+__attribute__((constructor(150))) static void proxy_register(void)
 {
-    esi_isolated_hooks.outside = &outside;
+    esi_isolated_hooks.outside = &proxy;
     esi_isolated_hooks.run = esi_isolated_run;
     esi_child_may_send_hook = esi_isolated_may_send;
 }

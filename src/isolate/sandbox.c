@@ -238,7 +238,6 @@ const char *esi_isolated_confine(void)
     close(rules);
     if (!error && !esi_isolated_filter())
         return "seccomp is refused: a confined child needs it for all threads, and a filter of system calls "
-               "must "
-               "allow seccomp";
+               "must allow seccomp";
     return error;
 }

@@ -68,11 +68,11 @@ SHORT_STORY(nodes_without_a_name_get_different_ones_and_a_free_one_is_used_again
 SHORT_STORY(a_host_that_makes_no_name_is_refused)
 {
     char host[ESI_NODE_NAME_MOST + 1] = "";
-    const size_t most = ESI_NODE_NAME_MOST - sizeof ESI_NODE_UNNAMED;
+    const size_t max = ESI_NODE_NAME_MOST - sizeof ESI_NODE_UNNAMED;
     join();
     EXPECT(!*ask_for_name("").name && !*ask_for_name("a@b").name);
-    EXPECT(strlen(ask_for_name(memset(host, 'h', most)).name) == ESI_NODE_NAME_MOST);
-    EXPECT(!*ask_for_name(memset(host, 'h', most + 1)).name && times_logged("name is malformed") == 3);
+    EXPECT(strlen(ask_for_name(memset(host, 'h', max)).name) == ESI_NODE_NAME_MOST);
+    EXPECT(!*ask_for_name(memset(host, 'h', max + 1)).name && times_logged("name is malformed") == 3);
 }
 
 /* ---- flags ---- */
@@ -148,9 +148,9 @@ static bool admission_is(es_literal node, es_literal expected)
 SHORT_STORY(another_node_admits_a_refused_one_but_no_node_itself)
 {
     const int fd = join_and_meet();
-    esi_quota_use(peer_name, ESI_ATOMS_A_NODE - 1);
+    esi_atom_quota_use(peer_name, ESI_ATOMS_PER_NODE - 1);
     EXPECT(admission_is(ES_T(peer_name), ES_TUPLE(es_am_error, not_refused)));
-    esi_quota_use(peer_name, 1);
+    esi_atom_quota_use(peer_name, 1);
     EXPECT(admission_is(ES_T(peer_name), ES_TUPLE(es_am_error, es_am_connected)));
     es_close(fd);
     settle();
@@ -162,18 +162,18 @@ SHORT_STORY(another_node_admits_a_refused_one_but_no_node_itself)
 
 SHORT_STORY(the_log_warns_before_the_quota_of_all_is_spent_and_an_operator_gets_in_afterwards)
 {
-    const uint32_t all = esi_atom_limit() / 2, most = all / 5 * 4;
+    const uint32_t all = esi_atom_limit() / 2, max = all / 5 * 4;
     join();
-    esi_quota_use(absent_name, most - 1);
+    esi_atom_quota_use(absent_name, max - 1);
     EXPECT(times_logged("all nodes together") == 0);
-    esi_quota_use(other_name, 1);
+    esi_atom_quota_use(other_name, 1);
     EXPECT(times_logged("may make here; other@127.0.0.1 has made 1") == 1);
-    esi_quota_use(other_name, all - most);
+    esi_atom_quota_use(other_name, all - max);
     EXPECT(times_logged("all nodes together") == 1 && is_closed_within(connect_as(other_name, 0), 100));
     const int fd = connect_as(peer_name, 0);
     say(fd, ES_TUPLE(6, pid_there(), hello, es_am_rex),
         ES_TUPLE(pid_there(), ES_TUPLE(es_am_call, engset, admit_node, ES_LIST(other_name), es_am_user)));
-    EXPECT(reads_payload(fd, ES_TUPLE(es_am_rex, es_am_ok)) && esi_quota_left(other_name) > 0);
+    EXPECT(reads_payload(fd, ES_TUPLE(es_am_rex, es_am_ok)) && esi_atom_quota_left(other_name) > 0);
     es_admit_node(absent_name);
 }
 

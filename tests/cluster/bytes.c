@@ -300,9 +300,9 @@ SHORT_STORY(a_signal_of_an_unknown_sender_waits_for_all_long_messages)
 
 SHORT_STORY(a_frame_is_the_same_whether_its_control_message_is_repeated_or_written_anew)
 {
-    const es_pid near = es_self(), far = pid_there(), other = pid_at(other_name, 7);
-    const es_pid pairs[][2] = {{near, far},  {near, far},  {near, other}, {near, other},
-                               {far, other}, {far, other}, {near, far},   {near, far}};
+    const es_pid local = es_self(), remote = pid_there(), other = pid_at(other_name, 7);
+    const es_pid pairs[][2] = {{local, remote}, {local, remote}, {local, other},  {local, other},
+                               {remote, other}, {remote, other}, {local, remote}, {local, remote}};
     const uint64_t all_flags[] = {ESI_NODE_OURS, ESI_NODE_FRAGMENTS, 0};
     for (size_t f = 0; f < sizeof all_flags / sizeof *all_flags; f++) {
         struct esi_outgoing repeats, forgets;

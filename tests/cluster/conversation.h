@@ -1,5 +1,5 @@
 /* conversation.h - for tests that read each signal which a node writes to other nodes, and each line of its
- * log. They play in simulated worlds, where time moves only when all processes wait. */
+ * log. They run in simulated worlds, where time moves only when all processes wait. */
 #ifndef TESTS_CLUSTER_CONVERSATION_H
 #define TESTS_CLUSTER_CONVERSATION_H
 
@@ -130,7 +130,7 @@ static inline int64_t port_of(const char *name)
 }
 
 /* Takes the messages {What, Node}, and counts them. */
-static inline int times_told(es_atom what, es_atom node)
+static inline int times_notified(es_atom what, es_atom node)
 {
     int count = 0;
     settle();
@@ -141,7 +141,7 @@ static inline int times_told(es_atom what, es_atom node)
 
 /* ---- signals ---- */
 
-/* Returns {Control, Payload} of the next signal; none: the node has nothing to say. The term stays until the
+/* Returns {Control, Payload} of the next signal; none: the node has nothing to send. The term stays until the
  * process ends. */
 static inline es_term next_signal(int fd)
 {

@@ -7,7 +7,7 @@
 
 ES_ATOMS(greet);
 
-/* Is the peer: sends a message over a connection of its own, and answers whether the echo comes. */
+/* Acts as the peer: sends a message over a new connection, and reports whether the echo comes. */
 static void greets(es_term unused)
 {
     es_term from, message = es_none();
@@ -66,7 +66,7 @@ static void test_a_node_joins_by_its_environment_without_a_call(void **state)
     assert_int_equal(write(fd, "secret", 6), 6);
     assert_int_equal(close(fd) + setenv("HOME", home, 1) + setenv("ENGSET_NODE", "node@127.0.0.1", 1), 0);
     assert_int_equal(es_node_start(&(es_options){.schedulers = 2}), ES_OK);
-    /* No event tells a program that does not ask. */
+    /* The program gets no notification, so it polls. */
     for (int i = 0; i < STORY_PATIENCE_MS && !esi_is_member; i++)
         usleep(1000);
     assert_int_equal(unlink(path) + rmdir(home), 0);

@@ -33,9 +33,9 @@ static int sent;
 static void sends(es_term count)
 {
     static uint8_t much[BYTES];
-    int64_t most = 0;
-    es_get_int64(count, &most);
-    for (sent = 0; sent < most; sent++)
+    int64_t max = 0;
+    es_get_int64(count, &max);
+    for (sent = 0; sent < max; sent++)
         es_send(ES_AT(hello, peer_node()), ((es_bin){much, sizeof much}));
 }
 
@@ -62,7 +62,7 @@ static void sends_short_ones(es_term to)
         es_send(to, sent);
 }
 
-/* A short message to a pid has a way of its own: esi_carrier_try_send(). */
+/* A short message to a pid takes a fast path: esi_writer_try_send(). */
 SIMULATED_STORY(a_sender_of_short_messages_to_a_pid_waits_for_a_busy_connection, "DST-16")
 {
     es_ref ref;
@@ -82,13 +82,13 @@ SIMULATED_STORY(only_long_messages_count_as_bytes_that_wait, "DST-16")
     static const char text[1000];
     begin();
     int fd = meet_and_wait(ESI_NODE_OURS);
-    const es_pid carrier = esi_route_find(peer_node());
-    EXPECT(es_suspend(carrier) == ES_OK);
+    const es_pid conn = esi_route_find(peer_node());
+    EXPECT(es_suspend(conn) == ES_OK);
     es_send(ES_AT(hello, peer_node()), ES_TUPLE(hello, 1));
-    EXPECT(esi_route_wait(carrier.id, 0) == 0);
+    EXPECT(esi_conn_table_add_bytes(conn.id, 0) == 0);
     es_send(ES_AT(hello, peer_node()), es_bytes(text, sizeof text));
-    EXPECT(esi_route_wait(carrier.id, 0) / 100 == 10);
-    es_resume(carrier);
+    EXPECT(esi_conn_table_add_bytes(conn.id, 0) / 100 == 10);
+    es_resume(conn);
     es_close(fd);
     finish();
 }
@@ -112,7 +112,7 @@ static bool reads_until_stop(int fd)
     }
 }
 
-static void says_stop(es_term word)
+static void sends_stop(es_term word)
 {
     es_send(ES_AT(hello, peer_node()), word);
 }
@@ -128,7 +128,7 @@ SIMULATED_STORY(a_waiting_sender_is_killed_and_the_stream_stays_whole, "DST-17")
     es_send_exit(sender, es_am_kill);
     EXPECT(got(ES_TUPLE(es_am_DOWN, ref, ES_ANY, ES_ANY, es_am_killed)));
     EXPECT(es_send_wait(ES_AT(hello, peer_node()), stop, 0) == ES_EBUSY);
-    es_spawn(says_stop, stop);
+    es_spawn(sends_stop, stop);
     EXPECT(reads_until_stop(fd));
     es_close(fd);
     finish();
@@ -220,7 +220,7 @@ static void write_long(int fd, int number, int part)
     es_write(fd, length, sizeof length, in_ms(5000));
     es_write(fd, frame, head, in_ms(5000));
     if (number == 2 && part == LONG_PARTS - 1)
-        es_sleep(100); /* simulated: the node then reads the rest to its place in the message */
+        es_sleep(100); /* simulated: the node then reads the rest directly into the message */
     es_write(fd, frame + head, size, in_ms(5000));
     es_drop(term);
 }
@@ -253,7 +253,7 @@ STORY(long_fragments_may_alternate_and_stand_between_others, "DST-18")
 
 SIMULATED_STORY(a_connection_forgets_messages_that_came_in_fragments, "")
 {
-    enum { TIMES = 1000, BYTES_MOST = 16 * TIMES };
+    enum { TIMES = 1000, BYTES_MAX = 16 * TIMES };
     int64_t before = 0;
     begin();
     int fd = meet_and_wait(ESI_NODE_OURS);
@@ -264,7 +264,7 @@ SIMULATED_STORY(a_connection_forgets_messages_that_came_in_fragments, "")
         write_part(fd, i % 100, false);
         EXPECT(got(ES_T(i % 100)));
     }
-    EXPECT(memory_of_processes() - before < BYTES_MOST);
+    EXPECT(memory_of_processes() - before < BYTES_MAX);
     es_close(fd);
     finish();
 }
@@ -319,11 +319,11 @@ REAL_STORY(the_log_says_that_a_peer_has_sent_too_many_atoms, 1, "DST-34")
 
 STORY(a_message_of_which_no_bytes_have_come_counts_as_unfinished, "DST-31")
 {
-    struct esi_parts parts = {0};
-    struct esi_whole whole;
-    EXPECT(!esi_parts_add(&parts, 1, 2, es_lend(ES_TUPLE(1, 2)), (const uint8_t *)"", 0, NULL, &whole));
+    struct esi_reassembly parts = {0};
+    struct esi_reassembled whole;
+    EXPECT(!esi_reassembly_add(&parts, 1, 2, es_lend(ES_TUPLE(1, 2)), (const uint8_t *)"", 0, NULL, &whole));
     EXPECT(parts.bytes > sizeof(uint64_t[3]));
-    EXPECT(!esi_parts_add(&parts, 1, 1, es_none(), (const uint8_t *)"x", 1, NULL, &whole));
+    EXPECT(!esi_reassembly_add(&parts, 1, 1, es_none(), (const uint8_t *)"x", 1, NULL, &whole));
     EXPECT(parts.bytes == 0 && esi_shared_size(whole.payload) == 1);
     es_drop(whole.control);
     esi_shared_unref(whole.payload);

@@ -6,7 +6,7 @@
 ES_ATOMS(global_name_server, init_connect, init_connect_ack, locker, no_longer_a_pid, lock_set, exchange,
          resolved, unused, old, fresh, random_exit_name, whereis);
 
-enum { VERSION = 8, HIS_TAG = 4242 };
+enum { VERSION = 8, PEER_TAG = 4242 };
 
 /* Returns the next message to the peer's global_name_server that is no call; none: there is none for some
  * time. The locks that the node wants to set and release are granted. The caller drops it. */
@@ -59,19 +59,19 @@ SIMULATED_STORY(messages_of_an_earlier_exchange_of_names_do_nothing, "GRP-07")
     int fd = meet_with("peer@127.0.0.1", "secret",
                        (ESI_NODE_OURS | ESI_NODE_PUBLISHED) & ~(ESI_NODE_ATOM_CACHE | ESI_NODE_FRAGMENTS));
     EXPECT(is_next(fd, ES_TUPLE(init_connect, ES_TUPLE(VERSION, &tag), es_node_name(), ES_ANY)));
-    cast(fd, ES_TUPLE(init_connect, ES_TUPLE(VERSION, HIS_TAG), peer,
+    cast(fd, ES_TUPLE(init_connect, ES_TUPLE(VERSION, PEER_TAG), peer,
                       ES_TUPLE(locker, no_longer_a_pid, es_nil(), there)));
-    EXPECT(is_next(fd, ES_TUPLE(init_connect_ack, es_node_name(), HIS_TAG, tag)));
+    EXPECT(is_next(fd, ES_TUPLE(init_connect_ack, es_node_name(), PEER_TAG, tag)));
     /* Both are late: their tag is another one. */
-    tell(fd, ES_TUPLE(init_connect_ack, peer, tag + 1, HIS_TAG + 1));
+    tell(fd, ES_TUPLE(init_connect_ack, peer, tag + 1, PEER_TAG + 1));
     cast(fd, ES_TUPLE(exchange, peer, ES_LIST(ES_TUPLE(old, there, random_exit_name)), es_nil(), tag + 1));
     /* The exchange goes on. */
-    EXPECT(is_next(fd, ES_TUPLE(lock_set, &other, true, ES_ANY, HIS_TAG)));
+    EXPECT(is_next(fd, ES_TUPLE(lock_set, &other, true, ES_ANY, PEER_TAG)));
     cast(fd, ES_TUPLE(lock_set, there, true, es_nil(), tag));
-    EXPECT(is_next(fd, ES_TUPLE(exchange, es_node_name(), es_nil(), ES_ANY, HIS_TAG)));
+    EXPECT(is_next(fd, ES_TUPLE(exchange, es_node_name(), es_nil(), ES_ANY, PEER_TAG)));
     es_sleep(1000);
     cast(fd, ES_TUPLE(exchange, peer, ES_LIST(ES_TUPLE(fresh, there, random_exit_name)), es_nil(), tag));
-    EXPECT(is_next(fd, ES_TUPLE(resolved, es_node_name(), es_nil(), ES_ANY, ES_ANY, ES_ANY, HIS_TAG)));
+    EXPECT(is_next(fd, ES_TUPLE(resolved, es_node_name(), es_nil(), ES_ANY, ES_ANY, ES_ANY, PEER_TAG)));
     cast(fd, ES_TUPLE(resolved, peer, es_nil(), es_nil(), unused, es_nil(), tag));
     while (es_nodes(NULL, 0) == 1 && es_pid_is_none(es_global_whereis(fresh)))
         es_sleep(1);

@@ -1,4 +1,5 @@
-/* groups.c - proves what the scope of a node tells the scopes of other nodes, and what it learns from them. */
+/* groups.c - proves what the scope of a node tells the scopes of other nodes, and what it learns from
+ * them. */
 #include <engset/global.h>
 #include "conversation.h"
 
@@ -11,7 +12,7 @@ static es_atom joins(void)
     return atom_of("join");
 }
 
-static void tell_scope(int fd, es_literal what)
+static void send_to_scope(int fd, es_literal what)
 {
     say(fd, ES_TUPLE(6, pid_there(), hello, scope), what);
 }
@@ -21,7 +22,7 @@ static int meet_scope(es_atom node)
 {
     const int fd = connect_as(node, 0);
     EXPECT(es_pg_start(scope) == ES_OK);
-    tell_scope(fd, ES_TUPLE(discover, pid_at(node, 1)));
+    send_to_scope(fd, ES_TUPLE(discover, pid_at(node, 1)));
     EXPECT(reads_payload(fd, ES_TUPLE(es_am_gen_cast, ES_TUPLE(sync_, es_whereis(scope), ES_ANY))));
     EXPECT(reads_payload(fd, ES_TUPLE(discover, es_whereis(scope))));
     return fd;
@@ -81,12 +82,12 @@ SHORT_STORY(a_peer_joins_and_leaves_with_lists_of_its_own_processes)
     join();
     const int fd = meet_scope(peer_name);
     const es_pid peer = pid_at(peer_name, 1), a = pid_at(peer_name, 2), b = pid_at(peer_name, 3);
-    tell_scope(fd, ES_TUPLE(joins(), peer, red, ES_LIST(a, es_self(), pid_at(other_name, 2), b, b)));
-    tell_scope(fd, ES_TUPLE(joins(), peer, green, a));
-    tell_scope(fd, ES_TUPLE(joins(), b, green, b)); /* no scope */
+    send_to_scope(fd, ES_TUPLE(joins(), peer, red, ES_LIST(a, es_self(), pid_at(other_name, 2), b, b)));
+    send_to_scope(fd, ES_TUPLE(joins(), peer, green, a));
+    send_to_scope(fd, ES_TUPLE(joins(), b, green, b)); /* no scope */
     EXPECT(es_list_length(MEMBERS(red)) == 3 && is_like(MEMBERS(green), ES_LIST(a)));
     EXPECT(es_is_nil(es_pg_local_members(scope, red)));
-    tell_scope(fd, ES_TUPLE(leave, peer, ES_LIST(a, b), ES_LIST(red, green)));
+    send_to_scope(fd, ES_TUPLE(leave, peer, ES_LIST(a, b), ES_LIST(red, green)));
     EXPECT(is_like(MEMBERS(red), ES_LIST(b)) && es_is_nil(MEMBERS(green)));
 }
 
@@ -95,12 +96,13 @@ SHORT_STORY(all_members_of_a_peer_replace_those_that_were_known)
     join();
     const int fd = meet_scope(peer_name);
     const es_pid peer = pid_at(peer_name, 1), a = pid_at(peer_name, 2);
-    tell_scope(fd, ES_TUPLE(joins(), peer, red, a));
-    tell_scope(fd, ES_TUPLE(es_am_gen_cast, ES_TUPLE(sync_, peer, ES_LIST(ES_TUPLE(green, ES_LIST(a, a))))));
+    send_to_scope(fd, ES_TUPLE(joins(), peer, red, a));
+    send_to_scope(fd,
+                  ES_TUPLE(es_am_gen_cast, ES_TUPLE(sync_, peer, ES_LIST(ES_TUPLE(green, ES_LIST(a, a))))));
     EXPECT(es_is_nil(MEMBERS(red)) && is_like(MEMBERS(green), ES_LIST(a, a)));
     /* A known peer is answered and not asked again. */
     EXPECT(es_pg_join(scope, green, es_self()) == ES_OK && reads_payload(fd, ES_ANY));
-    tell_scope(fd, ES_TUPLE(discover, peer));
+    send_to_scope(fd, ES_TUPLE(discover, peer));
     EXPECT(reads_payload(
         fd, ES_TUPLE(es_am_gen_cast, ES_TUPLE(sync_, ES_ANY, ES_LIST(ES_TUPLE(green, ES_LIST(es_self())))))));
     EXPECT(is_silent(fd));
@@ -114,7 +116,7 @@ SHORT_STORY(the_members_of_other_nodes_stay_when_one_node_is_lost)
         int fds[2];
         for (int i = 0; i < 2; i++) {
             fds[i] = meet_scope(nodes[i]);
-            tell_scope(fds[i], ES_TUPLE(joins(), pid_at(nodes[i], 1), red, pid_at(nodes[i], 2)));
+            send_to_scope(fds[i], ES_TUPLE(joins(), pid_at(nodes[i], 1), red, pid_at(nodes[i], 2)));
         }
         es_close(fds[lost]);
         settle();
@@ -169,16 +171,16 @@ SHORT_STORY(a_peer_with_version_1_gets_and_gives_maps_and_updates)
     const es_pid self = es_self(), peer = pid_at(peer_name, 1), a = pid_at(peer_name, 2);
     EXPECT(es_pg_join(scope, red, self) == ES_OK);
     const es_pid own = es_whereis(scope);
-    tell_scope(fd, ES_TUPLE(discover, peer, 1));
+    send_to_scope(fd, ES_TUPLE(discover, peer, 1));
     EXPECT(reads_payload(fd,
                          ES_TUPLE(es_am_gen_cast, ES_TUPLE(local_data, own, 1, ES_MAP(red, ES_LIST(self))))));
     EXPECT(reads_payload(fd, ES_TUPLE(discover, own, 1)));
     EXPECT(es_pg_join(scope, green, self) == ES_OK && es_pg_leave(scope, red, self) == ES_OK);
     EXPECT(reads_payload(fd, ES_TUPLE(update, own, ES_LIST(ES_TUPLE(green, ES_LIST(self), ES_NIL)))));
     EXPECT(reads_payload(fd, ES_TUPLE(update, own, ES_LIST(ES_TUPLE(red, ES_NIL, ES_LIST(self))))));
-    tell_scope(fd, ES_TUPLE(es_am_gen_cast, ES_TUPLE(local_data, peer, 1, ES_MAP(red, ES_LIST(a)))));
+    send_to_scope(fd, ES_TUPLE(es_am_gen_cast, ES_TUPLE(local_data, peer, 1, ES_MAP(red, ES_LIST(a)))));
     EXPECT(is_like(MEMBERS(red), ES_LIST(a)));
-    tell_scope(fd, ES_TUPLE(update, peer, ES_LIST(ES_TUPLE(red, ES_LIST(peer), ES_LIST(a)))));
+    send_to_scope(fd, ES_TUPLE(update, peer, ES_LIST(ES_TUPLE(red, ES_LIST(peer), ES_LIST(a)))));
     EXPECT(is_like(MEMBERS(red), ES_LIST(peer)));
 }
 

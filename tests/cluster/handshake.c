@@ -139,7 +139,7 @@ static void test_a_called_node_that_is_too_old_gets_no_proof(void **state)
     memset(challenge + 1, 0, 8);
     TAKE(&h, status_ok);
     TAKE(&h, challenge);
-    assert_string_equal(h.why, "the other node is older than OTP 25");
+    assert_string_equal(h.error, "the other node is older than OTP 25");
     assert_int_equal(h.out_size, 0);
 }
 
@@ -182,7 +182,7 @@ CASE(a_wrong_proof_is_refused, 1, "DST-02 SEC-03")
         TAKE(&h, reply);
         assert_int_equal(h.state, ESI_HANDSHAKE_FAILED);
         assert_int_equal(h.out_size, 0);
-        assert_string_equal(h.why, "the calling node has another cookie");
+        assert_string_equal(h.error, "the calling node has another cookie");
     }
     for (size_t i = 1; i < sizeof ack_of_b - 1; i++) {
         struct esi_handshake h = node_a();
@@ -192,7 +192,7 @@ CASE(a_wrong_proof_is_refused, 1, "DST-02 SEC-03")
         TAKE(&h, status_ok);
         TAKE(&h, challenge_of_b);
         TAKE(&h, ack);
-        assert_string_equal(h.why, "the other node has another cookie");
+        assert_string_equal(h.error, "the other node has another cookie");
     }
 }
 

@@ -74,7 +74,7 @@ SHORT_STORY(a_call_that_fails_is_told_with_its_cause)
             admit(fd, &h, i == 0 ? ESI_HANDSHAKE_OK : ESI_HANDSHAKE_NOT_ALLOWED);
         else
             EXPECT(!is_closed_within(fd, 6900));
-        EXPECT(is_closed_within(fd, 200) && times_told(es_am_nodedown, peer_name) == 1);
+        EXPECT(is_closed_within(fd, 200) && times_notified(es_am_nodedown, peer_name) == 1);
     }
     EXPECT(times_logged("another node has answered") == 1 && times_logged("does not allow this one") == 1);
     EXPECT(times_logged("does not answer") == 1);

@@ -1,4 +1,5 @@
-/* member.c - proves how a node joins and leaves, whom it tells of other nodes, and when it ticks. */
+/* member.c - proves how a node joins and leaves, which processes it notifies of other nodes, and when it
+ * ticks. */
 #include "conversation.h"
 
 ES_ATOMS(net_sup);
@@ -120,12 +121,12 @@ SHORT_STORY(a_monitor_of_a_node_counts_its_calls)
         for (int i = 0; i < 3 + taken; i++)
             EXPECT(es_monitor_node(peer_name, i < 3) == ES_OK);
         es_close(fd);
-        EXPECT(times_told(es_am_nodedown, peer_name) == (taken < 3 ? 3 - taken : 0));
+        EXPECT(times_notified(es_am_nodedown, peer_name) == (taken < 3 ? 3 - taken : 0));
     }
-    EXPECT(es_monitor_node(absent_name, true) == ES_OK && times_told(es_am_nodedown, absent_name) == 1);
+    EXPECT(es_monitor_node(absent_name, true) == ES_OK && times_notified(es_am_nodedown, absent_name) == 1);
     EXPECT(times_logged("cannot connect to absent@127.0.0.1: its host has no node with that name") == 1);
-    EXPECT(es_monitor_node(hello, false) == ES_OK && times_told(es_am_nodedown, hello) == 0);
-    EXPECT(es_monitor_node(hello, true) == ES_OK && times_told(es_am_nodedown, hello) == 1);
+    EXPECT(es_monitor_node(hello, false) == ES_OK && times_notified(es_am_nodedown, hello) == 0);
+    EXPECT(es_monitor_node(hello, true) == ES_OK && times_notified(es_am_nodedown, hello) == 1);
 }
 
 SHORT_STORY(a_monitor_of_all_nodes_hears_once_of_each_visible_one)
@@ -136,8 +137,8 @@ SHORT_STORY(a_monitor_of_all_nodes_hears_once_of_each_visible_one)
     es_close(connect_as(absent_name, 0));
     es_close(connect_as(other_name, ESI_NODE_PUBLISHED));
     es_close(before);
-    EXPECT(times_told(es_am_nodeup, other_name) == 1 && times_told(es_am_nodedown, other_name) == 1);
-    EXPECT(times_told(es_am_nodedown, peer_name) == 1 && is_quiet());
+    EXPECT(times_notified(es_am_nodeup, other_name) == 1 && times_notified(es_am_nodedown, other_name) == 1);
+    EXPECT(times_notified(es_am_nodedown, peer_name) == 1 && is_quiet());
 }
 
 static void hears_of_a_node(es_term parent)

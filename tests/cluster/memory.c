@@ -1,9 +1,8 @@
-/* memory.c - proves that a connection that lasts keeps nothing of what is over: of watchers that have ended,
- * and of links that were undone. */
+/* memory.c - proves that a connection keeps no memory for watchers that have ended, or for removed links. */
 #include "live.h"
 #include "peer.h"
 
-enum { TIMES = 500, BLOCKS_MOST = TIMES / 10 };
+enum { TIMES = 500, BLOCKS_MAX = TIMES / 10 };
 
 static es_atom peer_node(void)
 {
@@ -18,8 +17,8 @@ static int meet_and_wait(void)
     return fd;
 }
 
-/* Are the blocks of memory as many as before, however often `round` runs? The first half fills what is kept
- * for later use. */
+/* Returns true if the number of allocated blocks does not grow while `round` repeats. The first half of the
+ * rounds fills the caches. */
 static bool is_constant(void (*round)(int fd), int fd)
 {
     int64_t before = 0;
@@ -28,7 +27,7 @@ static bool is_constant(void (*round)(int fd), int fd)
             before = atomic_load(&live_blocks);
         round(fd);
     }
-    return atomic_load(&live_blocks) < before + BLOCKS_MOST;
+    return atomic_load(&live_blocks) < before + BLOCKS_MAX;
 }
 
 static void watches_the_peer(void)

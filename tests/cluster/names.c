@@ -16,7 +16,7 @@ ES_ATOMS(signal_, init_connect, init_connect_ack, cancel_connect, locker, partne
 
 /* ---- the names of one node ---- */
 
-static bool server_says(es_literal request, es_atom answer)
+static bool server_sends(es_literal request, es_atom answer)
 {
     return is_like(es_call(global_name_server, request, 1000), ES_T(answer));
 }
@@ -41,17 +41,17 @@ SHORT_STORY(names_change_only_for_a_caller_that_holds_the_lock)
 {
     const es_pid self = es_self();
     join();
-    EXPECT(server_says(ES_TUPLE(register_, red, self, 0), es_am_yes) &&
+    EXPECT(server_sends(ES_TUPLE(register_, red, self, 0), es_am_yes) &&
            es_pid_is_none(es_global_whereis(red)));
-    EXPECT(server_says(ES_TUPLE(set_lock, ES_TUPLE(global, 1)), es_am_true));
-    EXPECT(server_says(ES_TUPLE(register_ext, red, self, 0, peer_name), es_am_yes));
-    EXPECT(server_says(ES_TUPLE(del_lock, ES_TUPLE(global, 1)), es_am_true));
-    EXPECT(server_says(ES_TUPLE(unregister, red), es_am_ok) && es_pid_equal(es_global_whereis(red), self));
+    EXPECT(server_sends(ES_TUPLE(set_lock, ES_TUPLE(global, 1)), es_am_true));
+    EXPECT(server_sends(ES_TUPLE(register_ext, red, self, 0, peer_name), es_am_yes));
+    EXPECT(server_sends(ES_TUPLE(del_lock, ES_TUPLE(global, 1)), es_am_true));
+    EXPECT(server_sends(ES_TUPLE(unregister, red), es_am_ok) && es_pid_equal(es_global_whereis(red), self));
 }
 
 static void holds_the_lock(void)
 {
-    EXPECT(server_says(ES_TUPLE(set_lock, ES_TUPLE(global, 1)), es_am_true));
+    EXPECT(server_sends(ES_TUPLE(set_lock, ES_TUPLE(global, 1)), es_am_true));
     es_sleep(3000);
 }
 
@@ -178,12 +178,12 @@ static es_term method_of(es_atom module, es_atom function)
 }
 
 /* The calling process has `name` here, and pid_there() has it at `node`. */
-static bool resolves(es_atom node, es_atom name, es_term method, es_literal own_ops, es_literal his_ops)
+static bool resolves(es_atom node, es_atom name, es_term method, es_literal own_ops, es_literal peer_ops)
 {
     struct esi_names *names = es_alloc(sizeof *names);
     esi_names_insert(names, TERM(name), es_self(), method);
     esi_resolve_start(names, node, 7, es_lend(ES_LIST(ES_TUPLE(name, pid_there(), 0))));
-    return got(ES_TUPLE(es_am_gen_cast, ES_TUPLE(exchange_ops, node, 7, own_ops, his_ops)));
+    return got(ES_TUPLE(es_am_gen_cast, ES_TUPLE(exchange_ops, node, 7, own_ops, peer_ops)));
 }
 
 SHORT_STORY(a_method_keeps_one_process_or_the_other_or_none)
@@ -218,7 +218,7 @@ SHORT_STORY(erlangs_own_methods_tell_or_end_the_process_that_loses_the_name)
  * The process of the test stands for global_name_server and for its locker. It gets {Node, Message} for each
  * message that goes to another node. */
 
-enum { HIS_TAG = 4242, LIFE = 99 };
+enum { PEER_TAG = 4242, LIFE = 99 };
 
 static struct esi_names names;
 static struct esi_locks locks;
@@ -232,7 +232,7 @@ static void begin_exchanges(void)
     all = (struct esi_sync){.names = &names, .locks = &locks, .locker = es_self(), .life = LIFE};
 }
 
-static void carries(es_term about)
+static void runs_connection(es_term about)
 {
     es_term what;
     for (;;)
@@ -272,21 +272,21 @@ static int64_t begun_with(es_atom node)
 
 static int64_t connected(es_atom node)
 {
-    esi_sync_up(&all, node, es_spawn(carries, ES_TUPLE(es_self(), node)));
+    esi_sync_up(&all, node, es_spawn(runs_connection, ES_TUPLE(es_self(), node)));
     return begun_with(node);
 }
 
 static void take_init(es_atom node, int version)
 {
-    take(ES_TUPLE(init_connect, ES_TUPLE(version, HIS_TAG), node, ES_TUPLE(locker, 0, 0, pid_at(node, 1))));
+    take(ES_TUPLE(init_connect, ES_TUPLE(version, PEER_TAG), node, ES_TUPLE(locker, 0, 0, pid_at(node, 1))));
 }
 
 static int64_t pending(es_atom node)
 {
     const int64_t tag = connected(node);
     take_init(node, 8);
-    EXPECT(is_there(ES_TUPLE(partner, node, pid_at(node, 1), HIS_TAG, tag)));
-    EXPECT(is_told(node, ES_TUPLE(init_connect_ack, es_node_name(), HIS_TAG, tag)));
+    EXPECT(is_there(ES_TUPLE(partner, node, pid_at(node, 1), PEER_TAG, tag)));
+    EXPECT(is_told(node, ES_TUPLE(init_connect_ack, es_node_name(), PEER_TAG, tag)));
     return tag;
 }
 
@@ -337,21 +337,21 @@ SHORT_STORY(an_exchange_ends_the_same_whichever_node_is_faster)
         const es_pid a = es_spawn(waits), b = es_spawn(waits);
         const int64_t tag = pending(peer_name);
         es_literal locked = ES_TUPLE(lock_is_set, peer_name, tag, ES_TUPLE(global, 1)),
-                   his_names = ES_TUPLE(exchange, peer_name, ES_LIST(ES_TUPLE(red, a, 0)), ES_NIL, tag),
-                   his_ops = ES_TUPLE(resolved, peer_name, ES_LIST(ES_TUPLE(delete_, green)),
-                                      ES_LIST(ES_TUPLE(absent_name, 8)), 0, 0, tag);
+                   peer_names = ES_TUPLE(exchange, peer_name, ES_LIST(ES_TUPLE(red, a, 0)), ES_NIL, tag),
+                   peer_ops = ES_TUPLE(resolved, peer_name, ES_LIST(ES_TUPLE(delete_, green)),
+                                       ES_LIST(ES_TUPLE(absent_name, 8)), 0, 0, tag);
         esi_names_insert(&names, TERM(green), b, TERM(1));
-        take(order % 2 ? locked : his_names);
-        take(order % 2 ? his_names : locked);
+        take(order % 2 ? locked : peer_names);
+        take(order % 2 ? peer_names : locked);
         EXPECT(is_told(peer_name,
-                       ES_TUPLE(exchange, es_node_name(), ES_LIST(ES_TUPLE(green, b, 1)), ES_NIL, HIS_TAG)));
+                       ES_TUPLE(exchange, es_node_name(), ES_LIST(ES_TUPLE(green, b, 1)), ES_NIL, PEER_TAG)));
         if (order < 2)
-            take(his_ops);
+            take(peer_ops);
         take_own_ops();
         if (order >= 2)
-            take(his_ops);
+            take(peer_ops);
         EXPECT(is_told(peer_name, ES_TUPLE(resolved, ES_ANY, ES_NIL, ES_LIST(ES_TUPLE(other_name, 8)), ES_ANY,
-                                           ES_ANY, HIS_TAG)));
+                                           ES_ANY, PEER_TAG)));
         es_literal news =
             ES_TUPLE(new_nodes, es_node_name(), ES_LIST(ES_TUPLE(insert, ES_ANY), ES_TUPLE(delete_, green)),
                      ES_NIL, ES_LIST(ES_TUPLE(peer_name, 8), ES_TUPLE(absent_name, 8)),
@@ -395,23 +395,23 @@ SHORT_STORY(an_exchange_begins_again_if_the_two_nodes_mean_different_ones)
 {
     begin_exchanges();
     int64_t tag = pending(peer_name);
-    take(ES_TUPLE(init_connect_ack, peer_name, tag, HIS_TAG));
+    take(ES_TUPLE(init_connect_ack, peer_name, tag, PEER_TAG));
     take(ES_TUPLE(cancel_connect, peer_name, tag + 1));
     EXPECT(is_quiet());
     for (int i = 0; i < 3; i++) {
         if (i == 0)
             take_init(peer_name, 8);
         else
-            take(i == 1 ? ES_TUPLE(init_connect_ack, peer_name, tag, HIS_TAG)
+            take(i == 1 ? ES_TUPLE(init_connect_ack, peer_name, tag, PEER_TAG)
                         : ES_TUPLE(cancel_connect, peer_name, tag));
-        EXPECT(is_told(peer_name, ES_TUPLE(cancel_connect, es_node_name(), HIS_TAG)) == (i < 2));
+        EXPECT(is_told(peer_name, ES_TUPLE(cancel_connect, es_node_name(), PEER_TAG)) == (i < 2));
         EXPECT(is_cancelled(peer_name, tag));
         const int64_t before = tag;
         tag = begun_with(peer_name);
         EXPECT(tag != before);
     }
     take_init(peer_name, 8);
-    EXPECT(is_told(peer_name, ES_TUPLE(init_connect_ack, ES_ANY, HIS_TAG, tag)));
+    EXPECT(is_told(peer_name, ES_TUPLE(init_connect_ack, ES_ANY, PEER_TAG, tag)));
 }
 
 SHORT_STORY(a_node_that_is_too_old_shares_no_names)
@@ -525,26 +525,26 @@ SHORT_STORY(a_locker_refuses_an_old_exchange_and_one_for_which_it_cannot_lock)
 {
     int64_t tag = 0;
     join();
-    EXPECT(server_says(ES_TUPLE(set_lock, ES_TUPLE(global, 1)), es_am_true));
+    EXPECT(server_sends(ES_TUPLE(set_lock, ES_TUPLE(global, 1)), es_am_true));
     const int fd = connect_as(peer_name, ESI_NODE_PUBLISHED);
     EXPECT(reads_payload(
         fd, ES_TUPLE(es_am_gen_cast, ES_TUPLE(init_connect, ES_TUPLE(8, &tag), ES_ANY, ES_ANY))));
-    cast(fd, ES_TUPLE(init_connect, ES_TUPLE(8, HIS_TAG), peer_name, ES_TUPLE(locker, 0, 0, pid_there())));
+    cast(fd, ES_TUPLE(init_connect, ES_TUPLE(8, PEER_TAG), peer_name, ES_TUPLE(locker, 0, 0, pid_there())));
     EXPECT(reads_payload(fd, ES_TUPLE(init_connect_ack, ES_ANY, ES_ANY, ES_ANY)));
     cast(fd, ES_TUPLE(lock_set, pid_there(), true, ES_NIL, tag + 1));
     EXPECT(reads_payload(fd, ES_TUPLE(lock_set, ES_ANY, false, ES_NIL)));
     cast(fd, ES_TUPLE(lock_set, pid_there(), true, ES_NIL, tag));
-    EXPECT(reads_payload(fd, ES_TUPLE(es_am_gen_cast, ES_TUPLE(lock_set, ES_ANY, false, ES_NIL, HIS_TAG))));
+    EXPECT(reads_payload(fd, ES_TUPLE(es_am_gen_cast, ES_TUPLE(lock_set, ES_ANY, false, ES_NIL, PEER_TAG))));
 }
 
-static bool locks_and_tells(int fd, int64_t within_ms)
+static bool locks_and_notifies(int fd, int64_t within_ms)
 {
     for (const int64_t until_ms = now_ms() + within_ms; now_ms() < until_ms;) {
         es_ref alias;
         const es_term what = next_payload(fd);
         if (es_is_none(what))
             continue;
-        if (es_match(what, ES_TUPLE(es_am_gen_cast, ES_TUPLE(lock_set, ES_ANY, true, ES_NIL, HIS_TAG))))
+        if (es_match(what, ES_TUPLE(es_am_gen_cast, ES_TUPLE(lock_set, ES_ANY, true, ES_NIL, PEER_TAG))))
             return true;
         if (es_match(what, ES_TUPLE(es_am_gen_call, ES_TUPLE(ES_ANY, ES_CONS(es_am_alias, &alias)), ES_ANY)))
             answer_call(fd, alias, ES_T(true));
@@ -559,13 +559,13 @@ SHORT_STORY(a_locker_that_is_refused_releases_its_lock_and_tries_again_later)
     const int fd = connect_as(peer_name, ESI_NODE_PUBLISHED);
     EXPECT(reads_payload(
         fd, ES_TUPLE(es_am_gen_cast, ES_TUPLE(init_connect, ES_TUPLE(8, &tag), ES_ANY, ES_ANY))));
-    cast(fd, ES_TUPLE(init_connect, ES_TUPLE(8, HIS_TAG), peer_name, ES_TUPLE(locker, 0, 0, pid_there())));
-    EXPECT(locks_and_tells(fd, 1000) && !is_free_here(global));
+    cast(fd, ES_TUPLE(init_connect, ES_TUPLE(8, PEER_TAG), peer_name, ES_TUPLE(locker, 0, 0, pid_there())));
+    EXPECT(locks_and_notifies(fd, 1000) && !is_free_here(global));
     cast(fd, ES_TUPLE(lock_set, pid_there(), false, ES_NIL, tag));
-    EXPECT(!locks_and_tells(fd, 900) && is_free_here(global));
-    EXPECT(locks_and_tells(fd, 3000));
+    EXPECT(!locks_and_notifies(fd, 900) && is_free_here(global));
+    EXPECT(locks_and_notifies(fd, 3000));
     cast(fd, ES_TUPLE(in_sync, peer_name, true)); /* the exchange is not needed */
-    EXPECT(!locks_and_tells(fd, 4000) && is_free_here(global));
+    EXPECT(!locks_and_notifies(fd, 4000) && is_free_here(global));
 }
 
 SHORT_STORY(another_node_gets_the_method_with_which_a_name_was_registered)
@@ -577,21 +577,21 @@ SHORT_STORY(another_node_gets_the_method_with_which_a_name_was_registered)
     const int fd = connect_as(peer_name, ESI_NODE_PUBLISHED);
     EXPECT(reads_payload(fd, ES_TUPLE(es_am_gen_cast, ES_TUPLE(init_connect, ES_TUPLE(8, &tag), ES_ANY,
                                                                ES_TUPLE(locker, ES_ANY, ES_ANY, &own)))));
-    cast(fd, ES_TUPLE(init_connect, ES_TUPLE(8, HIS_TAG), peer_name, ES_TUPLE(locker, 0, 0, pid_there())));
+    cast(fd, ES_TUPLE(init_connect, ES_TUPLE(8, PEER_TAG), peer_name, ES_TUPLE(locker, 0, 0, pid_there())));
     cast(fd, ES_TUPLE(lock_set, pid_there(), true, ES_NIL, tag));
     EXPECT(reads_payload(fd, ES_ANY) &&
-           reads_payload(fd, ES_TUPLE(es_am_gen_cast, ES_TUPLE(lock_set, own, true, ES_NIL, HIS_TAG))));
+           reads_payload(fd, ES_TUPLE(es_am_gen_cast, ES_TUPLE(lock_set, own, true, ES_NIL, PEER_TAG))));
     es_literal entry = ES_TUPLE(red, es_self(), method_of(global, notify_all_name));
     EXPECT(reads_payload(
-        fd, ES_TUPLE(es_am_gen_cast, ES_TUPLE(exchange, ES_ANY, ES_LIST(entry), ES_ANY, HIS_TAG))));
+        fd, ES_TUPLE(es_am_gen_cast, ES_TUPLE(exchange, ES_ANY, ES_LIST(entry), ES_ANY, PEER_TAG))));
     /* Both lockers have the same id, and the lock goes with the connection. */
     es_literal id =
         es_compare(TERM(own), TERM(pid_there())) < 0 ? ES_LIST(own, pid_there()) : ES_LIST(pid_there(), own);
-    EXPECT(server_says(ES_TUPLE(can_lock, ES_TUPLE(global, id)), es_am_true));
-    EXPECT(server_says(ES_TUPLE(can_lock, ES_TUPLE(global, 1)), es_am_false));
+    EXPECT(server_sends(ES_TUPLE(can_lock, ES_TUPLE(global, id)), es_am_true));
+    EXPECT(server_sends(ES_TUPLE(can_lock, ES_TUPLE(global, 1)), es_am_false));
     es_close(fd);
     settle();
-    EXPECT(server_says(ES_TUPLE(can_lock, ES_TUPLE(global, 1)), es_am_true));
+    EXPECT(server_sends(ES_TUPLE(can_lock, ES_TUPLE(global, 1)), es_am_true));
 }
 
 int main(void)

@@ -7,7 +7,7 @@
 #include "cluster/conn/control.h"
 #include "peer.h"
 
-enum { FRAMES = 30, BYTES_MOST = 4096 };
+enum { FRAMES = 30, BYTES_MAX = 4096 };
 
 /* What a control message is made of. */
 struct parts {
@@ -79,7 +79,7 @@ static size_t append(uint8_t *bytes, size_t size, es_term term)
 {
     es_bin encoded = {0};
     es_term binary = es_term_to_binary(term, 0);
-    if (es_get_bin(binary, &encoded) && size + encoded.size < BYTES_MOST) {
+    if (es_get_bin(binary, &encoded) && size + encoded.size < BYTES_MAX) {
         memcpy(bytes + size, encoded.data, encoded.size);
         size += encoded.size;
     }
@@ -96,7 +96,7 @@ static size_t damage(uint8_t *bytes, size_t size)
             bytes[at] = (uint8_t)es_random();
         else if (below(2))
             size = at + 1;
-        else if (size < BYTES_MOST / 2)
+        else if (size < BYTES_MAX / 2)
             memmove(bytes + at + below(8), bytes + at, size - at);
     }
     return size;
@@ -104,7 +104,7 @@ static size_t damage(uint8_t *bytes, size_t size)
 
 static void write_odd_frame(int fd, const struct parts *p)
 {
-    static uint8_t bytes[2 * BYTES_MOST];
+    static uint8_t bytes[2 * BYTES_MAX];
     size_t size = 0;
     if (below(4) == 0) { /* with a list of atoms, or as a fragment */
         static const uint8_t head[] = {131, 68, 2, 0x88, 0x08, 0, 4, 'e', 'c', 'h', 'o', 1, 2, 'o', 'k'};
@@ -165,7 +165,7 @@ SIMULATED_STORY(odd_questions_to_the_port_mapper_do_no_harm, "SEC-07")
     static const uint8_t questions[][24] = {
         "\x00\x13\x78\x10\x00\x4d\x00\x00\x06\x00\x06\x00\x04peer\x00\x00", "\x00\x05\x7anode",
         "\x00\x01\x6e", "\x00\x05\x7apeer"};
-    uint8_t bytes[2 * BYTES_MOST];
+    uint8_t bytes[2 * BYTES_MAX];
     es_address mapper;
     char at[32];
     join_and_survive();

@@ -6,8 +6,8 @@
 
 ES_ATOM(peer, "peer@127.0.0.1");
 
-/* A write that does not go on ends the connection after TICKTIME_MS. All of this happens long before. */
-enum { SOON_MS = TICKTIME_MS / 8, SIGNALS_MOST = 1000000 };
+/* A blocked write ends the connection after TICKTIME_MS. All of this happens long before. */
+enum { SOON_MS = TICKTIME_MS / 8, SIGNALS_MAX = 1000000 };
 
 static const char *wanted_line;
 static int lines;
@@ -70,10 +70,10 @@ SIMULATED_STORY(a_connection_ends_when_a_million_signals_wait, "")
 {
     const int fd = stall("the connection to peer@127.0.0.1 ends");
     const es_ref ref = es_monitor(ES_AT(hello, peer));
-    const es_pid carrier = esi_route_find(peer);
-    struct esi_process *p = esi_process_slot(carrier.id);
+    const es_pid conn = esi_route_find(peer);
+    struct esi_process *p = esi_process_slot(conn.id);
     /* Most of the signals are only counted: real ones would take a hundred megabytes. */
-    p->queued += SIGNALS_MOST - 2 - esi_room_count(p->queued);
+    p->queued += SIGNALS_MAX - 2 - esi_room_count(p->queued);
     es_send_exit(pid_there(), hello);
     EXPECT(!got_within(ES_ANY, SOON_MS) && lines == 0);
     es_send_exit(pid_there(), hello);

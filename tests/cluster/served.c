@@ -1,5 +1,5 @@
-/* served.c - proves that a node serves what Erlang's tools and erl_interface send: traced signals, a new group
- * leader, the old requests to rex, and the functions that read clocks, servers and supervisors. */
+/* served.c - proves that a node serves what Erlang's tools and erl_interface send: traced signals, a new
+ * group leader, the old requests to rex, and the functions that read clocks, servers and supervisors. */
 #include <engset.h>
 #include "peer.h"
 
@@ -21,14 +21,14 @@ static es_atom peer_node(void)
         is_so;                                  \
     })
 
-static void tell_rex(int fd, es_literal request)
+static void send_to_rex(int fd, es_literal request)
 {
     write_control(fd, ES_TUPLE(6, pid_there(), hello, es_am_rex), ES_TUPLE(pid_there(), request));
 }
 
 /* Calls a function as erl_interface does. */
-#define returns_like(fd, module, function, arguments, pattern)                          \
-    (tell_rex((fd), ES_TUPLE(es_am_call, (module), (function), arguments, es_am_user)), \
+#define returns_like(fd, module, function, arguments, pattern)                             \
+    (send_to_rex((fd), ES_TUPLE(es_am_call, (module), (function), arguments, es_am_user)), \
      peer_gets((fd), ES_TUPLE(es_am_rex, pattern)))
 #define FAILS(reason) ES_TUPLE(es_am_badrpc, ES_TUPLE(es_am_EXIT, (reason)))
 
@@ -125,9 +125,9 @@ STORY(a_node_for_messages_drops_what_pretends_to_come_from_itself, "SEC-08")
     int fd = meet("peer@127.0.0.1", "secret");
     for (size_t i = 0; i < sizeof forged / sizeof forged[0]; i++) {
         write_control(fd, ES_TUPLE(6, pid_there(), hello, box), forged[i]);
-        tell_rex(fd, ES_TUPLE(sbcast, box, forged[i]));
+        send_to_rex(fd, ES_TUPLE(sbcast, box, forged[i]));
     }
-    tell_rex(fd, ES_TUPLE(sbcast, box, honest)); /* it comes after all others */
+    send_to_rex(fd, ES_TUPLE(sbcast, box, honest)); /* it comes after all others */
     es_term first;
     es_receive
         es_case(&first)
@@ -142,13 +142,13 @@ STORY(rex_passes_messages_on_and_prints_to_its_caller, "")
 {
     begin();
     int fd = meet("peer@127.0.0.1", "secret");
-    tell_rex(fd, ES_TUPLE(es_am_send, echo, hello));
+    send_to_rex(fd, ES_TUPLE(es_am_send, echo, hello));
     EXPECT(peer_gets(fd, hello));
-    tell_rex(fd, ES_TUPLE(sbcast, echo, ES_TUPLE(es_self(), stop)));
+    send_to_rex(fd, ES_TUPLE(sbcast, echo, ES_TUPLE(es_self(), stop)));
     EXPECT(peer_gets(fd, ES_TUPLE(es_am_rex, es_node_name(), es_node_name())) && got(ES_T(stop)));
-    tell_rex(fd, ES_TUPLE(sbcast, nobody, hello));
+    send_to_rex(fd, ES_TUPLE(sbcast, nobody, hello));
     EXPECT(peer_gets(fd, ES_TUPLE(es_am_rex, es_node_name(), ES_TUPLE(nonexisting_name, nobody))));
-    tell_rex(fd, ES_TUPLE(es_am_call, tools, prints, ES_NIL, pid_there()));
+    send_to_rex(fd, ES_TUPLE(es_am_call, tools, prints, ES_NIL, pid_there()));
     EXPECT(peer_gets(fd, ES_TUPLE(es_am_io_request, ES_ANY, ES_ANY, ES_ANY)));
     es_close(fd);
     finish();

@@ -48,7 +48,7 @@ CASE(a_cookie_has_1_to_255_characters_without_the_white_space_at_its_end, 1, "")
     assert_int_equal(cookie_in(text, 0400, cookie), ES_OK);
     assert_int_equal(strlen(cookie), 255);
     unlink(cookie_path);
-    assert_int_equal(esi_cookie_read(cookie_path, cookie), ES_EOS); /* only the usual file is made */
+    assert_int_equal(esi_cookie_read(cookie_path, cookie), ES_EOS); /* only the default file is made */
     assert_int_equal(access(cookie_path, F_OK), -1);
 }
 
@@ -229,7 +229,7 @@ static int manager_at(const char *name)
     return fd;
 }
 
-static void assert_told(int fd, const char *expected)
+static void assert_notified(int fd, const char *expected)
 {
     char text[64] = "";
     (void)!read(fd, text, sizeof text - 1);
@@ -244,8 +244,8 @@ CASE(systemd_is_told_at_a_path_or_an_abstract_name, 1, "")
     for (int i = 0; i < 2; i++) {
         const int fd = manager_at(i ? abstract : socket_path);
         assert_true(es_ready(true) == ES_OK && es_ready(false) == ES_OK);
-        assert_told(fd, "READY=1");
-        assert_told(fd, "STOPPING=1");
+        assert_notified(fd, "READY=1");
+        assert_notified(fd, "STOPPING=1");
         close(fd);
     }
     assert_int_equal(descriptors_open(), before);
@@ -271,7 +271,7 @@ CASE(a_way_that_fails_is_an_error_and_the_other_one_is_still_used, 1, "")
     setenv("ENGSET_READY_FILE", home, 1);
     assert_true(es_ready(true) == ES_EOS && strstr(es_last_detail(), "cannot make") &&
                 es_ready(false) == ES_EOS);
-    assert_told(fd, "READY=1");
+    assert_notified(fd, "READY=1");
     close(fd);
     setenv("ENGSET_READY_FILE", ready_path, 1);
     assert_true(es_ready(true) == ES_EOS && strstr(es_last_detail(), socket_path));
@@ -284,9 +284,9 @@ CASE(a_program_that_has_handed_over_says_nothing_more, 1, "")
     const int fd = manager_at(socket_path);
     setenv("ENGSET_READY_FILE", ready_path, 1);
     assert_true(es_ready(true) == ES_OK && esi_ready_hand_over(4321) == ES_OK && es_ready(false) == ES_OK);
-    assert_told(fd, "READY=1");
-    assert_told(fd, "MAINPID=4321");
-    assert_told(fd, "");
+    assert_notified(fd, "READY=1");
+    assert_notified(fd, "MAINPID=4321");
+    assert_notified(fd, "");
     assert_int_equal(unlink(ready_path) + close(fd), 0);
 }
 

@@ -1,4 +1,5 @@
-/* tables.c - proves the tables of a node: groups, locks, names, monitors, routes, atoms and fragments. */
+/* tables.c - proves the tables of a node: groups, locks, names, monitors, connections, atoms and
+ * fragments. */
 #include "conversation.h"
 #include "cluster/conn/pending.h"
 #include "cluster/global/locks.h"
@@ -44,16 +45,16 @@ SHORT_STORY(a_lost_node_takes_only_its_own_members_from_each_group)
 SHORT_STORY(a_group_exists_as_long_as_it_has_members)
 {
     struct esi_groups groups = {0};
-    const es_pid far = pid_at(peer_name, 1);
-    esi_groups_add(&groups, TERM(red), far);
-    esi_groups_add(&groups, TERM(red), far);
-    EXPECT(!esi_groups_remove(&groups, TERM(green), far));
-    EXPECT(esi_groups_remove(&groups, TERM(red), far));
-    EXPECT(is_like(members_of(&groups, red, false), ES_LIST(far)));
-    EXPECT(esi_groups_remove(&groups, TERM(red), far));
+    const es_pid remote = pid_at(peer_name, 1);
+    esi_groups_add(&groups, TERM(red), remote);
+    esi_groups_add(&groups, TERM(red), remote);
+    EXPECT(!esi_groups_remove(&groups, TERM(green), remote));
+    EXPECT(esi_groups_remove(&groups, TERM(red), remote));
+    EXPECT(is_like(members_of(&groups, red, false), ES_LIST(remote)));
+    EXPECT(esi_groups_remove(&groups, TERM(red), remote));
     EXPECT(!esi_dictionary_first(&groups.by_name));
-    esi_groups_add(&groups, TERM(green), far);
-    esi_groups_remove_node(&groups, far.node);
+    esi_groups_add(&groups, TERM(green), remote);
+    esi_groups_remove_node(&groups, remote.node);
     EXPECT(!esi_dictionary_first(&groups.by_name));
 }
 
@@ -161,7 +162,7 @@ SHORT_STORY(a_process_with_two_names_loses_both_when_it_ends)
 
 SHORT_STORY(references_that_differ_in_one_word_are_different_monitors)
 {
-    struct esi_watches watches = {0};
+    struct esi_monitor_table watches = {0};
     es_ref there[4] = {ref_there(1), ref_there(2), ref_there(1), ref_there(1)}, here[4], found;
     es_pid watcher;
     es_term object;
@@ -169,16 +170,18 @@ SHORT_STORY(references_that_differ_in_one_word_are_different_monitors)
     there[3].pid = 1;
     for (int i = 0; i < 4; i++) {
         here[i] = es_make_ref();
-        esi_watch_add(&watches, here[i], pid_at(peer_name, 1 + (uint64_t)i), there[i], TERM(i));
+        esi_monitor_table_add(&watches, here[i], pid_at(peer_name, 1 + (uint64_t)i), there[i], TERM(i));
     }
-    esi_watch_add(&watches, es_make_ref(), pid_there(), there[0], TERM(red)); /* the first one stays */
+    esi_monitor_table_add(&watches, es_make_ref(), pid_there(), there[0],
+                          TERM(red)); /* the first one stays */
     for (int i = 0; i < 4; i++)
-        EXPECT(es_ref_equal(esi_watch_here(&watches, there[i]), here[i]));
-    EXPECT(es_ref_equal(esi_watch_forget(&watches, there[1]), here[1]));
-    EXPECT(!esi_watch_take(&watches, here[1], &watcher, &found, &object));
-    EXPECT(esi_watch_take(&watches, here[2], &watcher, &found, &object) && watcher.id == 3 &&
+        EXPECT(es_ref_equal(esi_monitor_table_find(&watches, there[i]), here[i]));
+    EXPECT(es_ref_equal(esi_monitor_table_remove(&watches, there[1]), here[1]));
+    EXPECT(!esi_monitor_table_take(&watches, here[1], &watcher, &found, &object));
+    EXPECT(esi_monitor_table_take(&watches, here[2], &watcher, &found, &object) && watcher.id == 3 &&
            es_ref_equal(found, there[2]) && is_like(object, ES_T(2)));
-    EXPECT(!esi_watch_here(&watches, there[2]).id && !esi_watch_forget(&watches, there[2]).id);
+    EXPECT(!esi_monitor_table_find(&watches, there[2]).id &&
+           !esi_monitor_table_remove(&watches, there[2]).id);
 }
 
 static void fill_and_empty_tables(void)
@@ -186,7 +189,7 @@ static void fill_and_empty_tables(void)
     struct esi_groups groups = {0};
     struct esi_locks locks = {0};
     struct esi_names names = {0};
-    struct esi_watches watches = {0};
+    struct esi_monitor_table watches = {0};
     const es_term key = es_keep(ES_TUPLE(ES_TUPLE(red, 1), ES_TUPLE(green, 2)));
     const es_pid pid = es_whereis(echo);
     esi_groups_add(&groups, key, pid);
@@ -195,9 +198,9 @@ static void fill_and_empty_tables(void)
     esi_locks_release(&locks, key, pid);
     esi_names_insert(&names, key, pid, key);
     esi_names_delete(&names, key);
-    esi_watch_add(&watches, es_make_ref(), pid, ref_there(1), key);
-    esi_watch_add(&watches, es_make_ref(), pid, ref_there(1), key);
-    esi_watch_forget(&watches, ref_there(1));
+    esi_monitor_table_add(&watches, es_make_ref(), pid, ref_there(1), key);
+    esi_monitor_table_add(&watches, es_make_ref(), pid, ref_there(1), key);
+    esi_monitor_table_remove(&watches, ref_there(1));
     es_drop(key);
     settle();
 }
@@ -213,19 +216,20 @@ SHORT_STORY(a_table_that_is_empty_again_has_no_memory)
     EXPECT(memory_of_processes() - before < TIMES);
 }
 
-/* ---- routes ---- */
+/* ---- connections ---- */
 
-SHORT_STORY(a_route_belongs_to_the_carrier_that_claimed_it_first)
+SHORT_STORY(a_node_belongs_to_the_connection_process_that_claimed_it_first)
 {
     const es_pid a = es_spawn(waits), b = es_spawn(waits);
-    EXPECT(es_pid_equal(esi_route_claim(peer_name, a), a) && es_pid_equal(esi_route_claim(peer_name, b), a));
+    EXPECT(es_pid_equal(esi_conn_table_claim(peer_name, a), a) &&
+           es_pid_equal(esi_conn_table_claim(peer_name, b), a));
     esi_route_up(peer_name, b, true);
     esi_route_drop(peer_name, b);
     EXPECT(!esi_route_is_up(peer_name) && es_nodes(NULL, 0) + es_hidden_nodes(NULL, 0) == 0);
     EXPECT(es_pid_equal(esi_route_find(peer_name), a));
     esi_route_drop(peer_name, a);
     EXPECT(es_pid_is_none(esi_route_find(peer_name)));
-    EXPECT(es_pid_equal(esi_route_claim(peer_name, b), b) && es_pid_equal(esi_route_find(peer_name), b));
+    EXPECT(es_pid_equal(esi_conn_table_claim(peer_name, b), b) && es_pid_equal(esi_route_find(peer_name), b));
     esi_route_up(peer_name, b, true);
     es_send_exit(b, es_am_kill);
     settle();
@@ -235,16 +239,18 @@ SHORT_STORY(a_route_belongs_to_the_carrier_that_claimed_it_first)
 SHORT_STORY(a_new_route_has_nothing_of_the_one_before)
 {
     const es_pid a = es_spawn(waits), b = es_spawn(waits);
-    esi_route_claim(other_name, b);
+    esi_conn_table_claim(other_name, b);
     for (int i = 0; i < 2; i++) {
-        esi_route_claim(peer_name, a);
-        EXPECT(!esi_route_is_up(peer_name) && !esi_route_is_given_up(peer_name) &&
-               !esi_route_has_failed(a.id));
-        EXPECT(esi_route_wait(a.id, 7) == 7 && esi_route_wait(a.id, -2) == 5 && esi_route_wait(b.id, 0) == 0);
+        esi_conn_table_claim(peer_name, a);
+        EXPECT(!esi_route_is_up(peer_name) && !esi_conn_table_is_given_up(peer_name) &&
+               !esi_conn_table_has_failed(a.id));
+        EXPECT(esi_conn_table_add_bytes(a.id, 7) == 7 && esi_conn_table_add_bytes(a.id, -2) == 5 &&
+               esi_conn_table_add_bytes(b.id, 0) == 0);
         esi_route_up(peer_name, a, true);
-        esi_route_give_up(peer_name);
-        esi_route_fail(a.id);
-        EXPECT(esi_route_is_given_up(peer_name) && esi_route_has_failed(a.id) && !esi_route_has_failed(b.id));
+        esi_conn_table_give_up(peer_name);
+        esi_conn_table_fail(a.id);
+        EXPECT(esi_conn_table_is_given_up(peer_name) && esi_conn_table_has_failed(a.id) &&
+               !esi_conn_table_has_failed(b.id));
         esi_route_drop(peer_name, a);
     }
 }
@@ -253,30 +259,30 @@ SHORT_STORY(each_of_a_hundred_nodes_has_its_own_route)
 {
     enum { NODES = 100 };
     es_atom nodes[NODES], listed[3] = {0}, any = {0};
-    es_pid carriers[NODES];
+    es_pid conns[NODES];
     char name[32];
-    esi_route_claim(red, es_self()); /* an isolated child */
+    esi_conn_table_claim(red, es_self()); /* an isolated child */
     EXPECT(es_pid_is_none(esi_route_any(&any)));
     for (int i = 0; i < NODES; i++) {
         (void)snprintf(name, sizeof name, "n%d@h", i);
         nodes[i] = atom_of(name);
-        carriers[i] = es_spawn(waits);
-        esi_route_claim(nodes[i], carriers[i]);
-        esi_route_up(nodes[i], carriers[i], i % 4 != 0);
+        conns[i] = es_spawn(waits);
+        esi_conn_table_claim(nodes[i], conns[i]);
+        esi_route_up(nodes[i], conns[i], i % 4 != 0);
     }
     for (int i = 0; i < 2 * NODES; i++)
-        EXPECT(es_pid_equal(esi_route_find(nodes[i % NODES]), carriers[i % NODES]));
+        EXPECT(es_pid_equal(esi_route_find(nodes[i % NODES]), conns[i % NODES]));
     EXPECT(es_nodes(listed, 2) == 75 && listed[1].w && !listed[2].w);
     EXPECT(es_hidden_nodes(NULL, 0) == 25);
-    const es_pid carrier = esi_route_any(&any);
-    EXPECT(es_pid_equal(carrier, esi_route_find(any)));
+    const es_pid conn = esi_route_any(&any);
+    EXPECT(es_pid_equal(conn, esi_route_find(any)));
 }
 
 static void calls_as(es_term node)
 {
     es_atom name = {0};
     es_get_atom(node, &name);
-    esi_caller_add(es_atom_text(name));
+    esi_pending_name_add(es_atom_text(name));
     waits();
 }
 
@@ -286,14 +292,14 @@ SHORT_STORY(a_node_is_calling_until_its_handshake_is_over_or_its_process_ends)
     for (int i = 0; i < 20; i++)
         es_spawn(calls_as, red);
     settle();
-    esi_caller_add(es_atom_text(other_name));
-    EXPECT(es_pid_equal(esi_caller_find(es_atom_text(other_name)), es_self()));
-    esi_caller_remove();
-    EXPECT(es_pid_is_none(esi_caller_find(es_atom_text(other_name))));
-    EXPECT(es_pid_equal(esi_caller_find(es_atom_text(peer_name)), first));
+    esi_pending_name_add(es_atom_text(other_name));
+    EXPECT(es_pid_equal(esi_pending_name_find(es_atom_text(other_name)), es_self()));
+    esi_pending_name_remove();
+    EXPECT(es_pid_is_none(esi_pending_name_find(es_atom_text(other_name))));
+    EXPECT(es_pid_equal(esi_pending_name_find(es_atom_text(peer_name)), first));
     es_send_exit(first, es_am_kill);
     settle();
-    EXPECT(es_pid_is_none(esi_caller_find(es_atom_text(peer_name))));
+    EXPECT(es_pid_is_none(esi_pending_name_find(es_atom_text(peer_name))));
 }
 
 /* ---- what an isolated child may send ---- */
@@ -337,50 +343,50 @@ SHORT_STORY(the_message_of_an_isolated_child_goes_only_to_the_process_that_was_c
 SHORT_STORY(a_node_may_make_100000_atoms_and_the_log_warns_once_before)
 {
     keep_log();
-    esi_quota_use(peer_name, 79999);
-    EXPECT(esi_quota_left(peer_name) == 20001 && times_logged("has made") == 0);
-    esi_quota_use(peer_name, 1);
+    esi_atom_quota_use(peer_name, 79999);
+    EXPECT(esi_atom_quota_left(peer_name) == 20001 && times_logged("has made") == 0);
+    esi_atom_quota_use(peer_name, 1);
     EXPECT(times_logged("peer@127.0.0.1 has made 80000 of the 100000 atoms") == 1);
-    esi_quota_use(peer_name, 19999);
-    EXPECT(esi_quota_left(peer_name) == 1 && times_logged("has made") == 1);
-    esi_quota_use(peer_name, 2);
+    esi_atom_quota_use(peer_name, 19999);
+    EXPECT(esi_atom_quota_left(peer_name) == 1 && times_logged("has made") == 1);
+    esi_atom_quota_use(peer_name, 2);
     es_admit_node(other_name);
-    EXPECT(esi_quota_left(peer_name) == 0 && esi_quota_left(other_name) == 100000);
+    EXPECT(esi_atom_quota_left(peer_name) == 0 && esi_atom_quota_left(other_name) == 100000);
     es_admit_node(peer_name);
-    EXPECT(esi_quota_left(peer_name) == 100000);
+    EXPECT(esi_atom_quota_left(peer_name) == 100000);
 }
 
 SHORT_STORY(all_nodes_together_may_make_half_of_the_atoms)
 {
-    esi_quota_use(peer_name, esi_atom_limit() / 2 - 10);
-    esi_quota_use(other_name, 3);
-    EXPECT(esi_quota_left(absent_name) == 7);
-    esi_quota_use(other_name, 8);
-    EXPECT(esi_quota_left(absent_name) == 0);
+    esi_atom_quota_use(peer_name, esi_atom_limit() / 2 - 10);
+    esi_atom_quota_use(other_name, 3);
+    EXPECT(esi_atom_quota_left(absent_name) == 7);
+    esi_atom_quota_use(other_name, 8);
+    EXPECT(esi_atom_quota_left(absent_name) == 0);
     es_admit_node(peer_name);
-    EXPECT(esi_quota_left(absent_name) == 100000 && esi_quota_left(other_name) == 100000 - 11);
+    EXPECT(esi_atom_quota_left(absent_name) == 100000 && esi_atom_quota_left(other_name) == 100000 - 11);
     es_admit_node(other_name);
 }
 
 /* ---- fragments ---- */
 
-static struct esi_whole whole;
+static struct esi_reassembled whole;
 
-static const char *add_part(struct esi_parts *parts, uint64_t left, bool is_first, const char *text,
+static const char *add_part(struct esi_reassembly *parts, uint64_t left, bool is_first, const char *text,
                             struct esi_atom_list *list)
 {
-    return esi_parts_add(parts, 1, left, is_first ? TERM(red) : es_none(), (const uint8_t *)text,
-                         strlen(text), list, &whole);
+    return esi_reassembly_add(parts, 1, left, is_first ? TERM(red) : es_none(), (const uint8_t *)text,
+                              strlen(text), list, &whole);
 }
 
 SHORT_STORY(fragments_count_down_by_one)
 {
-    struct esi_parts *parts = esi_parts_new();
+    struct esi_reassembly *parts = esi_reassembly_new();
     EXPECT(!add_part(parts, 3, true, "a", NULL) && es_is_none(whole.control));
     EXPECT(add_part(parts, 2, true, "x", NULL) && add_part(parts, 3, false, "x", NULL) &&
            add_part(parts, 1, false, "x", NULL));
-    EXPECT(!esi_parts_place(parts, 1, 1, 1) && !esi_parts_place(parts, 1, 3, 1) &&
-           !esi_parts_place(parts, 2, 2, 1));
+    EXPECT(!esi_reassembly_reserve(parts, 1, 1, 1) && !esi_reassembly_reserve(parts, 1, 3, 1) &&
+           !esi_reassembly_reserve(parts, 2, 2, 1));
     EXPECT(!add_part(parts, 2, false, "longer than promised", NULL) && es_is_none(whole.control));
     if (!EXPECT(!add_part(parts, 1, false, "z", NULL) && es_is(whole.control, red)))
         return;
@@ -391,17 +397,17 @@ SHORT_STORY(fragments_count_down_by_one)
 
 SHORT_STORY(a_connection_may_have_1_gib_of_unfinished_messages)
 {
-    struct esi_parts *parts = esi_parts_new();
+    struct esi_reassembly *parts = esi_reassembly_new();
     EXPECT(!add_part(parts, UINT64_C(1) << 40, true, "a", NULL) && parts->bytes < 1000);
     parts->bytes = (1 << 30) - 2;
     const uint64_t next = (UINT64_C(1) << 40) - 1;
-    EXPECT(!esi_parts_place(parts, 1, next, 3) && add_part(parts, next, false, "abc", NULL));
-    EXPECT(esi_parts_place(parts, 1, next, 2) && !add_part(parts, next, false, "ab", NULL));
+    EXPECT(!esi_reassembly_reserve(parts, 1, next, 3) && add_part(parts, next, false, "abc", NULL));
+    EXPECT(esi_reassembly_reserve(parts, 1, next, 2) && !add_part(parts, next, false, "ab", NULL));
 }
 
 SHORT_STORY(a_whole_message_has_the_atoms_of_its_first_fragment)
 {
-    struct esi_parts *parts = esi_parts_new();
+    struct esi_reassembly *parts = esi_reassembly_new();
     struct esi_atom_list *list = es_alloc(sizeof *list);
     list->atoms[0] = red;
     list->atoms[1] = green;
@@ -430,7 +436,7 @@ int main(void)
         cmocka_unit_test(a_process_with_two_names_loses_both_when_it_ends),
         cmocka_unit_test(references_that_differ_in_one_word_are_different_monitors),
         cmocka_unit_test(a_table_that_is_empty_again_has_no_memory),
-        cmocka_unit_test(a_route_belongs_to_the_carrier_that_claimed_it_first),
+        cmocka_unit_test(a_node_belongs_to_the_connection_process_that_claimed_it_first),
         cmocka_unit_test(a_new_route_has_nothing_of_the_one_before),
         cmocka_unit_test(each_of_a_hundred_nodes_has_its_own_route),
         cmocka_unit_test(a_node_is_calling_until_its_handshake_is_over_or_its_process_ends),

@@ -44,7 +44,7 @@ enum {
     LONER = 4,    /* it links to nobody: no isolated child may end it */
     PEER_CREATION = 0x5f000202,
     NEW_ATOMS = 2,
-    PROCESSES_MOST = 256
+    PROCESSES_MAX = 256
 };
 
 /* The first byte of an input. Two more bits choose what both nodes can do. */
@@ -59,7 +59,7 @@ static struct worker {
 static struct {
     const uint8_t *at, *end;
     uint8_t choice;
-    int far_end;    /* of the connection */
+    int peer_end;   /* of the connection */
     uint8_t *frame; /* its end is the end of a block: a read behind it is found */
 } input;
 
@@ -161,15 +161,15 @@ static const struct esi_alias *chosen_alias(void)
 }
 
 /* As esi_read_frames(). */
-static void reads(es_term carrier)
+static void reads(es_term conn)
 {
     struct esi_peer peer = {
         .node = peer_node, .creation = PEER_CREATION, .flags = chosen_flags(), .new_atoms = NEW_ATOMS};
     const char *fault = NULL;
-    es_get_pid(carrier, &peer.carrier);
+    es_get_pid(conn, &peer.carrier);
     esi_child_may_send_hook = esi_isolated_may_send;
     peer.child = chosen_alias();
-    peer.parts = esi_parts_new();
+    peer.parts = esi_reassembly_new();
     if (peer.flags & ESI_NODE_ATOM_CACHE)
         peer.list = es_alloc(sizeof *peer.list);
     while (!fault && input.end - input.at >= 2) {
@@ -180,25 +180,25 @@ static void reads(es_term carrier)
         input.at += 2 + size;
         frame_fill_in(input.frame, size);
         if (size > 0)
-            fault = esi_receive_frame(&peer, input.frame, size);
+            fault = esi_dispatch_frame(&peer, input.frame, size);
         free(input.frame);
         input.frame = NULL;
     }
-    esi_receive_flush(&peer);
+    esi_dispatch_flush(&peer);
     es_exit(ES_TUPLE(connection, fault ? fault : "the end"));
 }
 
-/* As the carrier of a node or of an isolated child. */
-static void carries(void)
+/* As the connection process of a node or of an isolated child. */
+static void runs_connection(void)
 {
     int ends[2];
     es_trap_exit(true);
-    if (!es_pid_equal(esi_route_claim(peer_node, es_self()), es_self()) || es_stream_pair(ends) != ES_OK)
+    if (!es_pid_equal(esi_conn_table_claim(peer_node, es_self()), es_self()) || es_stream_pair(ends) != ES_OK)
         abort();
-    input.far_end = ends[1];
+    input.peer_end = ends[1];
     es_spawn_link(reads, es_self());
     esi_write_signals(ends[0], peer_node, chosen_flags(), chosen_alias());
-    esi_tie_end_all();
+    esi_link_table_end_all();
     esi_route_drop(peer_node, es_self());
 }
 
@@ -234,9 +234,9 @@ static void node_start(void)
 /* Ends all processes. With them goes what the input has left in the node. */
 static void clean_up(void)
 {
-    es_pid pids[PROCESSES_MOST];
-    for (int64_t count; (count = es_processes(pids, PROCESSES_MOST)) > 0; es_loop_step(ES_INFINITY))
-        for (int64_t i = 0; i < count && i < PROCESSES_MOST; i++)
+    es_pid pids[PROCESSES_MAX];
+    for (int64_t count; (count = es_processes(pids, PROCESSES_MAX)) > 0; es_loop_step(ES_INFINITY))
+        for (int64_t i = 0; i < count && i < PROCESSES_MAX; i++)
             es_send_exit(pids[i], es_am_kill);
 }
 
@@ -254,10 +254,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     input.at = data + 1;
     input.end = data + size;
     esi_remote_only_messages = input.choice & IS_ONLY_MESSAGES;
-    es_pid carrier = es_spawn(carries);
+    es_pid conn = es_spawn(runs_connection);
     es_loop_step(ES_INFINITY);
-    while (es_is_alive(carrier)) {
-        while (recv(input.far_end, written, sizeof written, MSG_DONTWAIT) > 0) {
+    while (es_is_alive(conn)) {
+        while (recv(input.peer_end, written, sizeof written, MSG_DONTWAIT) > 0) {
         }
         es_loop_step(ES_INFINITY);
     }

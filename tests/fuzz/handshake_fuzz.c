@@ -1,5 +1,5 @@
-/* tests/fuzz/handshake_fuzz.c - the handshake between two nodes takes any messages, reads no byte behind them, and
- * keeps what it promises.
+/* tests/fuzz/handshake_fuzz.c - the handshake between two nodes takes any messages, reads no byte behind
+ * them, and keeps what it promises.
  *
  * Input: one byte that chooses the role and the answers, then messages, each with its length in one byte. */
 #include <stdlib.h>
@@ -9,7 +9,7 @@
 static void check(const struct esi_handshake *h)
 {
     if (h->out_size > sizeof h->out || !memchr(h->peer_name, 0, sizeof h->peer_name) ||
-        (h->state == ESI_HANDSHAKE_FAILED) != (h->why != NULL) ||
+        (h->state == ESI_HANDSHAKE_FAILED) != (h->error != NULL) ||
         (h->state == ESI_HANDSHAKE_DONE && !esi_node_name_is_valid(h->peer_name, strlen(h->peer_name))))
         abort();
 }

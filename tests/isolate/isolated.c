@@ -1,4 +1,4 @@
-/* isolated.c - proves what a child in an OS process of its own can do, how its end is told, and that it
+/* isolated.c - proves what a child in an OS process of its own can do, how its end is reported, and that it
  * cannot change the node. */
 #include <engset.h>
 #include <engset/cluster.h>
@@ -141,8 +141,8 @@ static es_answer store_cast(int *casts, es_term reason)
 }
 ES_SERVER(store_server, int, .call = store_call, .cast = store_cast);
 
-/* A program may have such names of its own: the macros take none that they did not take at the first release.
- * */
+/* A program may have such names of its own: the macros take none that they did not take at the first
+ * release. */
 static int64_t worker_begins(void)
 {
     return 1;
@@ -264,8 +264,8 @@ ES_SUPERVISOR(beating, .intensity = 100,
                            .isolated = true,
                            .heartbeat_ms = HEARTBEAT_MS}));
 
-/* A child whose answers do not come is killed at the second heartbeat. So is one that waits that long for a core:
- * one of three children must live. */
+/* A child whose answers do not come is killed at the second heartbeat. So is one that waits that long for a
+ * core: one of three children must live. */
 REAL_STORY(an_isolated_child_answers_heartbeats, 1, "")
 {
     es_pid pid = ES_NO_PID;
@@ -468,7 +468,7 @@ REAL_STORY(an_isolated_child_has_nothing_that_is_for_the_node, 1, "")
 
 /* ---- a node of a cluster ---- */
 
-enum { COOKIE_BYTES = 32, MASK = 0x55, REGION_MOST = 64 << 20 };
+enum { COOKIE_BYTES = 32, MASK = 0x55, REGION_MAX = 64 << 20 };
 
 static bool has_cookie(const char *at, const char *masked)
 {
@@ -487,7 +487,7 @@ static int64_t times_in_memory(const char *masked)
     FILE *maps = fopen("/proc/self/maps", "r");
     while (maps && fgets(line, sizeof line, maps)) {
         if (sscanf(line, "%lx-%lx %7s", &from, &to, rights) != 3 || strncmp(rights, "rw", 2) != 0 ||
-            to - from > REGION_MOST)
+            to - from > REGION_MAX)
             continue;
         char *copy = malloc(to - from);
         int memory = open("/proc/self/mem", O_RDONLY | O_CLOEXEC);

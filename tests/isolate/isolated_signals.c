@@ -93,10 +93,11 @@ static void look_for_lines(int level, const char *line, size_t length)
 
 REAL_STORY(the_log_of_a_child_keeps_its_level_and_all_of_its_output_is_logged, 1, "")
 {
-    es_term why = es_none();
+    es_term reason = es_none();
     esi_log_set_sink(look_for_lines);
     es_start_link(&root, es_nil());
-    EXPECT(es_try_call(worker_, say, STORY_PATIENCE_MS, &why) == ES_ECLOSED && es_is(why, es_am_normal));
+    EXPECT(es_try_call(worker_, say, STORY_PATIENCE_MS, &reason) == ES_ECLOSED &&
+           es_is(reason, es_am_normal));
     for (int i = 0; i < STORY_PATIENCE_MS && seen != 7; i++)
         es_sleep(1);
     EXPECT(seen == 7);
@@ -105,10 +106,10 @@ REAL_STORY(the_log_of_a_child_keeps_its_level_and_all_of_its_output_is_logged, 1
 
 REAL_STORY(a_child_that_does_not_start_gives_its_reason, 1, "")
 {
-    es_term why = es_none();
+    es_term reason = es_none();
     es_pid pid;
-    EXPECT(es_try_start(NULL, &failing, es_nil(), &pid, &why) != ES_OK);
-    EXPECT(es_match(why, ES_TUPLE(es_am_shutdown, ES_TUPLE(ES_ANY, worker_, hello))));
+    EXPECT(es_try_start(NULL, &failing, es_nil(), &pid, &reason) != ES_OK);
+    EXPECT(es_match(reason, ES_TUPLE(es_am_shutdown, ES_TUPLE(ES_ANY, worker_, hello))));
 }
 
 int main(void)

@@ -1,10 +1,11 @@
-/* atom_list.c - the list of atoms at the start of a frame between two nodes. */
+/* atom_list.c - encodes and decodes the atom cache references in the header of a frame. */
 #include "cluster/conn/atom_list.h"
 
 #include <string.h>
+#include "base/assert.h"
 #include "term/atom.h"
 
-enum { IS_NEW = 8, HAS_LONG = 1 /* lengths have 2 bytes */, SLOTS_A_SEGMENT = 256 };
+enum { IS_NEW = 8, HAS_LONG = 1 /* lengths have 2 bytes */, SLOTS_PER_SEGMENT = 256 };
 
 static struct esi_atom_text text_of(const struct esi_atom_cache *cache, uint32_t i)
 {
@@ -37,6 +38,7 @@ static void set_flags(uint8_t *flags, uint32_t i, unsigned value)
 
 void esi_atom_list_write(const struct esi_atom_cache *cache, uint8_t *to)
 {
+    esi_check(cache->count <= ESI_ATOM_REFS);
     *to++ = (uint8_t)cache->count;
     if (cache->count == 0)
         return;
@@ -48,7 +50,7 @@ void esi_atom_list_write(const struct esi_atom_cache *cache, uint8_t *to)
     set_flags(flags, cache->count, is_long ? HAS_LONG : 0);
     for (uint32_t i = 0; i < cache->count; i++) {
         unsigned slot = cache->used[i].slot;
-        set_flags(flags, i, slot / SLOTS_A_SEGMENT | (cache->used[i].is_new ? IS_NEW : 0));
+        set_flags(flags, i, slot / SLOTS_PER_SEGMENT | (cache->used[i].is_new ? IS_NEW : 0));
         *to++ = (uint8_t)slot;
         if (!cache->used[i].is_new)
             continue;
@@ -61,7 +63,7 @@ void esi_atom_list_write(const struct esi_atom_cache *cache, uint8_t *to)
     }
 }
 
-/* Reads the text of a new atom, and moves `*at` behind it. */
+/* Reads the text of a new atom, and advances `*at` past it. */
 static es_err read_atom(const uint8_t **at, const uint8_t *end, bool is_long, uint32_t *new_atoms,
                         es_atom *out)
 {
@@ -102,7 +104,7 @@ int64_t esi_atom_list_read(struct esi_atom_list *list, const uint8_t *bytes, siz
         unsigned flag = flags[i / 2] >> (i % 2 ? 4 : 0) & 15;
         if (at == end)
             return ES_EINVAL;
-        es_atom *slot = &list->slots[(flag & 7) * SLOTS_A_SEGMENT + *at++];
+        es_atom *slot = &list->slots[(flag & 7) * SLOTS_PER_SEGMENT + *at++];
         es_err error = ES_OK;
         list->has_new |= flag & IS_NEW;
         if (flag & IS_NEW)

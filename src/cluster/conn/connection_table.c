@@ -1,67 +1,69 @@
-/* connection_table.c - a list of nodes with their carriers, under a lock. There are few nodes. */
+/* connection_table.c - maps each node to its connection process. There are few nodes, so the table is an
+ * array under a lock. */
 #include "cluster/conn/connection_table.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
 #include <string.h>
 #include "base/alloc.h"
+#include "base/assert.h"
 #include "base/uninterrupted.h"
 #include "proc/node/hooks.h"
 #include "proc/process/process.h"
 #include "term/atom.h"
 
-struct route {
+struct entry {
     es_atom node;
-    es_pid carrier;
+    es_pid conn;
     bool is_up, is_visible, is_given_up, has_failed;
-    int64_t waiting;
+    int64_t queued_bytes;
     uint64_t flags;
 };
 
 /* Guards the list. No other lock is taken while it is held. */
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static struct route *routes;
-static size_t route_count, route_room;
+static struct entry *entries;
+static size_t entry_count, entry_capacity;
 
-/* The carriers that were looked up last, which are found without the lock. Only a thread that holds the lock
- * writes here. An entry may give a carrier that another one has replaced: then that one has ended. */
+/* A cache of recent lookups. Readers take no lock; writers hold the lock. An entry may be stale, but only if
+ * its process has ended. */
 static struct {
     _Atomic(uint64_t) node; /* 0: none */
-    _Atomic(uint64_t) carrier;
+    _Atomic(uint64_t) conn;
 } recent[64];
 
-static void recent_set(es_atom node, uint64_t carrier)
+static void recent_set(es_atom node, uint64_t conn)
 {
     size_t at = esi_atom_index(node) % (sizeof recent / sizeof *recent);
-    /* release: a thread that reads the new carrier sees the 0, or the new node, afterwards. */
+    /* release: a thread that reads the new connection process sees the 0, or the new node, afterwards. */
     atomic_store_explicit(&recent[at].node, 0, memory_order_release);
-    atomic_store_explicit(&recent[at].carrier, carrier, memory_order_release);
-    atomic_store_explicit(&recent[at].node, carrier ? node.w : 0, memory_order_release);
+    atomic_store_explicit(&recent[at].conn, conn, memory_order_release);
+    atomic_store_explicit(&recent[at].node, conn ? node.w : 0, memory_order_release);
 }
 
-/* Returns the id of the carrier; 0: look under the lock. */
+/* Returns the id of the connection process; 0: a cache miss. */
 static uint64_t recent_find(es_atom node)
 {
     size_t at = esi_atom_index(node) % (sizeof recent / sizeof *recent);
-    /* acquire: pairs with the releases in recent_set(). The node is read again, since both may have changed.
-     * */
+    /* acquire: pairs with the releases in recent_set(). The node is read again, since both may have
+     * changed. */
     if (atomic_load_explicit(&recent[at].node, memory_order_acquire) != node.w)
         return 0;
-    uint64_t carrier = atomic_load_explicit(&recent[at].carrier, memory_order_acquire);
+    uint64_t conn = atomic_load_explicit(&recent[at].conn, memory_order_acquire);
     bool is_same = atomic_load_explicit(&recent[at].node, memory_order_acquire) == node.w;
-    return is_same && !esi_process_has_ended(carrier) ? carrier : 0;
+    return is_same && !esi_process_has_ended(conn) ? conn : 0;
 }
 
-/* Under the lock. Removes the routes of carriers that have ended: one that was killed, or had no memory, has
- * not called esi_route_drop(). */
-static struct route *route_of(es_atom node)
+/* The caller holds the lock. Also removes the entries of processes that have ended: a process that was
+ * killed, or ran out of memory, has not called esi_route_drop(). */
+static struct entry *entry_of(es_atom node)
 {
-    for (size_t i = route_count; i-- > 0;)
-        if (esi_process_has_ended(routes[i].carrier.id))
-            routes[i] = routes[--route_count];
-    for (size_t i = 0; i < route_count; i++)
-        if (es_atom_equal(routes[i].node, node))
-            return &routes[i];
+    for (size_t i = entry_count; i-- > 0;)
+        if (esi_process_has_ended(entries[i].conn.id))
+            entries[i] = entries[--entry_count];
+    for (size_t i = 0; i < entry_count; i++)
+        if (es_atom_equal(entries[i].node, node))
+            return &entries[i];
     return NULL;
 }
 
@@ -69,54 +71,55 @@ es_pid esi_route_find(es_atom node)
 {
     if (esi_home.w)
         node = esi_home;
-    es_pid carrier = {recent_find(node), 0, 0};
-    if (carrier.id)
-        return carrier;
+    es_pid conn = {recent_find(node), 0, 0};
+    if (conn.id)
+        return conn;
     uint32_t before = esi_uninterrupted_lock(&lock);
-    struct route *route = route_of(node);
-    if (route) {
-        carrier = route->carrier;
-        recent_set(node, carrier.id);
+    struct entry *entry = entry_of(node);
+    if (entry) {
+        conn = entry->conn;
+        recent_set(node, conn.id);
     }
     esi_uninterrupted_unlock(&lock, before);
-    return carrier;
+    return conn;
 }
 
-static struct route *route_add(es_atom node)
+static struct entry *entry_add(es_atom node)
 {
-    if (route_count == route_room) {
-        size_t room = route_room ? 2 * route_room : 16;
-        struct route *larger = esi_realloc(routes, room * sizeof *larger);
+    if (entry_count == entry_capacity) {
+        size_t capacity = entry_capacity ? 2 * entry_capacity : 16;
+        struct entry *larger = esi_realloc(entries, capacity * sizeof *larger);
         if (!larger)
             return NULL;
-        routes = larger;
-        route_room = room;
+        entries = larger;
+        entry_capacity = capacity;
     }
-    routes[route_count] = (struct route){.node = node};
-    return &routes[route_count++];
+    esi_assert(entry_count < entry_capacity);
+    entries[entry_count] = (struct entry){.node = node};
+    return &entries[entry_count++];
 }
 
-es_pid esi_route_claim(es_atom node, es_pid carrier)
+es_pid esi_conn_table_claim(es_atom node, es_pid conn)
 {
     uint32_t before = esi_uninterrupted_lock(&lock);
-    struct route *route = route_of(node);
-    if (!route) {
-        route = route_add(node);
-        if (route)
-            route->carrier = carrier;
+    struct entry *entry = entry_of(node);
+    if (!entry) {
+        entry = entry_add(node);
+        if (entry)
+            entry->conn = conn;
     }
-    es_pid now = route ? route->carrier : ES_NO_PID;
+    es_pid now = entry ? entry->conn : ES_NO_PID;
     esi_uninterrupted_unlock(&lock, before);
     return now;
 }
 
-void esi_route_up(es_atom node, es_pid carrier, bool is_visible)
+void esi_route_up(es_atom node, es_pid conn, bool is_visible)
 {
     uint32_t before = esi_uninterrupted_lock(&lock);
-    struct route *route = route_of(node);
-    if (route && es_pid_equal(route->carrier, carrier)) {
-        route->is_up = true;
-        route->is_visible = is_visible;
+    struct entry *entry = entry_of(node);
+    if (entry && es_pid_equal(entry->conn, conn)) {
+        entry->is_up = true;
+        entry->is_visible = is_visible;
     }
     esi_uninterrupted_unlock(&lock, before);
 }
@@ -124,129 +127,129 @@ void esi_route_up(es_atom node, es_pid carrier, bool is_visible)
 bool esi_route_is_up(es_atom node)
 {
     uint32_t before = esi_uninterrupted_lock(&lock);
-    struct route *route = route_of(node);
-    bool is_up = route && route->is_up;
+    struct entry *entry = entry_of(node);
+    bool is_up = entry && entry->is_up;
     esi_uninterrupted_unlock(&lock, before);
     return is_up;
 }
 
-void esi_route_set_flags(es_atom node, uint64_t flags)
+void esi_conn_table_set_flags(es_atom node, uint64_t flags)
 {
     uint32_t before = esi_uninterrupted_lock(&lock);
-    struct route *route = route_of(node);
-    if (route)
-        route->flags = flags;
+    struct entry *entry = entry_of(node);
+    if (entry)
+        entry->flags = flags;
     esi_uninterrupted_unlock(&lock, before);
 }
 
 uint64_t esi_route_flags(es_atom node)
 {
     uint32_t before = esi_uninterrupted_lock(&lock);
-    const struct route *route = route_of(node);
-    const uint64_t flags = route ? route->flags : 0;
+    const struct entry *entry = entry_of(node);
+    const uint64_t flags = entry ? entry->flags : 0;
     esi_uninterrupted_unlock(&lock, before);
     return flags;
 }
 
-void esi_route_give_up(es_atom node)
+void esi_conn_table_give_up(es_atom node)
 {
     uint32_t before = esi_uninterrupted_lock(&lock);
-    struct route *route = route_of(node);
-    if (route)
-        route->is_given_up = true;
+    struct entry *entry = entry_of(node);
+    if (entry)
+        entry->is_given_up = true;
     esi_uninterrupted_unlock(&lock, before);
 }
 
-bool esi_route_is_given_up(es_atom node)
+bool esi_conn_table_is_given_up(es_atom node)
 {
     uint32_t before = esi_uninterrupted_lock(&lock);
-    const struct route *route = route_of(node);
-    bool is_given_up = route && route->is_given_up;
+    const struct entry *entry = entry_of(node);
+    bool is_given_up = entry && entry->is_given_up;
     esi_uninterrupted_unlock(&lock, before);
     return is_given_up;
 }
 
-static struct route *route_by_id(uint64_t carrier)
+static struct entry *entry_by_id(uint64_t conn)
 {
-    for (size_t i = 0; i < route_count; i++)
-        if (routes[i].carrier.id == carrier)
-            return &routes[i];
+    for (size_t i = 0; i < entry_count; i++)
+        if (entries[i].conn.id == conn)
+            return &entries[i];
     return NULL;
 }
 
-void esi_route_fail(uint64_t carrier)
+void esi_conn_table_fail(uint64_t conn)
 {
     uint32_t before = esi_uninterrupted_lock(&lock);
-    struct route *route = route_by_id(carrier);
-    if (route)
-        route->has_failed = true;
+    struct entry *entry = entry_by_id(conn);
+    if (entry)
+        entry->has_failed = true;
     esi_uninterrupted_unlock(&lock, before);
 }
 
-bool esi_route_has_failed(uint64_t carrier)
+bool esi_conn_table_has_failed(uint64_t conn)
 {
     uint32_t before = esi_uninterrupted_lock(&lock);
-    const struct route *route = route_by_id(carrier);
-    bool has_failed = route && route->has_failed;
+    const struct entry *entry = entry_by_id(conn);
+    bool has_failed = entry && entry->has_failed;
     esi_uninterrupted_unlock(&lock, before);
     return has_failed;
 }
 
-int64_t esi_route_wait(uint64_t carrier, int64_t bytes)
+int64_t esi_conn_table_add_bytes(uint64_t conn, int64_t bytes)
 {
     uint32_t before = esi_uninterrupted_lock(&lock);
-    struct route *route = route_by_id(carrier);
-    int64_t waiting = route ? route->waiting += bytes : 0;
+    struct entry *entry = entry_by_id(conn);
+    int64_t queued_bytes = entry ? entry->queued_bytes += bytes : 0;
     esi_uninterrupted_unlock(&lock, before);
-    return waiting;
+    return queued_bytes;
 }
 
-void esi_route_drop(es_atom node, es_pid carrier)
+void esi_route_drop(es_atom node, es_pid conn)
 {
     uint32_t before = esi_uninterrupted_lock(&lock);
-    struct route *route = route_of(node);
-    if (route && es_pid_equal(route->carrier, carrier)) {
+    struct entry *entry = entry_of(node);
+    if (entry && es_pid_equal(entry->conn, conn)) {
         recent_set(node, 0);
-        *route = routes[--route_count];
+        *entry = entries[--entry_count];
     }
     esi_uninterrupted_unlock(&lock, before);
 }
 
 es_pid esi_route_any(es_atom *node)
 {
-    es_pid carrier = ES_NO_PID;
+    es_pid conn = ES_NO_PID;
     uint32_t before = esi_uninterrupted_lock(&lock);
-    for (size_t i = 0; i < route_count && es_pid_is_none(carrier); i++) {
-        if (!strchr(es_atom_text(routes[i].node), '@'))
+    for (size_t i = 0; i < entry_count && es_pid_is_none(conn); i++) {
+        if (!strchr(es_atom_text(entries[i].node), '@'))
             continue; /* an isolated child */
-        carrier = routes[i].carrier;
-        *node = routes[i].node;
+        conn = entries[i].conn;
+        *node = entries[i].node;
     }
     esi_uninterrupted_unlock(&lock, before);
-    return carrier;
+    return conn;
 }
 
 void esi_route_clear(void)
 {
     for (size_t i = 0; i < sizeof recent / sizeof *recent; i++)
         atomic_store_explicit(&recent[i].node, 0, memory_order_relaxed); /* no other thread runs */
-    esi_free(routes);
-    routes = NULL;
-    route_count = route_room = 0;
+    esi_free(entries);
+    entries = NULL;
+    entry_count = entry_capacity = 0;
 }
 
-size_t esi_route_list(bool is_visible, es_atom *nodes, es_pid *carriers, size_t most)
+size_t esi_route_list(bool is_visible, es_atom *nodes, es_pid *conns, size_t max)
 {
     size_t count = 0;
     uint32_t before = esi_uninterrupted_lock(&lock);
-    for (size_t i = 0; i < route_count; i++) {
-        if (!routes[i].is_up || routes[i].is_visible != is_visible ||
-            esi_process_has_ended(routes[i].carrier.id))
+    for (size_t i = 0; i < entry_count; i++) {
+        if (!entries[i].is_up || entries[i].is_visible != is_visible ||
+            esi_process_has_ended(entries[i].conn.id))
             continue;
-        if (count < most)
-            nodes[count] = routes[i].node;
-        if (count < most && carriers)
-            carriers[count] = routes[i].carrier;
+        if (count < max)
+            nodes[count] = entries[i].node;
+        if (count < max && conns)
+            conns[count] = entries[i].conn;
         count++;
     }
     esi_uninterrupted_unlock(&lock, before);

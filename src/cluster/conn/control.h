@@ -1,4 +1,4 @@
-/* cluster/conn/control.h - the numbers of the control messages between nodes.
+/* cluster/conn/control.h - the table of the control messages between nodes, and the kinds of frames.
  *
  * Source: "Erlang Distribution Protocol", section "Protocol between Connected Nodes". */
 #ifndef CLUSTER_CONN_CONTROL_H
@@ -90,7 +90,7 @@ enum {
     ESI_FRAME_NEXT = 70   /* sequence:8 fragment:8 bytes of the payload; the last fragment is number 1 */
 };
 
-/* How many bytes of a payload one frame has. As in OTP. */
+/* The maximum of payload bytes in one fragment, as in OTP. */
 enum { ESI_FRAGMENT_BYTES = 65536 };
 
 /* The first byte of a frame without a header of atoms: then the control message and the payload follow, each

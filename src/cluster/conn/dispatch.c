@@ -1,4 +1,4 @@
-/* dispatch.c - acts on the frames that come from another node. */
+/* dispatch.c - decodes the frames of another node, and calls the handler of each control message. */
 #include "cluster/conn/dispatch.h"
 
 #include <engset/call.h>
@@ -9,15 +9,16 @@
 #include <engset/process.h>
 #include <engset/send.h>
 #include <string.h>
+#include "base/assert.h"
 #include "cluster/conn/atom_list.h"
-#include "cluster/signal/deliver.h"
-#include "cluster/conn/handshake.h"
-#include "cluster/io/leader.h"
-#include "cluster/signal/old_peer.h"
 #include "cluster/conn/control.h"
-#include "cluster/security/messages_only.h"
-#include "cluster/rpc/spawn_request.h"
+#include "cluster/conn/handshake.h"
 #include "cluster/conn/writer.h"
+#include "cluster/io/leader.h"
+#include "cluster/rpc/spawn_request.h"
+#include "cluster/security/messages_only.h"
+#include "cluster/signal/deliver.h"
+#include "cluster/signal/old_peer.h"
 #include "proc/mailbox/block.h"
 #include "proc/mailbox/send.h"
 #include "proc/node/hooks.h"
@@ -37,7 +38,7 @@ static const char malformed[] = "a term is malformed", invalid[] = "invalid dist
 struct payload {
     const uint8_t *bytes; /* NULL: nothing */
     size_t size;
-    struct esi_shared *home; /* what the bytes lie in, or NULL */
+    struct esi_shared *home; /* the buffer that holds the bytes, or NULL */
 };
 
 static struct esi_decoder decoder_of(const struct esi_peer *peer)
@@ -50,7 +51,7 @@ static struct esi_decoder decoder_of(const struct esi_peer *peer)
                                 .alias = peer->child};
 }
 
-static const char *what_is(es_err error)
+static const char *error_text(es_err error)
 {
     return error == ES_OK       ? NULL
            : error == ES_ENOMEM ? no_memory
@@ -60,7 +61,7 @@ static const char *what_is(es_err error)
 
 /* ---- messages ---- */
 
-void esi_receive_flush(struct esi_peer *peer)
+void esi_dispatch_flush(struct esi_peer *peer)
 {
     if (!peer->batch.count)
         return;
@@ -99,7 +100,7 @@ static const char *deliver(struct esi_peer *peer, uint64_t to, uint64_t alias, b
         esi_charge(self, ESI_REDUCTIONS_A_SEND);
     }
     esi_leave_here();
-    return what_is(error);
+    return error_text(error);
 }
 
 static const char *send_to_pid(struct esi_peer *peer, es_term to, struct payload payload)
@@ -107,8 +108,7 @@ static const char *send_to_pid(struct esi_peer *peer, es_term to, struct payload
     es_pid pid;
     if (!es_get_pid(to, &pid))
         return invalid;
-    return pid.node ? NULL
-                    : deliver(peer, pid.id, 0, false, payload); /* another node's, or of an earlier life */
+    return pid.node ? NULL : deliver(peer, pid.id, 0, false, payload); /* of another node or incarnation */
 }
 
 static const char *send_to_name(struct esi_peer *peer, es_term to, struct payload payload)
@@ -128,9 +128,9 @@ static const char *send_to_alias(struct esi_peer *peer, es_term to, bool has_pri
     return ref.node || !ref.pid ? NULL : deliver(peer, ref.pid, ref.id, has_priority, payload);
 }
 
-static const char *tell_carrier(const struct esi_peer *peer, es_literal message)
+static const char *notify_writer(const struct esi_peer *peer, es_literal message)
 {
-    return what_is(esi_carrier_tell(peer->carrier, message));
+    return error_text(esi_carrier_tell(peer->carrier, message));
 }
 
 /* ---- control messages ---- */
@@ -153,7 +153,7 @@ static const char *read_payload(struct esi_peer *peer, struct payload payload, e
         *out = es_keep(term);
     esi_offheap_release(chain);
     es_free(memory);
-    return what_is(error);
+    return error_text(error);
 }
 
 /* Signals between a process of the other node and a local one: {Number, From, To ...}. */
@@ -169,32 +169,33 @@ static const char *dispatch_between(struct esi_peer *peer, int64_t number, es_te
     bool has_pid = es_get_pid(object, &to), has_ref = es_get_ref(es_tuple_get(control, 3), &ref);
     if (number == ESI_CONTROL_MONITOR)
         return has_ref && (has_pid || es_is_atom(object))
-                   ? what_is(esi_attach_monitor(peer->carrier, from, object, ref))
+                   ? error_text(esi_attach_monitor(peer->carrier, from, object, ref))
                    : invalid;
     if (number == ESI_CONTROL_DEMONITOR)
-        return has_ref ? tell_carrier(peer, ES_TUPLE(forgotten, ref)) : invalid;
+        return has_ref ? notify_writer(peer, ES_TUPLE(forgotten, ref)) : invalid;
     if (!has_pid)
         return invalid;
-    if (number == ESI_CONTROL_LINK && to.node) /* of an earlier life of this node: dead */
-        return tell_carrier(peer,
-                            ES_TUPLE(signal_, ES_TUPLE(ESI_CONTROL_PAYLOAD_EXIT, to, from), es_am_noproc));
+    if (number == ESI_CONTROL_LINK && to.node) /* of an earlier incarnation of this node: dead */
+        return notify_writer(peer,
+                             ES_TUPLE(signal_, ES_TUPLE(ESI_CONTROL_PAYLOAD_EXIT, to, from), es_am_noproc));
     if (number == ESI_CONTROL_LINK)
-        return what_is(esi_attach_link(peer->carrier, from, to.id));
+        return error_text(esi_attach_link(peer->carrier, from, to.id));
     if (number == ESI_CONTROL_OLD_UNLINK) /* any id serves: signal/old_peer.c drops the answer */
-        return to.node ? NULL : what_is(esi_attach_unlink(from, to.id, 1));
+        return to.node ? NULL : error_text(esi_deliver_unlink(from, to.id, 1));
     if (number == ESI_CONTROL_EXIT || number == ESI_CONTROL_EXIT2)
-        reason = es_keep(es_tuple_get(control, es_tuple_size(control) - 1)); /* behind a token */
+        reason = es_keep(es_tuple_get(control, es_tuple_size(control) - 1)); /* after any token */
     else
         fault = read_payload(peer, payload, &reason);
     bool is_of_link = number == ESI_CONTROL_EXIT || number == ESI_CONTROL_PAYLOAD_EXIT;
     if (!fault && !to.node && (is_of_link || !(esi_remote_only_messages || peer->child)))
-        fault = what_is(is_of_link ? esi_attach_exit(peer->carrier, from, to.id, reason)
-                                   : esi_attach_exit_sent(from, to.id, reason));
+        fault = error_text(is_of_link ? esi_deliver_exit(peer->carrier, from, to.id, reason)
+                                      : esi_attach_exit_sent(from, to.id, reason));
     es_drop(reason);
     return fault;
 }
 
-/* The flags of ESI_CONTROL_ALTERNATIVE that this release knows. Later ones may be of any size. */
+/* Reads the low bits of the flags of ESI_CONTROL_ALTERNATIVE. A later release may send an integer of any
+ * size. */
 static bool read_flags(es_term term, unsigned *flags)
 {
     if (!es_is_integer(term))
@@ -212,7 +213,7 @@ static es_err exit_alternative(unsigned flags, es_pid from, es_term to, es_term 
         return ES_OK;
     if ((flags & ESI_ALTERNATIVE_TO_ALIAS) && es_get_ref(to, &ref))
         return ref.node ? ES_OK
-                        : esi_attach_exit_to_alias(from, ref, reason, flags & ESI_ALTERNATIVE_PRIORITY);
+                        : esi_deliver_exit_to_alias(from, ref, reason, flags & ESI_ALTERNATIVE_PRIORITY);
     if (es_get_atom(to, &name))
         pid.id = esi_id_by_name(name);
     else if (!es_get_pid(to, &pid))
@@ -242,7 +243,7 @@ static const char *dispatch_alternative(struct esi_peer *peer, int64_t number, e
         return invalid;
     const char *fault = read_payload(peer, payload, &reason);
     if (!fault)
-        fault = what_is(exit_alternative(flags, from, to, reason));
+        fault = error_text(exit_alternative(flags, from, to, reason));
     es_drop(reason);
     return fault;
 }
@@ -261,7 +262,7 @@ static const char *dispatch_down(struct esi_peer *peer, int64_t number, es_term 
     else
         fault = read_payload(peer, payload, &reason);
     if (!fault)
-        fault = tell_carrier(peer, ES_TUPLE(fired, ref, reason));
+        fault = notify_writer(peer, ES_TUPLE(fired, ref, reason));
     es_drop(reason);
     return fault;
 }
@@ -278,16 +279,17 @@ static const char *dispatch_unlink(struct esi_peer *peer, int64_t number, es_ter
         !es_get_pid(es_tuple_get(control, 3), &to))
         return invalid;
     if (number == ESI_CONTROL_UNLINK_ACK)
-        return to.node ? NULL : what_is(esi_attach_unlink_ack(peer->carrier, from, to.id, id));
+        return to.node ? NULL : error_text(esi_deliver_unlink_ack(peer->carrier, from, to.id, id));
     if (!to.node)
-        return what_is(esi_attach_unlink(from, to.id, id));
-    return tell_carrier(peer, ES_TUPLE(signal_, ES_TUPLE(ESI_CONTROL_UNLINK_ACK, id, to, from)));
+        return error_text(esi_deliver_unlink(from, to.id, id));
+    return notify_writer(peer, ES_TUPLE(signal_, ES_TUPLE(ESI_CONTROL_UNLINK_ACK, id, to, from)));
 }
 
 /* ---- an isolated child ---- */
 
-/* An answer ends the call of its caller, which may have asked the process that stands for the child. */
-static void pass_on(es_term to, es_term message)
+/* Sends `message` to the alias `to`. A reply goes through es_reply_to(), since the caller may have made a
+ * local call to the child's proxy. */
+static void forward_to_alias(es_term to, es_term message)
 {
     es_ref ref, tag;
     es_term answer;
@@ -300,7 +302,7 @@ static void pass_on(es_term to, es_term message)
     }
 }
 
-/* The log tells of the first refusal. A hostile child could fill it. */
+/* Logs only the first refusal, since a hostile child could fill the log. */
 static void report_child(struct esi_peer *peer, const char *what)
 {
     if (!peer->is_reported)
@@ -319,10 +321,11 @@ static const char *send_for_child(struct esi_peer *peer, es_term to, struct payl
     const char *fault = read_payload(peer, payload, &message);
     if (fault)
         return fault;
+    esi_check(esi_child_may_send_hook);
     if (!esi_child_may_send_hook(child, to, message, &receiver))
         report_child(peer, "has sent a message that an isolated child may not send");
     else if (es_get_ref(to, &alias))
-        pass_on(to, message);
+        forward_to_alias(to, message);
     else if (!es_pid_is_none(receiver))
         (void)!es_send(receiver, message);
     es_drop(message);
@@ -336,7 +339,7 @@ static const char *refuse_link(struct esi_peer *peer, es_term control)
     if (!es_match(control, ES_TUPLE(ES_ANY, &from, &to)))
         return invalid;
     report_child(peer, "may not link to a process of the node: use es_monitor()");
-    return tell_carrier(peer, ES_TUPLE(signal_, ES_TUPLE(ESI_CONTROL_PAYLOAD_EXIT, to, from), notsup));
+    return notify_writer(peer, ES_TUPLE(signal_, ES_TUPLE(ESI_CONTROL_PAYLOAD_EXIT, to, from), notsup));
 }
 
 /* ---- the other handlers, and their table ---- */
@@ -368,12 +371,12 @@ static const char *dispatch_spawned(struct esi_peer *peer, int64_t number, es_te
         !es_get_pid(es_tuple_get(control, 2), &to) || !es_get_int64(es_tuple_get(control, 3), &flags))
         return invalid;
     if (to.node)
-        return NULL; /* of an earlier life of this node */
+        return NULL; /* of an earlier incarnation of this node */
     bool is_started = es_get_pid(result, &pid) && pid.node == esi_atom_index(peer->node);
     es_err error = is_started && (flags & IS_LINKED) ? esi_attach_link(peer->carrier, pid, to.id) : ES_OK;
     if (error == ES_OK)
         error = es_send(to, ES_TUPLE(spawn_reply, ref, result));
-    return what_is(error);
+    return error_text(error);
 }
 
 /* {7, Leader, To}: group_leader/2. */
@@ -384,7 +387,8 @@ static const char *dispatch_leader(struct esi_peer *peer, int64_t number, es_ter
     es_pid leader, to;
     if (!es_match(control, ES_TUPLE(ES_ANY, &leader, &to)))
         return invalid;
-    return to.node || esi_remote_only_messages || peer->child ? NULL : what_is(esi_leader_give(to, leader));
+    return to.node || esi_remote_only_messages || peer->child ? NULL
+                                                              : error_text(esi_leader_give(to, leader));
 }
 
 static const char *dispatch_send(struct esi_peer *peer, int64_t number, es_term control,
@@ -411,7 +415,7 @@ static const char *dispatch_alias_send(struct esi_peer *peer, int64_t number, es
 static const char *dispatch_old_unlink(struct esi_peer *peer, int64_t number, es_term control,
                                        struct payload payload)
 {
-    if (!(esi_older_lacks(peer->flags) & ESI_NODE_UNLINK_ID))
+    if (!(esi_old_peer_lacks(peer->flags) & ESI_NODE_UNLINK_ID))
         return invalid;
     return dispatch_between(peer, number, control, payload);
 }
@@ -439,7 +443,7 @@ static int64_t without_token(int64_t number, size_t *size)
     return 0;
 }
 
-static const char *act(struct esi_peer *peer, es_term control, struct payload payload)
+static const char *dispatch_control(struct esi_peer *peer, es_term control, struct payload payload)
 {
     int64_t number;
     if (!es_get_int64(es_tuple_get(control, 0), &number))
@@ -449,7 +453,8 @@ static const char *act(struct esi_peer *peer, es_term control, struct payload pa
     const bool is_plain_message =
         number == ESI_CONTROL_SEND || number == ESI_CONTROL_SEND_SENDER || number == ESI_CONTROL_REG_SEND;
     if (!is_plain_message)
-        esi_receive_flush(peer); /* no signal overtakes a message */
+        esi_dispatch_flush(peer); /* no signal overtakes a message */
+    esi_check(is_plain_message || peer->batch.count == 0);
     if (peer->child && (is_plain_message || number == ESI_CONTROL_ALIAS_SEND))
         return send_for_child(peer, es_tuple_get(control, number == ESI_CONTROL_REG_SEND ? 3 : 2), payload);
     if (peer->child && number == ESI_CONTROL_LINK)
@@ -470,13 +475,13 @@ static const char *read_control(struct esi_peer *peer, const uint8_t *bytes, siz
     struct esi_offheap *chain = NULL;
     size_t words;
     if (peer->child)
-        decoder.alias = &names; /* the signals are those of the child itself */
+        decoder.alias = &names; /* pids name the child, not its proxy */
     if (esi_decode_measure(&decoder, bytes, size, length, &words) != ES_OK)
         return malformed;
-    if (words > peer->word_room) {
+    if (words > peer->word_capacity) {
         es_free(peer->words);
-        peer->word_room = words + 64;
-        peer->words = es_alloc(peer->word_room * sizeof *peer->words);
+        peer->word_capacity = words + 64;
+        peer->words = es_alloc(peer->word_capacity * sizeof *peer->words);
     }
     es_drop(peer->long_control);
     peer->long_control = es_none();
@@ -486,7 +491,7 @@ static const char *read_control(struct esi_peer *peer, const uint8_t *bytes, siz
         *out = peer->long_control = es_keep(*out);
         esi_offheap_release(chain);
     }
-    return what_is(error);
+    return error_text(error);
 }
 
 /* ---- frames ---- */
@@ -509,7 +514,7 @@ static const char *dispatch_plain(struct esi_peer *peer, const uint8_t *frame, s
             return malformed;
         payload = (struct payload){frame + 3 + length, size - 3 - length, NULL};
     }
-    return act(peer, control, payload);
+    return dispatch_control(peer, control, payload);
 }
 
 static uint64_t u64_at(const uint8_t *at)
@@ -519,7 +524,7 @@ static uint64_t u64_at(const uint8_t *at)
     return __builtin_bswap64(value);
 }
 
-/* Reads the list of atoms and the control message at `*at`, and moves that behind them. */
+/* Reads the list of atoms and the control message at `*at`, and advances `*at` past them. */
 static const char *read_new_head(struct esi_peer *peer, const uint8_t **at, const uint8_t *end,
                                  es_term *control)
 {
@@ -530,15 +535,16 @@ static const char *read_new_head(struct esi_peer *peer, const uint8_t **at, cons
     else if (*at == end || **at != 0)
         return malformed;
     if (got < 0)
-        return what_is((es_err)got);
+        return error_text((es_err)got);
     *at += got;
     const char *fault = read_control(peer, *at, (size_t)(end - *at), &length, control);
     *at += length;
     return fault;
 }
 
-/* The same for any frame. The list of atoms and the control message are still there if the bytes are those of
- * the last frame: these also tell where they end. */
+/* As read_new_head(), with a fast path: if the frame begins with the header of the last one, the decoded
+ * atoms and control message are reused. The encoding is self-delimiting, so it is enough to compare that
+ * prefix. */
 static const char *read_head(struct esi_peer *peer, const uint8_t **at, const uint8_t *end, es_term *control)
 {
     const uint8_t *from = *at;
@@ -559,39 +565,40 @@ static const char *read_head(struct esi_peer *peer, const uint8_t **at, const ui
     return fault;
 }
 
-/* A fragment: `control` is that of the first one. Acts on the message when it is whole. */
-static const char *dispatch_part(struct esi_peer *peer, const uint8_t *numbers, es_term control,
-                                 const uint8_t *bytes, size_t size)
+/* Adds a fragment, and dispatches its message if that is complete. Only a first fragment has `control`. */
+static const char *dispatch_fragment(struct esi_peer *peer, const uint8_t *numbers, es_term control,
+                                     const uint8_t *bytes, size_t size)
 {
-    struct esi_whole whole;
+    struct esi_reassembled whole;
     peer->head_size = 0; /* the list gets the atoms of the first fragment */
-    const char *fault = esi_parts_add(peer->parts, u64_at(numbers), u64_at(numbers + 8), control, bytes, size,
-                                      peer->list, &whole);
+    const char *fault = esi_reassembly_add(peer->parts, u64_at(numbers), u64_at(numbers + 8), control, bytes,
+                                           size, peer->list, &whole);
     if (fault || es_is_none(whole.control))
         return fault;
-    fault =
-        act(peer, whole.control,
-            (struct payload){esi_shared_bytes(whole.payload), esi_shared_size(whole.payload), whole.payload});
+    fault = dispatch_control(
+        peer, whole.control,
+        (struct payload){esi_shared_bytes(whole.payload), esi_shared_size(whole.payload), whole.payload});
     es_drop(whole.control);
     esi_shared_unref(whole.payload);
     return fault;
 }
 
-uint8_t *esi_receive_place(const struct esi_peer *peer, const uint8_t *head, size_t size)
+uint8_t *esi_dispatch_reserve(const struct esi_peer *peer, const uint8_t *head, size_t size)
 {
     if (!(peer->flags & ESI_NODE_FRAGMENTS) || head[0] != ESI_EXTERNAL_VERSION || head[1] != ESI_FRAME_NEXT)
         return NULL;
-    return esi_parts_place(peer->parts, u64_at(head + 2), u64_at(head + 10), size);
+    return esi_reassembly_reserve(peer->parts, u64_at(head + 2), u64_at(head + 10), size);
 }
 
-const char *esi_receive_placed(struct esi_peer *peer, const uint8_t *head, const uint8_t *place, size_t size)
+const char *esi_dispatch_reserved(struct esi_peer *peer, const uint8_t *head, const uint8_t *destination,
+                                  size_t size)
 {
-    const char *fault = dispatch_part(peer, head + 2, es_none(), place, size);
-    esi_receive_flush(peer);
+    const char *fault = dispatch_fragment(peer, head + 2, es_none(), destination, size);
+    esi_dispatch_flush(peer);
     return fault;
 }
 
-const char *esi_receive_frame(struct esi_peer *peer, const uint8_t *frame, size_t size)
+const char *esi_dispatch_frame(struct esi_peer *peer, const uint8_t *frame, size_t size)
 {
     enum { NUMBERS = 16 };
     const uint8_t *end = frame + size, *at = frame + 2;
@@ -607,11 +614,11 @@ const char *esi_receive_frame(struct esi_peer *peer, const uint8_t *frame, size_
         at += NUMBERS;
     }
     if (frame[1] == ESI_FRAME_NEXT)
-        return dispatch_part(peer, frame + 2, control, at, (size_t)(end - at));
+        return dispatch_fragment(peer, frame + 2, control, at, (size_t)(end - at));
     const char *fault = read_head(peer, &at, end, &control);
     if (fault)
         return fault;
     if (frame[1] == ESI_FRAME_FIRST)
-        return dispatch_part(peer, frame + 2, control, at, (size_t)(end - at));
-    return act(peer, control, (struct payload){at == end ? NULL : at, (size_t)(end - at), NULL});
+        return dispatch_fragment(peer, frame + 2, control, at, (size_t)(end - at));
+    return dispatch_control(peer, control, (struct payload){at == end ? NULL : at, (size_t)(end - at), NULL});
 }

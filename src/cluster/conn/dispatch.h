@@ -7,25 +7,26 @@
 #include "proc/mailbox/batch.h"
 #include "term/alias.h"
 
-enum { ESI_HEAD_MOST = 112 };
+enum { ESI_FRAME_HEAD_MAX = 112 };
 
-/* What is known of the node at the other end. */
+/* The reader's state for one connection. */
 struct esi_peer {
     es_atom node;
     es_pid carrier;
     uint32_t creation;
     uint64_t flags;             /* those that both nodes have sent in the handshake */
-    uint32_t new_atoms;         /* it may make that many more */
+    uint32_t new_atoms;         /* the remaining atom quota */
     struct esi_atom_list *list; /* NULL: the frames have none */
-    struct esi_parts *parts;
-    bool is_reported;              /* the log has told that the isolated child sends what it may not */
+    struct esi_reassembly *parts;
+    bool is_reported;              /* a refused signal of the isolated child has been logged */
     const struct esi_alias *child; /* NULL: a node. Otherwise an isolated child, which may be hostile */
-    uint64_t *words;               /* memory for one control message, of the process that reads */
-    size_t word_room;
-    es_term long_control; /* a copy of that message, if it has long binaries; that process owns it */
-    /* The last head of a frame, up to its payload, if it had no new atoms, with its control message in `words`.
-     * A process that sends many messages to another one begins all their frames with the same bytes. */
-    uint8_t head[ESI_HEAD_MOST];
+    uint64_t *words;               /* the reader's buffer for one control message */
+    size_t word_capacity;
+    es_term long_control; /* a copy of that message, if it has long binaries; the reader owns it */
+    /* The last head of a frame, up to its payload, if it had no new atoms, with its control message in
+     * `words`. A process that sends many messages to another one begins all their frames with the same
+     * bytes. */
+    uint8_t head[ESI_FRAME_HEAD_MAX];
     size_t head_size; /* 0: none */
     es_term control;
     struct esi_batch batch; /* messages that are decoded and not yet delivered */
@@ -34,20 +35,21 @@ struct esi_peer {
 /* esi_isolated_may_send() of isolate/isolate.h. That layer sets it before main(). */
 extern bool (*esi_child_may_send_hook)(es_pid child, es_term to, es_term message, es_pid *receiver);
 
-/* What stands in front of the bytes in a later fragment of a long message. */
+/* The size of the header of each fragment but the first. */
 enum { ESI_FRAGMENT_HEAD = 18 };
 
-/* Returns where the bytes of a later fragment of a long message belong: `size` bytes behind `head`, which has
- * ESI_FRAGMENT_HEAD bytes. The caller reads them to there and calls esi_receive_placed(). NULL: this is another
- * frame, or something is wrong, and esi_receive_frame() gets it. Process only. */
-uint8_t *esi_receive_place(const struct esi_peer *peer, const uint8_t *head, size_t size);
-const char *esi_receive_placed(struct esi_peer *peer, const uint8_t *head, const uint8_t *place, size_t size);
+/* Returns the destination of the `size` bytes that follow `head`, the ESI_FRAGMENT_HEAD bytes of a later
+ * fragment. The caller reads them into it, and calls esi_dispatch_reserved(). NULL: the frame is of another
+ * kind or invalid; pass it to esi_dispatch_frame(). Process only. */
+uint8_t *esi_dispatch_reserve(const struct esi_peer *peer, const uint8_t *head, size_t size);
+const char *esi_dispatch_reserved(struct esi_peer *peer, const uint8_t *head, const uint8_t *destination,
+                                  size_t size);
 
-/* Acts on one frame, without its length. Returns NULL, or what is wrong with it: then the connection ends.
- * A message may wait for the following ones, until esi_receive_flush(). Process only. */
-const char *esi_receive_frame(struct esi_peer *peer, const uint8_t *frame, size_t size);
+/* Dispatches one frame, given without its length. Returns NULL, or an error text; the connection must then
+ * end. Messages may be batched until esi_dispatch_flush(). Process only. */
+const char *esi_dispatch_frame(struct esi_peer *peer, const uint8_t *frame, size_t size);
 
-/* Delivers the messages that wait. Call it after the last frame that is at hand. Process only. */
-void esi_receive_flush(struct esi_peer *peer);
+/* Delivers the batched messages. Call it after the last frame of a read. Process only. */
+void esi_dispatch_flush(struct esi_peer *peer);
 
 #endif

@@ -1,15 +1,16 @@
-/* encode.c - signals to another node, as the bytes that are written to the connection. */
+/* encode.c - encodes signals for another node as frames, and splits long messages into fragments. */
 #include "cluster/conn/encode.h"
 
 #include <engset/logger.h>
+#include <engset/match.h>
 #include <engset/memory.h>
 #include <engset/process.h>
 #include <string.h>
 #include <sys/uio.h>
+#include "base/assert.h"
 #include "cluster/conn/atom_list.h"
-#include "cluster/conn/handshake.h"
 #include "cluster/conn/control.h"
-#include <engset/match.h>
+#include "cluster/conn/handshake.h"
 #include "term/encode.h"
 #include "term/external.h"
 
@@ -17,13 +18,13 @@ ES_ATOM(nothing, "");
 
 enum {
     FIRST_BYTES = 4096,
-    KEPT_BYTES = 1 << 20, /* a larger buffer goes with its message */
+    KEPT_BYTES = 1 << 20, /* a larger buffer is freed after the write */
     LENGTH_BYTES = 4
 };
 
 /* A signal that waits for the end of a long message. */
-struct esi_late {
-    struct esi_late *next;
+struct esi_deferred {
+    struct esi_deferred *next;
     es_term control, payload;
     int64_t weight;
 };
@@ -34,10 +35,10 @@ struct esi_long {
     es_term control, payload;
     es_pid sender;
     struct esi_encoder encoder;
-    uint64_t sequence, left; /* its number, and that of its fragments */
+    uint64_t sequence, left; /* its sequence id; the fragments still to send */
     int64_t weight;
     bool has_begun;
-    struct esi_late *late, **late_end; /* of the same sender */
+    struct esi_deferred *deferred, **deferred_end; /* of the same sender */
 };
 
 /* ---- bytes ---- */
@@ -48,35 +49,35 @@ void esi_outgoing_init(struct esi_outgoing *out, uint64_t flags, const struct es
                                  .has_fragments = flags & ESI_NODE_FRAGMENTS,
                                  .has_alternative = flags & ESI_NODE_ALTERNATIVE,
                                  .alias = alias};
-    if (flags & (ESI_NODE_DEMANDED | ESI_NODE_ALL_OF_25)) { /* of a handshake: an isolated child has none */
+    if (flags & (ESI_NODE_DEMANDED | ESI_NODE_ALL_OF_25)) { /* an isolated child has no handshake */
         out->lacks_sender = !(flags & ESI_NODE_SEND_SENDER);
         out->lacks_exit_payload = !(flags & ESI_NODE_EXIT_PAYLOAD);
     }
     out->longs_end = &out->longs;
-    out->late_end = &out->late;
-    out->bytes = es_alloc(out->room = FIRST_BYTES);
+    out->deferred_end = &out->deferred;
+    out->bytes = es_alloc(out->capacity = FIRST_BYTES);
     if (out->has_atom_cache)
         out->cache = es_alloc(sizeof *out->cache);
 }
 
-static void grow_room(struct esi_outgoing *out, size_t size)
+static void buffer_grow(struct esi_outgoing *out, size_t size)
 {
-    out->room = out->used + size > 2 * out->room ? out->used + size : 2 * out->room;
-    uint8_t *larger = es_alloc(out->room);
+    out->capacity = out->used + size > 2 * out->capacity ? out->used + size : 2 * out->capacity;
+    uint8_t *larger = es_alloc(out->capacity);
     memcpy(larger, out->bytes, out->used);
     es_free(out->bytes);
     out->bytes = larger;
 }
 
-static inline void make_room(struct esi_outgoing *out, size_t size)
+static inline void buffer_reserve(struct esi_outgoing *out, size_t size)
 {
-    if (out->used + size > out->room)
-        grow_room(out, size);
+    if (out->used + size > out->capacity)
+        buffer_grow(out, size);
 }
 
 static void put_u8(struct esi_outgoing *out, uint8_t value)
 {
-    make_room(out, 1);
+    buffer_reserve(out, 1);
     out->bytes[out->used++] = value;
 }
 
@@ -88,53 +89,53 @@ static void write_u32(uint8_t *to, size_t value)
 
 static void put_u64(struct esi_outgoing *out, uint64_t value)
 {
-    make_room(out, 8);
+    buffer_reserve(out, 8);
     write_u32(out->bytes + out->used, value >> 32);
     write_u32(out->bytes + out->used + 4, (uint32_t)value);
     out->used += 8;
 }
 
-static void make_small(struct esi_outgoing *out)
+static void buffer_shrink(struct esi_outgoing *out)
 {
     es_free(out->bytes);
-    out->bytes = es_alloc(out->room = FIRST_BYTES);
+    out->bytes = es_alloc(out->capacity = FIRST_BYTES);
 }
 
 void esi_outgoing_add_tick(struct esi_outgoing *out)
 {
-    if (out->used == 0 && out->room > FIRST_BYTES)
-        make_small(out); /* nothing else is sent */
-    make_room(out, LENGTH_BYTES);
+    if (out->used == 0 && out->capacity > FIRST_BYTES)
+        buffer_shrink(out); /* the connection is idle */
+    buffer_reserve(out, LENGTH_BYTES);
     memset(out->bytes + out->used, 0, LENGTH_BYTES);
     out->used += LENGTH_BYTES;
 }
 
 /* ---- terms ---- */
 
-/* Writes at most `most` bytes of the term; true: all of it. */
-static bool put_some(struct esi_outgoing *out, struct esi_encoder *encoder, size_t most)
+/* Writes at most `max` bytes of the term; returns true if the term is complete. */
+static bool put_some(struct esi_outgoing *out, struct esi_encoder *encoder, size_t max)
 {
     int64_t got;
-    size_t room;
+    size_t capacity;
     do {
-        make_room(out, ESI_ENCODE_HEAD_MAX);
-        room = out->room - out->used < most ? out->room - out->used : most;
-        got = esi_encode_some(encoder, out->bytes + out->used, room);
+        buffer_reserve(out, ESI_ENCODE_HEAD_MAX);
+        capacity = out->capacity - out->used < max ? out->capacity - out->used : max;
+        got = esi_encode_some(encoder, out->bytes + out->used, capacity);
         if (got < 0) /* the other node would wait for the rest of the frame */
             es_exit(es_am_system_limit);
         out->used += (size_t)got;
-        most -= (size_t)got;
-    } while ((size_t)got == room && most > 0);
-    return (size_t)got < room;
+        max -= (size_t)got;
+    } while ((size_t)got == capacity && max > 0);
+    return (size_t)got < capacity;
 }
 
-static bool put_term(struct esi_outgoing *out, es_term term, size_t most)
+static bool put_term(struct esi_outgoing *out, es_term term, size_t max)
 {
     struct esi_encoder encoder;
     esi_encode_start(&encoder, term);
     encoder.atoms = out->cache;
     encoder.alias = out->alias;
-    bool is_whole = put_some(out, &encoder, most);
+    bool is_whole = put_some(out, &encoder, max);
     esi_encode_end(&encoder);
     return is_whole;
 }
@@ -146,18 +147,18 @@ static int64_t number_of(es_term control)
     return number;
 }
 
-/* The control message is the frame's first term, so its atoms have the same places as before. */
+/* The control message is the frame's first term, so its atoms have the same indexes as before. */
 static void put_last_send(struct esi_outgoing *out)
 {
     const struct esi_last_send *last = &out->last_send;
     for (uint32_t i = 0; i < last->atom_count; i++)
         (void)esi_atom_cache_place(out->cache, last->atoms[i]);
-    make_room(out, sizeof last->bytes);
+    buffer_reserve(out, sizeof last->bytes);
     memcpy(out->bytes + out->used, last->bytes, sizeof last->bytes);
     out->used += last->size;
 }
 
-/* The bytes from `start` on are the control message of a message between these two. */
+/* Caches the bytes from `start` on as the control message for this sender and receiver. */
 static void keep_last_send(struct esi_outgoing *out, size_t start, es_pid from, es_pid to)
 {
     struct esi_last_send *last = &out->last_send;
@@ -168,6 +169,7 @@ static void keep_last_send(struct esi_outgoing *out, size_t start, es_pid from, 
     last->size = (uint32_t)size;
     memcpy(last->bytes, out->bytes + start, size);
     last->atom_count = out->cache ? out->cache->count : 0;
+    esi_check(last->atom_count <= sizeof last->atoms / sizeof *last->atoms);
     for (uint32_t i = 0; i < last->atom_count; i++)
         last->atoms[i] = out->cache->atoms[out->cache->used[i].slot] - 1;
 }
@@ -180,7 +182,7 @@ static void put_control(struct esi_outgoing *out, es_term control)
     if (number_of(control) != ESI_CONTROL_SEND_SENDER || !es_get_pid(es_tuple_get(control, 1), &from) ||
         !es_get_pid(es_tuple_get(control, 2), &to)) {
         put_term(out, control, SIZE_MAX);
-    } else if (out->lacks_sender) { /* it is left out only here, since the order of signals needs it */
+    } else if (out->lacks_sender) { /* removed only here: sender_of() needs the sender */
         put_term(out, es_lend(ES_TUPLE(ESI_CONTROL_SEND, nothing, to)), SIZE_MAX);
     } else if (last->size > 0 && es_pid_equal(from, last->from) && es_pid_equal(to, last->to)) {
         put_last_send(out);
@@ -197,11 +199,11 @@ static bool has_header(const struct esi_outgoing *out)
     return out->has_atom_cache || out->has_fragments;
 }
 
-/* Begins a frame: the terms follow behind room for a head like the last one. */
+/* Begins a frame, and reserves as many bytes for its header as the last header had. */
 static size_t frame_begin(struct esi_outgoing *out)
 {
     size_t start = out->used;
-    make_room(out, out->head_size);
+    buffer_reserve(out, out->head_size);
     out->used += out->head_size;
     if (out->cache)
         esi_atom_cache_next(out->cache);
@@ -216,7 +218,7 @@ static void frame_end(struct esi_outgoing *out, size_t start, uint8_t kind, uint
 {
     size_t numbers = kind == ESI_FRAME_FIRST ? 16 : 0, list = out->cache ? esi_atom_list_size(out->cache) : 1,
            head = LENGTH_BYTES + 2 + numbers + list, terms = out->used - start - out->head_size;
-    make_room(out, head);
+    buffer_reserve(out, head);
     uint8_t *frame = out->bytes + start;
     if (head != out->head_size)
         memmove(frame + head, frame + out->head_size, terms);
@@ -240,7 +242,7 @@ static void frame_end(struct esi_outgoing *out, size_t start, uint8_t kind, uint
 static void put_plain(struct esi_outgoing *out, es_term control, es_term payload)
 {
     size_t start = out->used;
-    make_room(out, LENGTH_BYTES);
+    buffer_reserve(out, LENGTH_BYTES);
     out->used += LENGTH_BYTES;
     put_u8(out, ESI_PASS_THROUGH);
     put_u8(out, ESI_EXTERNAL_VERSION);
@@ -274,7 +276,8 @@ static bool put_frame(struct esi_outgoing *out, es_term control, es_term payload
 bool esi_outgoing_add_behind(struct esi_outgoing *out, const uint8_t *head, size_t head_size, es_term payload)
 {
     size_t start = out->used;
-    make_room(out, head_size);
+    esi_check(!out->cache);
+    buffer_reserve(out, head_size);
     memcpy(out->bytes + start, head, head_size);
     out->used += head_size;
     if (!put_term(out, payload, ESI_FRAGMENT_BYTES)) {
@@ -290,15 +293,15 @@ static void put_frames(struct esi_outgoing *out, es_term frames)
 {
     es_bin bytes = {0};
     es_get_bin(frames, &bytes);
-    make_room(out, bytes.size);
+    buffer_reserve(out, bytes.size);
     memcpy(out->bytes + out->used, bytes.data, bytes.size);
     out->used += bytes.size;
 }
 
 /* ---- the order of signals ---- */
 
-/* The process whose signals must keep their order with this one; ES_NO_PID: unknown. So it is for an isolated
- * child, which has an alias: messages of several processes go there in one frame. */
+/* Returns the process whose signals must stay in order with this one; ES_NO_PID: unknown. It is always
+ * unknown on the connection to an isolated child, where one batch has messages of several processes. */
 static es_pid sender_of(const struct esi_outgoing *out, es_term control)
 {
     if (out->alias)
@@ -308,17 +311,17 @@ static es_pid sender_of(const struct esi_outgoing *out, es_term control)
     return sender;
 }
 
-static void late_add(struct esi_late ***end, es_term control, es_term payload, int64_t weight)
+static void deferred_add(struct esi_deferred ***end, es_term control, es_term payload, int64_t weight)
 {
-    struct esi_late *late = es_alloc(sizeof *late);
-    *late =
-        (struct esi_late){NULL, es_keep(control), es_is_none(payload) ? payload : es_keep(payload), weight};
-    **end = late;
-    *end = &late->next;
+    struct esi_deferred *deferred = es_alloc(sizeof *deferred);
+    *deferred = (struct esi_deferred){NULL, es_keep(control),
+                                      es_is_none(payload) ? payload : es_keep(payload), weight};
+    **end = deferred;
+    *end = &deferred->next;
 }
 
-/* Keeps a signal that must wait for a long message. */
-static bool is_late(struct esi_outgoing *out, es_term control, es_term payload, int64_t weight)
+/* Defers the signal if it must wait for a long message, and then returns true. */
+static bool defer_if_needed(struct esi_outgoing *out, es_term control, es_term payload, int64_t weight)
 {
     if (!out->longs)
         return false;
@@ -327,21 +330,21 @@ static bool is_late(struct esi_outgoing *out, es_term control, es_term payload, 
     while (l && !es_pid_equal(l->sender, sender))
         l = l->next;
     if (l)
-        late_add(&l->late_end, control, payload, weight);
+        deferred_add(&l->deferred_end, control, payload, weight);
     else if (es_pid_is_none(sender))
-        late_add(&out->late_end, control, payload, weight);
+        deferred_add(&out->deferred_end, control, payload, weight);
     return l || es_pid_is_none(sender);
 }
 
-static void add_all(struct esi_outgoing *out, struct esi_late *late)
+static void deferred_flush(struct esi_outgoing *out, struct esi_deferred *deferred)
 {
-    while (late) {
-        struct esi_late *next = late->next;
-        esi_outgoing_add(out, late->control, late->payload, late->weight);
-        es_drop(late->control);
-        es_drop(late->payload);
-        es_free(late);
-        late = next;
+    while (deferred) {
+        struct esi_deferred *next = deferred->next;
+        esi_outgoing_add(out, deferred->control, deferred->payload, deferred->weight);
+        es_drop(deferred->control);
+        es_drop(deferred->payload);
+        es_free(deferred);
+        deferred = next;
     }
 }
 
@@ -356,6 +359,7 @@ static void long_append(struct esi_outgoing *out, struct esi_long *l)
 
 static void long_add(struct esi_outgoing *out, es_term control, es_term payload, int64_t weight)
 {
+    esi_assert(out->has_fragments);
     struct esi_long *l = es_alloc(sizeof *l);
     uint64_t size = 0;
     l->control = es_keep(control);
@@ -363,7 +367,7 @@ static void long_add(struct esi_outgoing *out, es_term control, es_term payload,
     l->sender = sender_of(out, control);
     l->weight = weight;
     l->sequence = ++out->sequences;
-    l->late_end = &l->late;
+    l->deferred_end = &l->deferred;
     if (esi_encode_measure(l->payload, out->alias, &size) != ES_OK)
         es_exit(es_am_system_limit);
     l->left = (size + ESI_FRAGMENT_BYTES - 1) / ESI_FRAGMENT_BYTES;
@@ -374,12 +378,13 @@ static void long_add(struct esi_outgoing *out, es_term control, es_term payload,
 
 static void long_end(struct esi_outgoing *out, struct esi_long *l)
 {
-    struct esi_late *late = l->late;
+    esi_assert(l->left == 0);
+    struct esi_deferred *deferred = l->deferred;
     esi_encode_end(&l->encoder);
     es_drop(l->control);
     es_drop(l->payload);
     es_free(l);
-    add_all(out, late);
+    deferred_flush(out, deferred);
 }
 
 int64_t esi_outgoing_written(struct esi_outgoing *out)
@@ -389,19 +394,19 @@ int64_t esi_outgoing_written(struct esi_outgoing *out)
     out->weight = 0;
     out->used = out->lent_count = 0;
     out->ended = NULL;
-    if (out->room > KEPT_BYTES)
-        make_small(out);
+    if (out->capacity > KEPT_BYTES)
+        buffer_shrink(out);
     while (ended) {
         struct esi_long *next = ended->next;
         weight += ended->weight;
         long_end(out, ended);
         ended = next;
     }
-    if (!out->longs && out->late) {
-        struct esi_late *late = out->late;
-        out->late = NULL;
-        out->late_end = &out->late;
-        add_all(out, late);
+    if (!out->longs && out->deferred) {
+        struct esi_deferred *deferred = out->deferred;
+        out->deferred = NULL;
+        out->deferred_end = &out->deferred;
+        deferred_flush(out, deferred);
     }
     return weight;
 }
@@ -428,6 +433,7 @@ static size_t put_fragment(struct esi_outgoing *out, struct esi_encoder *encoder
     for (int i = 0; i < 2; i++) { /* a head, then bytes */
         const uint8_t *bytes = esi_encode_lend(encoder, left, &size);
         if (bytes) {
+            esi_assert(out->lent_count < ESI_OUTGOING_LENTS);
             out->lents[out->lent_count].at = out->used;
             out->lents[out->lent_count].bytes = bytes;
             out->lents[out->lent_count++].size = size;
@@ -444,9 +450,10 @@ static size_t put_fragment(struct esi_outgoing *out, struct esi_encoder *encoder
     return lent;
 }
 
-/* Adds the next fragment of the first long message, and puts that behind the others. */
+/* Adds the next fragment of the first long message, and moves that message to the end of the queue. */
 static void long_continue(struct esi_outgoing *out, struct esi_long *l)
 {
+    esi_assert(l->left > 0);
     out->longs = l->next;
     if (!out->longs)
         out->longs_end = &out->longs;
@@ -460,7 +467,7 @@ static void long_continue(struct esi_outgoing *out, struct esi_long *l)
         l->has_begun = true;
     } else {
         size_t start = out->used;
-        make_room(out, LENGTH_BYTES);
+        buffer_reserve(out, LENGTH_BYTES);
         out->used += LENGTH_BYTES;
         put_u8(out, ESI_EXTERNAL_VERSION);
         put_u8(out, ESI_FRAME_NEXT);
@@ -471,7 +478,7 @@ static void long_continue(struct esi_outgoing *out, struct esi_long *l)
     }
     if (--l->left > 0) {
         long_append(out, l);
-    } else { /* what it has lent must not go yet */
+    } else { /* its lent bytes must stay until they are written */
         l->next = out->ended;
         out->ended = l;
     }
@@ -485,7 +492,9 @@ void esi_outgoing_continue(struct esi_outgoing *out)
 
 static void outgoing_add(struct esi_outgoing *out, es_term control, es_term payload, int64_t weight)
 {
-    if (is_late(out, control, payload, weight))
+    esi_check(out->lent_count == 0);
+    esi_check(!out->ended);
+    if (defer_if_needed(out, control, payload, weight))
         return;
     bool is_whole = true;
     if (es_is_atom(control))

@@ -1,8 +1,8 @@
-/* cluster/conn/encode.h - signals to another node, as the bytes that are written to the connection.
+/* cluster/conn/encode.h - encodes signals for another node as frames.
  *
- * A message that is longer than a fragment goes in parts, between which other signals go. The later signals
- * of its sender wait for its end, so that each receiver gets what a process sends in its order. All of it
- * belongs to the calling process, the carrier. */
+ * A long message is sent in fragments, interleaved with other signals. Later signals of the same sender are
+ * deferred until its last fragment, which keeps the order of each sender's signals. All memory belongs to the
+ * calling process. */
 #ifndef CLUSTER_CONN_ENCODE_H
 #define CLUSTER_CONN_ENCODE_H
 
@@ -11,25 +11,25 @@
 #include "term/atom_cache.h"
 
 struct esi_long;
-struct esi_late;
+struct esi_deferred;
 
-/* How many fragments of long messages are written at once, and what they borrow at most. A binary of 1 MiB has
- * 17 fragments: in five writes it takes a third longer than in two, and in one no less. */
+/* The maximum of fragments, and of borrowed byte ranges, in one write. A binary of 1 MiB has 17 fragments: in
+ * five writes it takes a third longer than in two, and in one no less. */
 enum { ESI_OUTGOING_FRAGMENTS = 9, ESI_OUTGOING_LENTS = 2 * ESI_OUTGOING_FRAGMENTS };
 
 /* The last control message {SEND_SENDER, From, To} as bytes: mostly the next frame has the same one. */
 struct esi_last_send {
     es_pid from, to;
-    uint32_t atoms[2], atom_count; /* the indexes of those that begin the frame's list */
+    uint32_t atoms[2], atom_count; /* the first atoms of the frame's list, as indexes */
     uint32_t size;                 /* 0: there is none */
     uint8_t bytes[40];
 };
 
 struct esi_outgoing {
     uint8_t *bytes; /* ready to be written */
-    size_t used, room;
-    /* Parts of long binaries, which go from there to the connection: `size` bytes behind the first `at` of
-     * `bytes`. */
+    size_t used, capacity;
+    /* Ranges of long binaries that are written without a copy. Each is inserted at the offset `at` of the
+     * buffer. */
     struct {
         size_t at;
         const uint8_t *bytes;
@@ -39,10 +39,10 @@ struct esi_outgoing {
     bool has_atom_cache, has_fragments, has_alternative; /* what both nodes can do */
     bool lacks_sender, lacks_exit_payload; /* the other node reads only the older forms, as erl_interface */
     struct esi_atom_cache *cache;
-    const struct esi_alias *alias;       /* NULL, or that of an isolated child */
-    struct esi_long *longs, **longs_end; /* the next fragment is of the first */
-    struct esi_long *ended;              /* their last bytes are ready to be written */
-    struct esi_late *late, **late_end;   /* signals that wait until there is no long message */
+    const struct esi_alias *alias;                 /* NULL, or that of an isolated child */
+    struct esi_long *longs, **longs_end;           /* a round-robin queue */
+    struct esi_long *ended;                        /* their last bytes are ready to be written */
+    struct esi_deferred *deferred, **deferred_end; /* signals that wait until there is no long message */
     struct esi_last_send last_send;
     size_t head_size; /* of the last frame, up to its terms */
     uint64_t sequences;
@@ -52,8 +52,9 @@ struct esi_outgoing {
 /* `flags` are those that both nodes have sent in the handshake. */
 void esi_outgoing_init(struct esi_outgoing *out, uint64_t flags, const struct esi_alias *alias);
 
-/* Adds a signal. `payload` may be es_none(). `weight` is what the caller wants to know of when the signal is
- * written. If `control` is an atom, `payload` is a binary with frames that esi_outgoing_add_behind() has made. */
+/* Adds a signal. `payload` may be es_none(). esi_outgoing_written() returns `weight` when the signal has been
+ * written. If `control` is an atom, `payload` is a binary with frames that esi_outgoing_add_behind() has
+ * made. */
 void esi_outgoing_add(struct esi_outgoing *out, es_term control, es_term payload, int64_t weight);
 
 /* Adds a frame that begins with `head` and goes on with `payload`. `head` is a frame without a payload, and
@@ -66,7 +67,7 @@ bool esi_outgoing_add_behind(struct esi_outgoing *out, const uint8_t *head, size
  * esi_outgoing_written(). */
 void esi_outgoing_continue(struct esi_outgoing *out);
 
-/* Tells where the bytes lie that are to be written, and returns in how many pieces. */
+/* Fills `pieces` with the ranges to write, and returns their number. */
 struct iovec;
 enum { ESI_OUTGOING_PIECES = 2 * ESI_OUTGOING_LENTS + 1 };
 size_t esi_outgoing_pieces(const struct esi_outgoing *out, struct iovec *pieces);
@@ -74,8 +75,8 @@ size_t esi_outgoing_pieces(const struct esi_outgoing *out, struct iovec *pieces)
 /* Adds a frame without content. */
 void esi_outgoing_add_tick(struct esi_outgoing *out);
 
-/* Forgets the bytes, which have been written, and returns the weight of the signals that ended there. Signals
- * that waited for the end of a long message are now ready. */
+/* Empties the buffer after a write, and returns the weight of the signals that the write completed. Encodes
+ * the deferred signals that need not wait any longer. */
 int64_t esi_outgoing_written(struct esi_outgoing *out);
 
 #endif

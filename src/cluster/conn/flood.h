@@ -1,13 +1,13 @@
-/* cluster/conn/flood.h - decides when the reader of a connection lets bytes gather. reader.c carries it out.
+/* cluster/conn/flood.h - decides when the reader of a connection pauses to coalesce reads.
  *
  * An Erlang node writes each message by itself. If the reader sleeps in the poller between two of them, each
  * write has to wake it and is a TCP segment of its own, which halves what the other node can send. So the
- * reader pauses when many short reads follow each other closely. The pause grows while the flood lasts, and so
- * stays short against the time that the flood has taken.
+ * reader pauses when many short reads follow each other closely. The pause grows while the flood lasts, and
+ * so stays short against the time that the flood has taken.
  *
  * The flood ends when this node sends a few messages: the other node may wait for them. With hundreds it has
  * work for longer than the pause. If it does not read as fast as this node sends, megabytes wait for it: then
- * the pause grows further, until the full window makes its system join the writes. */
+ * the pause grows further, until the full window makes its kernel coalesce the writes. */
 #ifndef CLUSTER_CONN_FLOOD_H
 #define CLUSTER_CONN_FLOOD_H
 
@@ -16,8 +16,8 @@
 
 /* All zero: there is no flood. */
 struct esi_flood {
-    int reads;        /* short ones in a row */
-    int small_reads;  /* for so many more the buffer stays small */
+    int reads;        /* consecutive short reads */
+    int small_reads;  /* the buffer stays small for this many more reads */
     int64_t pause_ns; /* the last one */
     int64_t last_ns;
     int64_t joined_bytes; /* of the reads since the last pause */
@@ -29,7 +29,8 @@ struct esi_flood {
 int64_t esi_flood_note(struct esi_flood *flood, int64_t got_bytes, int64_t sent, bool is_behind,
                        int64_t now_ns);
 
-/* Is the other node behind, or was it some reads ago? Then a small receive buffer lets the window fill. */
+/* Returns true if the peer has a backlog, or had one a few reads ago. A small receive buffer then lets the
+ * TCP window fill. */
 static inline bool esi_flood_wants_small_buffer(const struct esi_flood *flood)
 {
     return flood->small_reads > 0;

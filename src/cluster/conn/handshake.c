@@ -1,4 +1,4 @@
-/* handshake.c - the handshake between two nodes. */
+/* handshake.c - the state machine of the handshake between two nodes. It does no I/O. */
 #include "cluster/conn/handshake.h"
 
 #include <stdio.h>
@@ -31,6 +31,7 @@ static void handshake_set_state(struct esi_handshake *h, enum esi_handshake_stat
 
 static void put(struct esi_handshake *h, const void *bytes, size_t size)
 {
+    esi_assert(size <= sizeof h->out - h->out_size);
     memcpy(h->out + h->out_size, bytes, size);
     h->out_size += size;
 }
@@ -71,7 +72,7 @@ static void digest_of(const struct esi_handshake *h, uint32_t challenge, uint8_t
     explicit_bzero(text, sizeof text);
 }
 
-/* Compares all bytes, so that the time tells nothing. */
+/* Checks the peer's digest in constant time. */
 static bool is_proof(const struct esi_handshake *h, const uint8_t *digest)
 {
     uint8_t right[DIGEST], differs = 0;
@@ -90,10 +91,10 @@ bool esi_node_name_is_valid(const char *name, size_t length)
            !memchr(at + 1, '@', (size_t)(name + length - at - 1)) && !memchr(name, '\0', length);
 }
 
-static void handshake_fail(struct esi_handshake *h, const char *why)
+static void handshake_fail(struct esi_handshake *h, const char *error)
 {
     handshake_set_state(h, ESI_HANDSHAKE_FAILED);
-    h->why = why;
+    h->error = error;
 }
 
 static bool has_demanded(uint64_t flags)
@@ -212,6 +213,7 @@ static const char *what_is_lacking(uint64_t flags)
         [11] = LACKS("NEW_FLOATS"),         [16] = LACKS("UTF8_ATOMS"),    [17] = LACKS("MAP_TAG"),
         [18] = LACKS("BIG_CREATION"),       [24] = LACKS("HANDSHAKE_23")};
 #undef LACKS
+    esi_assert(!has_demanded(flags));
     return texts[__builtin_ctzll(ESI_NODE_DEMANDED & ~flags)];
 }
 
@@ -227,7 +229,7 @@ static void take_caller(struct esi_handshake *h, const uint8_t *message, size_t 
     handshake_set_state(h, ESI_HANDSHAKE_ASKS);
     if (!has_demanded(h->peer_flags)) {
         esi_handshake_admit(h, ESI_HANDSHAKE_NOT_ALLOWED);
-        h->why = what_is_lacking(h->peer_flags);
+        h->error = what_is_lacking(h->peer_flags);
     }
 }
 
@@ -235,7 +237,7 @@ static void send_challenge(struct esi_handshake *h)
 {
     size_t length = strlen(h->own_name);
     put_head(h, 'N', 1 + 8 + 4 + 4 + 2 + length);
-    /* Erlang takes the given name only if its request comes back. */
+    /* Erlang accepts the assigned name only if the flag is echoed. */
     put_number(h, h->own_flags | (h->wants_name ? ESI_NODE_NAME_ME : 0), 8);
     put_number(h, h->own_challenge, 4);
     put_number(h, h->own_creation, 4);

@@ -1,5 +1,5 @@
-/* cluster/conn/handshake.h - the handshake between two nodes: each learns the other's name, and proves that it knows
- * the cookie.
+/* cluster/conn/handshake.h - the handshake between two nodes: each learns the other's name, and proves that
+ * it knows the cookie.
  *
  * Version 6 of Erlang's distribution protocol, which OTP 25 and later speak. These functions only compute:
  * the caller reads each message, without its length of 2 bytes, and sends what is in `out`. Source: "Erlang
@@ -13,7 +13,7 @@
 
 enum { ESI_NODE_NAME_MOST = 255, ESI_HANDSHAKE_MOST = 2 + 1 + 8 + 4 + 4 + 2 + ESI_NODE_NAME_MOST };
 
-/* The abilities of a node, as flags. A connection has those that both sides have. */
+/* The capability flags of a node. A connection has those that both sides have. */
 #define ESI_NODE_PUBLISHED    UINT64_C(1)           /* visible to others in nodes() */
 #define ESI_NODE_MONITOR      UINT64_C(8)           /* ESI_CONTROL_MONITOR of a pid */
 #define ESI_NODE_MONITOR_NAME UINT64_C(0x20)        /* the same of a name */
@@ -25,13 +25,13 @@ enum { ESI_NODE_NAME_MOST = 255, ESI_HANDSHAKE_MOST = 2 + 1 + 8 + 4 + 4 + 2 + ES
 #define ESI_NODE_ATOM_CACHE   UINT64_C(0x2000)   /* frames have a list of atoms: cluster/conn/atom_list.h */
 #define ESI_NODE_SEND_SENDER  UINT64_C(0x80000)  /* ESI_CONTROL_SEND_SENDER */
 #define ESI_NODE_EXIT_PAYLOAD UINT64_C(0x400000) /* an exit reason follows its control message */
-#define ESI_NODE_FRAGMENTS    UINT64_C(0x800000) /* long messages come in parts */
-#define ESI_NODE_NAME_ME      UINT64_C(0x200000000)  /* no ability: the calling node asks for a name */
+#define ESI_NODE_FRAGMENTS    UINT64_C(0x800000) /* long messages are fragmented */
+#define ESI_NODE_NAME_ME      UINT64_C(0x200000000)  /* a request: the calling node asks for a name */
 #define ESI_NODE_ALTERNATIVE  UINT64_C(0x2000000000) /* ESI_CONTROL_ALTERNATIVE; OTP 28 */
-/* This node's: those above, and long pids. */
+/* The flags that this node offers: the capabilities above, and long pids. */
 #define ESI_NODE_OURS UINT64_C(0x2d07df3fbc)
 
-/* Stands before the @ in the name of a node that asks for one, until it has got one of the same length. */
+/* The placeholder before the @ for a node that asks for a name. The assigned name has the same length. */
 #define ESI_NODE_UNNAMED "dyn_00000000_0000"
 
 enum esi_handshake_state {
@@ -44,14 +44,14 @@ enum esi_handshake_state {
     ESI_HANDSHAKE_REPLY,
     ESI_HANDSHAKE_ASKS, /* the called node must decide: esi_handshake_admit() */
     ESI_HANDSHAKE_DONE,
-    ESI_HANDSHAKE_FAILED, /* `why` says why */
+    ESI_HANDSHAKE_FAILED, /* `error` has the reason */
 };
 
-/* What a called node says to a name. */
+/* The status with which the called node replies to the caller's name. */
 enum esi_handshake_status {
     ESI_HANDSHAKE_OK,
-    ESI_HANDSHAKE_OK_SIMULTANEOUS, /* it also calls, and gives that up */
-    ESI_HANDSHAKE_NOK,             /* it also calls, and that call goes on */
+    ESI_HANDSHAKE_OK_SIMULTANEOUS, /* simultaneous connect: the called node abandons its attempt */
+    ESI_HANDSHAKE_NOK,             /* simultaneous connect: the called node's attempt continues */
     ESI_HANDSHAKE_NOT_ALLOWED,
     ESI_HANDSHAKE_IS_ALIVE, /* there is a connection already */
 };
@@ -63,12 +63,12 @@ struct esi_handshake {
     uint32_t own_creation, own_challenge; /* the challenge cannot be guessed */
     const char *wanted;                   /* the name of the node that is called; NULL: this node is called */
 
-    /* Of a calling node, before each esi_handshake_take(): it has admitted a call of the other node, which
-     * takes the place of this one. */
+    /* The calling node sets this before each esi_handshake_take(). True: it has admitted an incoming
+     * connection from the peer, which replaces this one. */
     bool is_given_up;
 
     enum esi_handshake_state state;
-    const char *why;
+    const char *error;
     bool is_refused_as_busy; /* the two nodes have called each other, and the other call goes on */
     /* The calling node has sent only its host. Before esi_handshake_admit() the called node replaces
      * ESI_NODE_UNNAMED in peer_name, and sets peer_creation. */
@@ -90,7 +90,7 @@ void esi_handshake_take(struct esi_handshake *h, const uint8_t *message, size_t 
 /* Answers the name of the calling node, in the state ESI_HANDSHAKE_ASKS. */
 void esi_handshake_admit(struct esi_handshake *h, enum esi_handshake_status status);
 
-/* Is this the name of a node: two parts with one @ between? */
+/* Returns true if `name` is a node name: two nonempty parts, separated by one @. */
 bool esi_node_name_is_valid(const char *name, size_t length);
 
 #endif

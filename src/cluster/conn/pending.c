@@ -1,19 +1,20 @@
-/* pending.c - lists of names and processes, under a lock. */
+/* pending.c - tracks the incoming connections whose handshake is in progress. One lock guards both lists. */
 #include "cluster/conn/pending.h"
 
 #include <engset/process.h>
 #include <pthread.h>
 #include <string.h>
 #include "base/alloc.h"
+#include "base/assert.h"
 #include "base/uninterrupted.h"
 #include "proc/process/process.h"
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct caller {
-    uint64_t name; /* a digest: the table of atoms has no name before the node has proved the cookie */
+    uint64_t name; /* a hash: the name becomes an atom only after the peer has proved the cookie */
     es_pid process;
 } * callers;
-static size_t count, room;
+static size_t count, capacity;
 static es_pid pending[ESI_PENDING_MAX]; /* the oldest first */
 static size_t pending_count;
 
@@ -38,24 +39,24 @@ static struct caller *caller_of(uint64_t name)
     return found;
 }
 
-void esi_caller_add(const char *name)
+void esi_pending_name_add(const char *name)
 {
     const struct caller new = {digest_of(name), es_self()};
     uint32_t before = esi_uninterrupted_lock(&lock);
     (void)caller_of(new.name);
-    if (count == room) {
-        struct caller *larger = esi_realloc(callers, (room + 16) * sizeof *larger);
+    if (count == capacity) {
+        struct caller *larger = esi_realloc(callers, (capacity + 16) * sizeof *larger);
         if (larger) {
             callers = larger;
-            room += 16;
+            capacity += 16;
         }
     }
-    if (count < room)
+    if (count < capacity)
         callers[count++] = new;
     esi_uninterrupted_unlock(&lock, before);
 }
 
-void esi_caller_remove(void)
+void esi_pending_name_remove(void)
 {
     const es_pid self = es_self();
     uint32_t before = esi_uninterrupted_lock(&lock);
@@ -65,7 +66,7 @@ void esi_caller_remove(void)
     esi_uninterrupted_unlock(&lock, before);
 }
 
-es_pid esi_caller_find(const char *name)
+es_pid esi_pending_name_find(const char *name)
 {
     uint32_t before = esi_uninterrupted_lock(&lock);
     const struct caller *caller = caller_of(digest_of(name));
@@ -77,6 +78,7 @@ es_pid esi_caller_find(const char *name)
 /* Under the lock. */
 static void pending_remove_at(size_t index)
 {
+    esi_assert(index < pending_count);
     memmove(&pending[index], &pending[index + 1], (--pending_count - index) * sizeof *pending);
 }
 
@@ -91,6 +93,7 @@ es_pid esi_pending_add(es_pid process)
         oldest = pending[0];
         pending_remove_at(0);
     }
+    esi_assert(pending_count < ESI_PENDING_MAX);
     pending[pending_count++] = process;
     esi_uninterrupted_unlock(&lock, before);
     return oldest;
@@ -114,5 +117,5 @@ void esi_callers_clear(void)
 {
     esi_free(callers);
     callers = NULL;
-    count = room = pending_count = 0;
+    count = capacity = pending_count = 0;
 }

@@ -1,22 +1,21 @@
-/* cluster/conn/pending.h - which nodes are calling this one.
+/* cluster/conn/pending.h - tracks the incoming connections whose handshake is in progress.
  *
- * A node that is calling is not called: its connection is used. Both may have begun at the same moment. If
- * the other node's call is finished first, it says of this node's call that there is a connection already.
- * Then this node must know that it is a new one, and not one that was lost here. All functions: any thread.
- * */
+ * This node does not connect to a peer that is already connecting to it; it uses the incoming connection.
+ * Both nodes may begin at the same moment. If the peer's attempt completes first, the peer replies `alive` to
+ * this node's attempt. This list then shows that the reply means the new connection, and not a stale one. All
+ * functions: any thread. */
 #ifndef CLUSTER_CONN_PENDING_H
 #define CLUSTER_CONN_PENDING_H
 
 #include <engset/term.h>
 
-/* The calling process shakes hands with the node `name`, which has called this one. It counts until
- * esi_caller_remove(), or until the process ends. Without memory it does not count. */
-void esi_caller_add(const char *name);
-void esi_caller_remove(void);
+/* Records that the calling process runs the handshake of an incoming connection from `name`. The entry lasts
+ * until esi_pending_name_remove(), or until the process ends. Without memory nothing is recorded. */
+void esi_pending_name_add(const char *name);
+void esi_pending_name_remove(void);
 
-/* Returns the process that shakes hands with the node `name`, which is calling this one; ES_NO_PID: it is
- * not. */
-es_pid esi_caller_find(const char *name);
+/* Returns the process that runs an incoming handshake of the node `name`, or ES_NO_PID. */
+es_pid esi_pending_name_find(const char *name);
 
 enum { ESI_PENDING_MAX = 256 };
 

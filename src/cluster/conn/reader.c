@@ -11,15 +11,17 @@
 #include <engset/send.h>
 #include <string.h>
 #include <sys/socket.h>
+#include "base/assert.h"
 #include "behaviour/retry.h"
-#include "cluster/node/address.h"
+#include "cluster/conn/control.h"
+#include "cluster/conn/dispatch.h"
 #include "cluster/conn/flood.h"
 #include "cluster/conn/handshake.h"
-#include "cluster/conn/control.h"
-#include "cluster/security/atom_quota.h"
-#include "cluster/conn/dispatch.h"
-#include "cluster/node/identity.h"
 #include "cluster/conn/writer.h"
+#include "cluster/node/address.h"
+#include "cluster/node/identity.h"
+#include "cluster/security/atom_quota.h"
+#include "platform/clock.h"
 #include "platform/os.h"
 #include "proc/mailbox/room.h"
 #include "proc/schedule/schedule.h"
@@ -34,8 +36,7 @@ enum {
     MANY_BYTES = 4 * IN_BYTES,
     KEPT_BYTES = 1 << 20,
     TICK_BYTES = 4,
-    FRAME_MOST = 256 << 20,
-    NS_PER_MS = 1000000
+    FRAME_MAX = 256 << 20
 };
 
 static size_t length_at(const uint8_t *at)
@@ -43,16 +44,17 @@ static size_t length_at(const uint8_t *at)
     return (size_t)at[0] << 24 | (size_t)at[1] << 16 | (size_t)at[2] << 8 | at[3];
 }
 
-/* `peer` has acted on a frame, before which it might make `before` new atoms. */
+/* Charges the atoms that a frame has made to the peer's quota, which was `before` ahead of the frame. */
 static void count_atoms(struct esi_peer *peer, uint32_t before)
 {
     if (peer->new_atoms == before)
         return;
-    esi_quota_use(peer->node, before - peer->new_atoms);
-    peer->new_atoms = esi_quota_left(peer->node);
+    esi_assert(peer->new_atoms < before);
+    esi_atom_quota_use(peer->node, before - peer->new_atoms);
+    peer->new_atoms = esi_atom_quota_left(peer->node);
 }
 
-/* Acts on the whole frames in `in`, and moves the rest to the front. Returns NULL, or what is wrong. */
+/* Acts on the whole frames in `in`, and moves the rest to the front. Returns NULL, or an error text. */
 static const char *take_frames(struct esi_peer *peer, uint8_t *in, size_t *used)
 {
     size_t at = 0;
@@ -61,7 +63,7 @@ static const char *take_frames(struct esi_peer *peer, uint8_t *in, size_t *used)
         const char *fault = NULL;
         if (size) {
             uint32_t before = peer->new_atoms;
-            fault = esi_receive_frame(peer, in + at + 4, size);
+            fault = esi_dispatch_frame(peer, in + at + 4, size);
             count_atoms(peer, before);
         } else {
             (void)!esi_carrier_tell(peer->carrier, ES_T(tick));
@@ -72,7 +74,7 @@ static const char *take_frames(struct esi_peer *peer, uint8_t *in, size_t *used)
     }
     *used -= at;
     memmove(in, in + at, *used);
-    return *used >= 4 && length_at(in) > FRAME_MOST ? "a frame is longer than 256 MiB" : NULL;
+    return *used >= 4 && length_at(in) > FRAME_MAX ? "a frame is longer than 256 MiB" : NULL;
 }
 
 static const char *read_failed(int64_t got)
@@ -82,44 +84,46 @@ static const char *read_failed(int64_t got)
 
 static int64_t read_some(int fd, uint8_t *to, size_t size)
 {
-    return es_read(fd, to, size, es_now_ns() + esi_tick_ms() * NS_PER_MS);
+    return es_read(fd, to, size, es_now_ns() + esi_tick_ms() * (int64_t)ESI_NS_PER_MS);
 }
 
 enum { HEAD = 4 + ESI_FRAGMENT_HEAD };
 
-/* Does `in` begin with a part of a fragment that is worth a read of its own? */
+/* Returns true if `in` begins with an incomplete fragment that is large enough for a separate read. */
 static bool is_in_fragment(const uint8_t *in, size_t used)
 {
-    enum { LEAST = 16384, MOST = 2 * ESI_FRAGMENT_BYTES };
-    return used >= HEAD && length_at(in) >= LEAST && length_at(in) <= MOST &&
+    enum { LENGTH_MIN = 16384, LENGTH_MAX = 2 * ESI_FRAGMENT_BYTES };
+    return used >= HEAD && length_at(in) >= LENGTH_MIN && length_at(in) <= LENGTH_MAX &&
            (in[5] == ESI_FRAME_FIRST || in[5] == ESI_FRAME_NEXT);
 }
 
-/* If `in` begins with a part of a later fragment, reads the rest to its place in the message, and acts on
+/* If `in` begins with a part of a later fragment, reads the rest directly into the message, and acts on
  * it. */
 static const char *read_fragment(int fd, struct esi_peer *peer, const uint8_t *in, size_t *used)
 {
     if (!is_in_fragment(in, *used))
         return NULL;
     size_t size = 4 + length_at(in) - HEAD, done = *used - HEAD;
-    uint8_t *place = esi_receive_place(peer, in + 4, size);
-    if (!place)
+    uint8_t *destination = esi_dispatch_reserve(peer, in + 4, size);
+    if (!destination)
         return NULL;
-    memcpy(place, in + HEAD, done);
+    esi_assert(done <= size);
+    memcpy(destination, in + HEAD, done);
     for (int64_t got; done < size; done += (size_t)got)
-        if ((got = read_some(fd, place + done, size - done)) <= 0)
+        if ((got = read_some(fd, destination + done, size - done)) <= 0)
             return read_failed(got);
     *used = 0;
     uint32_t before = peer->new_atoms;
-    const char *fault = esi_receive_placed(peer, in + 4, place, size);
+    const char *fault = esi_dispatch_reserved(peer, in + 4, destination, size);
     count_atoms(peer, before);
     return fault;
 }
 
 /* Returns a buffer of another size with the same content. */
-static uint8_t *resized(uint8_t *in, size_t used, size_t room)
+static uint8_t *resized(uint8_t *in, size_t used, size_t capacity)
 {
-    uint8_t *other = es_alloc(room);
+    esi_assert(used <= capacity);
+    uint8_t *other = es_alloc(capacity);
     memcpy(other, in, used);
     es_free(in);
     return other;
@@ -140,9 +144,10 @@ static void read_pause(int fd, int64_t end_ns)
 
 enum { BUFFER_LOCK = 72 }; /* SO_BUF_LOCK */
 
-/* A small receive buffer makes the other node's system join the writes of a pause. A network card's driver
- * does that by itself, and there a small window would cost throughput: so this is for loopback only. Returns
- * the size before; 0: the buffer stays as it is, also before Linux 5.14, where it could not grow again. */
+/* A small receive buffer makes the other node's kernel coalesce the writes of a pause. A network card's
+ * driver does that by itself, and there a small window would cost throughput: so this is for loopback only.
+ * Returns the size before; 0: the buffer stays as it is, also before Linux 5.14, where it could not grow
+ * again. */
 static int buffer_narrow(int fd)
 {
     es_address peer = {.length = sizeof peer.storage};
@@ -168,28 +173,29 @@ struct gathering {
     bool is_narrow;
     int wide_bytes; /* of buffer_narrow() */
     struct esi_flood flood;
-    int64_t carrier_reductions; /* they grow with each message that is written */
-    int64_t got_bytes;          /* since the socket was last empty */
+    int64_t writer_reductions; /* they grow with each message that is written */
+    int64_t got_bytes;         /* since the socket was last empty */
 };
 
-/* A carrier that waits although it has many messages waits for room in the socket. relaxed: a hint. */
-static bool carrier_is_behind(const struct esi_process *carrier)
+/* A connection process that waits although it has many messages waits for free space in the socket. relaxed:
+ * a hint. */
+static bool writer_is_behind(const struct esi_process *conn)
 {
-    return atomic_load_explicit(&carrier->state, memory_order_relaxed) == ES_STATE_WAITING &&
-           esi_room_count(atomic_load_explicit(&carrier->queued, memory_order_relaxed)) >=
-               ESI_CARRIER_ROOM / 2;
+    return atomic_load_explicit(&conn->state, memory_order_relaxed) == ES_STATE_WAITING &&
+           esi_room_count(atomic_load_explicit(&conn->queued, memory_order_relaxed)) >=
+               ESI_WRITER_CAPACITY / 2;
 }
 
 /* A read has left no bytes in the socket. Returns when it is time for the next one. */
 static void read_gather(struct gathering *g, int fd, const struct esi_peer *peer)
 {
-    const struct esi_process *carrier = esi_process_slot(peer->carrier.id);
+    const struct esi_process *conn = esi_process_slot(peer->carrier.id);
     /* relaxed: a hint. */
-    int64_t reductions = atomic_load_explicit(&carrier->reductions, memory_order_relaxed);
+    int64_t reductions = atomic_load_explicit(&conn->reductions, memory_order_relaxed);
     int64_t now_ns = es_now_ns();
-    int64_t pause_ns = esi_flood_note(&g->flood, g->got_bytes, reductions - g->carrier_reductions,
-                                      carrier_is_behind(carrier), now_ns);
-    g->carrier_reductions = reductions;
+    int64_t pause_ns = esi_flood_note(&g->flood, g->got_bytes, reductions - g->writer_reductions,
+                                      writer_is_behind(conn), now_ns);
+    g->writer_reductions = reductions;
     g->got_bytes = 0;
     const bool was_narrow = g->is_narrow;
     g->is_narrow = esi_flood_wants_small_buffer(&g->flood);
@@ -201,26 +207,27 @@ static void read_gather(struct gathering *g, int fd, const struct esi_peer *peer
         read_pause(fd, now_ns + pause_ns);
 }
 
-/* Reads until the connection ends, and returns why. The buffer grows only with what has come, and a large one
- * goes with its frame. A connection that only ticks has a small one. */
+/* Reads until the connection ends, and returns the reason. The buffer grows only as bytes arrive. It shrinks
+ * after a large frame, and when the connection is idle. */
 static const char *read_all(int fd, struct esi_peer *peer)
 {
-    size_t room = FIRST_BYTES, used = 0;
+    size_t capacity = FIRST_BYTES, used = 0;
     struct gathering gathering = {0};
-    uint8_t *in = es_alloc(room);
+    uint8_t *in = es_alloc(capacity);
     bool is_in_message = false; /* the next frame is probably another fragment: only its start is read here */
     for (;;) {
-        size_t wanted = is_in_message ? HEAD : room - used;
-        if (is_in_fragment(in, used) && 4 + length_at(in) + HEAD < room)
+        size_t wanted = is_in_message ? HEAD : capacity - used;
+        if (is_in_fragment(in, used) && 4 + length_at(in) + HEAD < capacity)
             wanted = 4 + length_at(in) + HEAD - used; /* the next fragments need not be copied from here */
+        esi_check(used + wanted <= capacity);
         int64_t got = read_some(fd, in + used, wanted);
         if (got <= 0)
             return read_failed(got);
         used += (size_t)got;
         gathering.got_bytes += got;
-        bool is_full = used == room;
+        bool is_full = used == capacity;
         const char *fault = take_frames(peer, in, &used);
-        esi_receive_flush(peer);
+        esi_dispatch_flush(peer);
         size_t before = used;
         if (!fault)
             fault = read_fragment(fd, peer, in, &used);
@@ -233,14 +240,15 @@ static const char *read_all(int fd, struct esi_peer *peer)
         }
         if ((size_t)got < wanted && !peer->child)
             read_gather(&gathering, fd, peer);
-        if (is_full && room < IN_BYTES)
-            in = resized(in, used, room = IN_BYTES);
-        else if (used == room || (is_full && used > room / 4 && room < MANY_BYTES))
-            in = resized(in, used, room *= 2); /* otherwise each read would move the rest of a long frame */
-        else if (room > KEPT_BYTES && used < IN_BYTES)
-            in = resized(in, used, room = IN_BYTES);
-        else if (got == TICK_BYTES && used == 0 && room > FIRST_BYTES)
-            in = resized(in, used, room = FIRST_BYTES);
+        if (is_full && capacity < IN_BYTES)
+            in = resized(in, used, capacity = IN_BYTES);
+        else if (used == capacity || (is_full && used > capacity / 4 && capacity < MANY_BYTES))
+            in = resized(in, used,
+                         capacity *= 2); /* otherwise each read would move the rest of a long frame */
+        else if (capacity > KEPT_BYTES && used < IN_BYTES)
+            in = resized(in, used, capacity = IN_BYTES);
+        else if (got == TICK_BYTES && used == 0 && capacity > FIRST_BYTES)
+            in = resized(in, used, capacity = FIRST_BYTES);
     }
 }
 
@@ -258,14 +266,14 @@ void esi_read_frames(es_term about)
         alias.maker = alias.there.node;
         peer.child = &alias;
     }
-    peer.new_atoms = esi_quota_left(peer.node);
-    peer.parts = esi_parts_new();
+    peer.new_atoms = esi_atom_quota_left(peer.node);
+    peer.parts = esi_reassembly_new();
     if (peer.flags & ESI_NODE_ATOM_CACHE)
         peer.list = es_alloc(sizeof *peer.list);
-    const char *why = read_all(fd, &peer);
-    if (why != closed)
-        es_log(ES_LOG_WARNING, "the connection to %s ends: %s", es_atom_text(peer.node), why);
-    es_exit(ES_TUPLE(connection, why));
+    const char *reason = read_all(fd, &peer);
+    if (reason != closed)
+        es_log(ES_LOG_WARNING, "the connection to %s ends: %s", es_atom_text(peer.node), reason);
+    es_exit(ES_TUPLE(connection, reason));
 }
 
 void esi_read_end(es_pid reader)

@@ -4,9 +4,9 @@
 
 #include <engset/term.h>
 
-/* The function of that process. `about` is {Fd, Node, Creation, Carrier, Flags, Names}; the process is linked
- * to the carrier, and ends with {connection, Why} when the connection is lost. Names is `none`, or {Node,
- * Here, There} on the connection to an isolated child: see struct esi_alias. */
+/* The function of that process. `about` is {Fd, Node, Creation, Conn, Flags, Names}; the process is linked to
+ * the connection process, and ends with {connection, Reason} when the connection is lost. Names is `none`, or
+ * {Node, Here, There} on the connection to an isolated child: see struct esi_alias. */
 void esi_read_frames(es_term about);
 
 /* Ends the process that reads, and waits until it has ended. The owner of the descriptor calls this before it

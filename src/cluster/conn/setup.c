@@ -1,4 +1,4 @@
-/* setup.c - makes connections to other nodes, and takes those that they make. */
+/* setup.c - makes connections to other nodes, and accepts theirs. */
 #include "cluster/conn/setup.h"
 
 #include <engset/call.h>
@@ -11,19 +11,21 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include "base/assert.h"
 #include "behaviour/retry.h"
-#include "cluster/node/address.h"
+#include "cluster/conn/connection_table.h"
 #include "cluster/conn/pending.h"
-#include "cluster/security/cleartext.h"
-#include "cluster/node/dynamic_name.h"
+#include "cluster/conn/reader.h"
+#include "cluster/conn/writer.h"
 #include "cluster/epmd/client.h"
+#include "cluster/node/address.h"
+#include "cluster/node/dynamic_name.h"
+#include "cluster/node/identity.h"
 #include "cluster/node/node_events.h"
 #include "cluster/security/atom_quota.h"
-#include "cluster/conn/reader.h"
-#include "cluster/conn/connection_table.h"
-#include "cluster/node/identity.h"
+#include "cluster/security/cleartext.h"
 #include "cluster/signal/link_table.h"
-#include "cluster/conn/writer.h"
+#include "platform/clock.h"
 #include "proc/process/process.h"
 
 ES_ATOMS(node_discovery, port_, go, take, none);
@@ -32,7 +34,7 @@ static const char too_many_atoms[] =
     "it has made too many atoms; engset admit, or es_admit_node(), admits it again";
 static const char gone[] = "the other node does not answer, or has another cookie";
 
-enum { SETUP_MS = 7000, /* as in OTP: for each step */ ADDRESS_MIN_MS = 2000, NS_PER_MS = 1000000 };
+enum { SETUP_MS = 7000, /* as in OTP: for each step */ ADDRESS_MIN_MS = 2000 };
 
 struct connection {
     int fd;
@@ -41,13 +43,13 @@ struct connection {
     uint64_t flags;    /* those that both nodes have sent in the handshake */
     struct esi_handshake handshake;
     es_term certificate; /* of a node that calls with encryption, during the handshake */
-    char refusal[256];   /* what is wrong with it */
+    char refusal[256];   /* the reason why TLS or the certificate was refused */
 };
 
 /* The deadline of the next step. */
 static int64_t step_deadline(void)
 {
-    return es_now_ns() + (int64_t)SETUP_MS * NS_PER_MS;
+    return es_now_ns() + SETUP_MS * (int64_t)ESI_NS_PER_MS;
 }
 
 /* ---- the handshake ---- */
@@ -78,7 +80,8 @@ static bool send_out(struct connection *c)
     return is_sent;
 }
 
-/* Does the certificate of the calling node name its host? A node that asks for a name gives only a host. */
+/* Returns true if the certificate of the calling node names its host. A node that asks for a name gives only
+ * a host. */
 static bool is_certified(struct connection *c)
 {
     const char *name = c->handshake.peer_name, *at = strchr(name, '@');
@@ -88,24 +91,24 @@ static bool is_certified(struct connection *c)
     return false;
 }
 
-/* Decides what this node says to the name of a calling one. */
+/* Chooses the status with which this node replies to the caller's name. */
 static void admit(struct connection *c)
 {
     struct esi_handshake *h = &c->handshake;
     enum esi_handshake_status status = ESI_HANDSHAKE_NOT_ALLOWED;
     if (esi_self()->encrypt && !is_certified(c)) {
         esi_handshake_admit(h, status);
-        h->why = c->refusal;
+        h->error = c->refusal;
         return;
     }
     if (h->wants_name && !esi_dynamic_name_choose(h->peer_name)) {
         esi_handshake_admit(h, status);
-        h->why = "it asks for a name, and none is free";
+        h->error = "it asks for a name, and none is free";
         return;
     }
     if (h->wants_name)
         h->peer_creation = esi_creation_new();
-    /* A name makes an atom only when the cookie is known. Before that it is looked up. */
+    /* The name becomes an atom only after the peer has proved the cookie. */
     if (h->wants_name || es_atom_find(h->peer_name, strlen(h->peer_name), &c->node) != ES_OK ||
         es_pid_is_none(esi_route_find(c->node)))
         status = ESI_HANDSHAKE_OK;
@@ -115,11 +118,11 @@ static void admit(struct connection *c)
         status =
             strcmp(h->peer_name, esi_self()->name) > 0 ? ESI_HANDSHAKE_OK_SIMULTANEOUS : ESI_HANDSHAKE_NOK;
     if (status == ESI_HANDSHAKE_OK || status == ESI_HANDSHAKE_OK_SIMULTANEOUS)
-        esi_caller_add(h->peer_name);
+        esi_pending_name_add(h->peer_name);
     esi_handshake_admit(h, status);
 }
 
-/* Returns NULL when both nodes have proved themselves, or why they have not. */
+/* Runs the handshake. Returns NULL if both nodes have proved the cookie, or an error text. */
 static const char *shake_hands(struct connection *c, const char *wanted)
 {
     struct esi_handshake *h = &c->handshake;
@@ -144,7 +147,7 @@ static const char *shake_hands(struct connection *c, const char *wanted)
         if (es_read_exactly(c->fd, message, size, step_deadline()) != (int64_t)size)
             return gone;
         h->is_given_up =
-            wanted && (!es_pid_is_none(esi_caller_find(wanted)) || esi_route_is_given_up(c->node));
+            wanted && (!es_pid_is_none(esi_pending_name_find(wanted)) || esi_conn_table_is_given_up(c->node));
         esi_handshake_take(h, message, size);
         if (h->state == ESI_HANDSHAKE_ASKS)
             admit(c);
@@ -152,28 +155,29 @@ static const char *shake_hands(struct connection *c, const char *wanted)
     (void)send_out(c); /* a connection that fails here is found lost at the next read */
     c->creation = h->peer_creation;
     c->flags = h->own_flags & h->peer_flags;
-    return h->state == ESI_HANDSHAKE_DONE ? NULL : h->why;
+    esi_assert((h->state == ESI_HANDSHAKE_FAILED) == (h->error != NULL));
+    return h->state == ESI_HANDSHAKE_DONE ? NULL : h->error;
 }
 
 /* ---- the connection is up ---- */
 
-/* The two nodes know one another: carries signals until the connection is lost. */
-static void carry(struct connection *c)
+/* Sends and receives signals after the handshake, until the connection is lost. */
+static void connection_run(struct connection *c)
 {
     es_trap_exit(true);
-    esi_route_set_flags(c->node, c->flags);
+    esi_conn_table_set_flags(c->node, c->flags);
     esi_node_events_up(c->node, c->flags & ESI_NODE_PUBLISHED);
     es_pid reader =
         es_spawn_link(esi_read_frames, ES_TUPLE(c->fd, c->node, c->creation, es_self(), c->flags, none));
     if (es_pid_is_none(reader))
-        es_exit(es_am_noconnection); /* nobody would hear the other node */
+        es_exit(es_am_noconnection); /* no process would read the connection */
     es_log(ES_LOG_INFO, "connected to %s", es_atom_text(c->node));
     esi_write_signals(c->fd, c->node, c->flags, NULL);
     esi_read_end(reader);
-    esi_tie_end_all();
+    esi_link_table_end_all();
     es_log(ES_LOG_INFO, "connection to %s lost", es_atom_text(c->node));
-    /* The links and monitors of this process are told so, and processes that wait for `nodedown`. Until then
-     * no other connection to this node can be up. */
+    /* The exit notifies the links and monitors of this process, and the subscribers of `nodedown`. Until then
+     * no other connection to the peer can be up. */
     es_exit(es_am_noconnection);
 }
 
@@ -191,11 +195,11 @@ static int64_t reach_at(es_address address, const char *name, int known_port, in
 }
 
 /* Tries each address in turn. They share the time of a step, so a silent one does not use all of it. The
- * error is that of the first address, unless a port mapper has said that it does not know the node. */
+ * error is that of the first address, unless a port mapper has replied that it does not know the node. */
 static int64_t reach_any(const struct esi_addresses *addresses, const char *name, int known_port)
 {
     const int64_t share_ms = SETUP_MS / addresses->count;
-    const int64_t each_ns = (share_ms > ADDRESS_MIN_MS ? share_ms : ADDRESS_MIN_MS) * NS_PER_MS;
+    const int64_t each_ns = (share_ms > ADDRESS_MIN_MS ? share_ms : ADDRESS_MIN_MS) * (int64_t)ESI_NS_PER_MS;
     es_err error = ES_OK;
     char detail[256] = "";
     for (int i = 0; i < addresses->count; i++) {
@@ -244,8 +248,8 @@ static int64_t reach(const char *node)
                                           : fd;
 }
 
-/* Has the other node called meanwhile? Then its connection is used, and what waits in this process's mailbox
- * goes there (hand_over()). */
+/* Waits at most `wait_ms` for an incoming connection from the same peer (hand_over()). If one comes, this
+ * process sends its queued signals over it. */
 static bool take_over(struct connection *c, int64_t wait_ms)
 {
     bool is_taken = false;
@@ -258,11 +262,12 @@ static bool take_over(struct connection *c, int64_t wait_ms)
     return is_taken;
 }
 
-/* Is the other node calling this one, with success? */
+/* If an incoming handshake of the peer is in progress, waits for it. Returns true if this process has taken
+ * over that connection. */
 static bool is_called_instead(struct connection *c)
 {
     bool is_taken = false;
-    es_pid other = esi_caller_find(es_atom_text(c->node));
+    es_pid other = esi_pending_name_find(es_atom_text(c->node));
     if (es_pid_is_none(other))
         return false;
     es_ref ref = es_monitor(other);
@@ -292,7 +297,7 @@ static void caller(es_term node)
     if (!es_pid_equal(esi_route_find(c.node), es_self()))
         return;
     if (is_called_instead(&c)) {
-        carry(&c);
+        connection_run(&c);
         return;
     }
     int64_t fd = reach(es_atom_text(c.node));
@@ -301,80 +306,84 @@ static void caller(es_term node)
     if (fd < 0 && !*detail)
         snprintf(detail, sizeof detail, "%s", es_strerror((es_err)fd));
     c.fd = (int)fd;
-    const char *why = fd < 0                       ? detail
-                      : esi_quota_is_spent(c.node) ? too_many_atoms
-                                                   : shake_hands(&c, es_atom_text(c.node));
-    if (why && fd >= 0)
+    const char *error = fd < 0                       ? detail
+                        : esi_quota_is_spent(c.node) ? too_many_atoms
+                                                     : shake_hands(&c, es_atom_text(c.node));
+    if (error && fd >= 0)
         es_close(c.fd);
-    if (!why || take_over(&c, c.handshake.is_refused_as_busy ? SETUP_MS : 0)) {
-        carry(&c);
+    if (!error || take_over(&c, c.handshake.is_refused_as_busy ? SETUP_MS : 0)) {
+        connection_run(&c);
         return;
     }
     esi_route_drop(c.node, es_self());
-    es_log(ES_LOG_WARNING, "cannot connect to %s: %s", es_atom_text(c.node), why);
+    es_log(ES_LOG_WARNING, "cannot connect to %s: %s", es_atom_text(c.node), error);
     es_exit(es_am_noconnection);
 }
 
 es_pid esi_connection_to(es_atom node)
 {
-    es_pid carrier = esi_route_find(node), own;
-    if (!es_pid_is_none(carrier) || !esi_is_member ||
+    es_pid conn = esi_route_find(node), spawned;
+    if (!es_pid_is_none(conn) || !esi_is_member ||
         !esi_node_name_is_valid(es_atom_text(node), es_atom_length(node)))
-        return carrier;
-    own = es_spawn_opt(ES_WITH(.message_limit = ESI_CARRIER_ROOM), caller, node);
-    carrier = es_pid_is_none(own) ? ES_NO_PID : esi_route_claim(node, own);
-    if (es_pid_is_none(own) || (es_pid_equal(carrier, own) && esi_carrier_tell(own, ES_T(go)) == ES_OK))
-        return carrier;
-    es_send_exit(own, es_am_kill); /* another process was faster, or there is no memory */
-    if (!es_pid_equal(carrier, own))
-        return carrier;
-    esi_route_drop(node, own);
+        return conn;
+    spawned = es_spawn_opt(ES_WITH(.message_limit = ESI_WRITER_CAPACITY), caller, node);
+    conn = es_pid_is_none(spawned) ? ES_NO_PID : esi_conn_table_claim(node, spawned);
+    if (es_pid_is_none(spawned) ||
+        (es_pid_equal(conn, spawned) && esi_carrier_tell(spawned, ES_T(go)) == ES_OK))
+        return conn;
+    es_send_exit(spawned, es_am_kill); /* another process was faster, or there is no memory */
+    if (!es_pid_equal(conn, spawned))
+        return conn;
+    esi_route_drop(node, spawned);
     return ES_NO_PID;
 }
 
 es_err es_disconnect_node(es_atom node)
 {
-    es_pid carrier = esi_route_find(node);
-    return es_pid_is_none(carrier) ? ES_OK : es_send_exit(carrier, es_am_shutdown);
+    es_pid conn = esi_route_find(node);
+    return es_pid_is_none(conn) ? ES_OK : es_send_exit(conn, es_am_shutdown);
 }
 
 /* ---- being called ---- */
 
-/* Gives the connection to the process that is trying to make one, for that has the signals that wait. */
+/* Gives the connection to the process that is trying to make one, since its mailbox has the queued
+ * signals. */
 static bool hand_over(const struct connection *c, es_pid to)
 {
-    esi_route_give_up(c->node);
+    esi_conn_table_give_up(c->node);
     return es_fd_give(c->fd, to) == ES_OK &&
            esi_carrier_tell(to, ES_TUPLE(take, c->fd, c->creation, c->flags)) == ES_OK;
 }
 
-/* The links of the old connection are told before a signal of the new one comes. */
-static void end_carrier(es_atom node, es_pid carrier)
+/* Ends the old connection process, and waits until it has notified its links. No signal of the new connection
+ * may arrive before that. */
+static void connection_end_old(es_atom node, es_pid conn)
 {
-    es_ref ref = es_monitor(carrier);
-    ESI_RETRY(es_send_exit(carrier, es_am_kill));
+    es_ref ref = es_monitor(conn);
+    ESI_RETRY(es_send_exit(conn, es_am_kill));
     es_receive
         es_case(ES_TUPLE(es_am_DOWN, ref, ES_ANY, ES_ANY, ES_ANY)) {
         }
-    while (!esi_process_has_ended(carrier.id)) /* it tells others after this process */
+    while (!esi_process_has_ended(conn.id)) /* it may not have notified the others yet */
         es_yield();
-    esi_route_drop(node, carrier);
+    esi_route_drop(node, conn);
 }
 
-/* The two nodes know one another. There may be a process that is making a connection to the other node, or
- * has one of which the other node says that it is dead. */
-static void use(struct connection *c)
+/* Puts an accepted connection into service. If another process is connecting to the peer, that process gets
+ * it. If another process has a connection, the peer has declared that one dead, and it is ended. */
+static void connection_use(struct connection *c)
 {
-    for (es_pid before; !es_pid_equal(before = esi_route_claim(c->node, es_self()), es_self());) {
+    esi_assert(c->handshake.state == ESI_HANDSHAKE_DONE);
+    for (es_pid before; !es_pid_equal(before = esi_conn_table_claim(c->node, es_self()), es_self());) {
         if (es_pid_is_none(before) || (!esi_route_is_up(c->node) && hand_over(c, before)))
             return;
-        end_carrier(c->node, before);
+        connection_end_old(c->node, before);
     }
-    esi_caller_remove(); /* from now on the route tells */
+    esi_pending_name_remove(); /* the connection table has the node now */
     /* This node may have left the cluster during the handshake. After the claim, es_node_leave() finds this
      * process. */
     if (esi_is_member && c->handshake.own_creation == esi_self()->creation)
-        carry(c);
+        connection_run(c);
     else
         esi_route_drop(c->node, es_self());
 }
@@ -409,25 +418,25 @@ static void called(es_term unused)
     }
     if (esi_self()->encrypt && !accept_encrypted(&c, esi_self()->encrypt))
         return;
-    const char *why = shake_hands(&c, NULL);
+    const char *error = shake_hands(&c, NULL);
     es_drop(c.certificate);
     if (!esi_pending_remove())
         return;
-    if (!why && es_atom_make(c.handshake.peer_name, strlen(c.handshake.peer_name), &c.node) != ES_OK)
-        why = "the table of atoms is full";
-    if (!why && esi_quota_is_spent(c.node))
-        why = too_many_atoms;
-    if (!why)
-        use(&c);
+    if (!error && es_atom_make(c.handshake.peer_name, strlen(c.handshake.peer_name), &c.node) != ES_OK)
+        error = "the table of atoms is full";
+    if (!error && esi_quota_is_spent(c.node))
+        error = too_many_atoms;
+    if (!error)
+        connection_use(&c);
     else
         es_log(c.handshake.is_refused_as_busy ? ES_LOG_INFO : ES_LOG_WARNING,
                "refused the connection from %s: %s",
-               c.handshake.peer_name[0] ? c.handshake.peer_name : "a node", why);
+               c.handshake.peer_name[0] ? c.handshake.peer_name : "a node", error);
 }
 
 void esi_connection_accept(int fd)
 {
-    es_pid pid = es_spawn_opt(ES_WITH(.message_limit = ESI_CARRIER_ROOM), called, es_am_ok);
+    es_pid pid = es_spawn_opt(ES_WITH(.message_limit = ESI_WRITER_CAPACITY), called, es_am_ok);
     if (es_pid_is_none(pid) || es_fd_give(fd, pid) != ES_OK) {
         es_close(fd);
         return;

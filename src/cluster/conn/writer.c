@@ -1,4 +1,5 @@
-/* writer.c - writes signals to another node. What waits in the mailbox is gathered, and written at once. */
+/* writer.c - the loop of a connection process: encodes the signals in its mailbox, and writes them in
+ * batches. */
 #include "cluster/conn/writer.h"
 
 #include <engset/call.h>
@@ -11,15 +12,17 @@
 #include <engset/receive.h>
 #include <string.h>
 #include <sys/socket.h>
+#include "base/assert.h"
 #include "behaviour/retry.h"
-#include "cluster/signal/old_peer.h"
-#include "cluster/conn/encode.h"
-#include "cluster/conn/control.h"
 #include "cluster/conn/connection_table.h"
+#include "cluster/conn/control.h"
+#include "cluster/conn/encode.h"
 #include "cluster/node/identity.h"
 #include "cluster/signal/link_table.h"
 #include "cluster/signal/monitor_table.h"
+#include "cluster/signal/old_peer.h"
 #include "link/remote.h"
+#include "platform/clock.h"
 #include "port/stream.h"
 #include "proc/mailbox/block.h"
 #include "proc/mailbox/room.h"
@@ -33,14 +36,13 @@ ES_ATOMS(signal_, watched, forgotten, refused, fired, tick, take, busy, connecti
 ES_ATOM(nothing, "");
 
 enum {
-    OUT_BYTES = 65536,      /* are written at once */
-    SIGNALS_MOST = 1000000, /* with more that wait the connection ends */
-    TICKS = 4,              /* as in OTP: in the time after which a silent node is down */
-    LOOK_MS = 100,          /* how often a write that does not go on looks at what waits */
-    NS_PER_MS = 1000000,
+    OUT_BYTES = 65536,     /* a batch of this size is written */
+    SIGNALS_MAX = 1000000, /* the connection ends when so many are queued */
+    TICKS = 4,             /* ticks in one tick time, as in OTP */
+    CHECK_MS = 100,        /* how often a blocked write checks the queue */
 };
 
-#define SAY_AGAIN_NS INT64_C(60000000000)
+#define LOG_AGAIN_NS INT64_C(60000000000)
 
 /* A process that has sent a long message, and waits until fewer bytes wait for the connection. */
 struct waiter {
@@ -51,11 +53,11 @@ struct waiter {
 struct writer {
     int fd;
     es_atom node;
-    int64_t said_ns;    /* when the log last told that the connection is busy */
+    int64_t logged_ns;  /* when the busy connection was last logged */
     int64_t written_ns; /* when the last write began */
-    int64_t expire_ns;  /* the next call of esi_tie_expire_unlinks() */
-    uint64_t lacks;     /* esi_older_lacks() */
-    struct esi_watches watches;
+    int64_t expire_ns;  /* the next call of esi_link_table_expire_unlinks() */
+    uint64_t lacks;     /* esi_old_peer_lacks() */
+    struct esi_monitor_table monitors;
     struct esi_outgoing out;
     struct waiter *waiters;
     bool has_written; /* since the last tick of the other node */
@@ -63,17 +65,17 @@ struct writer {
     bool is_lost;     /* the reader has ended the connection */
 };
 
-/* Counts the message although there may be no room: processes that can wait then do. */
-static void carrier_push(es_pid carrier, struct esi_message *message)
+/* Queues and counts the message even if the mailbox is full. Senders that can wait then get back-pressure. */
+static void writer_push(es_pid conn, struct esi_message *message)
 {
-    struct esi_process *p = esi_process_slot(carrier.id);
-    message->is_counted = p && esi_room_overdraw(p, carrier.id) == ESI_ROOM_TAKEN;
-    if (message->is_counted && esi_room_count(p->queued) == SIGNALS_MOST)
-        esi_route_fail(carrier.id);
-    esi_send_uncounted(carrier.id, message);
+    struct esi_process *p = esi_process_slot(conn.id);
+    message->is_counted = p && esi_room_overdraw(p, conn.id) == ESI_ROOM_TAKEN;
+    if (message->is_counted && esi_room_count(p->queued) == SIGNALS_MAX)
+        esi_conn_table_fail(conn.id);
+    esi_send_uncounted(conn.id, message);
 }
 
-es_err esi_carrier_tell(es_pid carrier, es_literal message)
+es_err esi_carrier_tell(es_pid conn, es_literal message)
 {
     struct esi_message *block;
     struct esi_process *self = esi_enter();
@@ -81,7 +83,7 @@ es_err esi_carrier_tell(es_pid carrier, es_literal message)
         return ES_ECLOSED;
     es_err error = esi_message_copy(es_lend(message), &block);
     if (error == ES_OK)
-        carrier_push(carrier, block);
+        writer_push(conn, block);
     if (self)
         esi_leave();
     else
@@ -89,16 +91,16 @@ es_err esi_carrier_tell(es_pid carrier, es_literal message)
     return error;
 }
 
-es_err esi_carrier_send(es_pid carrier, es_atom name, es_literal message)
+es_err esi_carrier_send(es_pid conn, es_atom name, es_literal message)
 {
     return esi_carrier_tell(
-        carrier, ES_TUPLE(signal_, ES_TUPLE(ESI_CONTROL_REG_SEND, es_self(), nothing, name), message));
+        conn, ES_TUPLE(signal_, ES_TUPLE(ESI_CONTROL_REG_SEND, es_self(), nothing, name), message));
 }
 
 enum { TRIPLE = 3, AROUND_WORDS = 2 * (1 + TRIPLE) + ESI_PID_WORDS };
 
 /* Makes the block's term {signal, {SEND_SENDER, From, To}, Term}, in its first AROUND_WORDS words. */
-static void carrier_wrap(struct esi_message *block, uint64_t from, es_pid to)
+static void writer_wrap(struct esi_message *block, uint64_t from, es_pid to)
 {
     uint64_t *free = block->words, *signal, *control;
     const es_term message = block->term;
@@ -109,23 +111,24 @@ static void carrier_wrap(struct esi_message *block, uint64_t from, es_pid to)
     control[0] = esi_word_of_small(ESI_CONTROL_SEND_SENDER);
     control[1] = esi_from_local_pid(from).w;
     control[2] = esi_put_pid(&free, to).w;
+    esi_check(free <= block->words + AROUND_WORDS);
     block->tag = esi_tuple_tag(TRIPLE, signal_);
 }
 
-bool esi_carrier_try_send(es_pid carrier, es_pid to, es_term message)
+bool esi_writer_try_send(es_pid conn, es_pid to, es_term message)
 {
     enum { REDUCTIONS = 4 };
-    struct esi_process *p = esi_process_slot(carrier.id), *self = esi_enter_here();
+    struct esi_process *p = esi_process_slot(conn.id), *self = esi_enter_here();
     struct esi_message *block;
     if (!self)
         return false;
     bool is_sent = p && esi_room_has_any(p) &&
                    esi_message_copy_behind_here(AROUND_WORDS * sizeof(uint64_t), message, &block) == ES_OK;
     if (is_sent) {
-        carrier_wrap(block, self->id, to);
-        is_sent = esi_room_take(p, carrier.id) == ESI_ROOM_TAKEN;
+        writer_wrap(block, self->id, to);
+        is_sent = esi_room_take(p, conn.id) == ESI_ROOM_TAKEN;
         block->is_counted = is_sent;
-        if (!is_sent || !esi_signal_push_at(p, carrier.id, block))
+        if (!is_sent || !esi_signal_push_at(p, conn.id, block))
             esi_message_free(block);
         esi_charge(self, REDUCTIONS);
     }
@@ -135,7 +138,7 @@ bool esi_carrier_try_send(es_pid carrier, es_pid to, es_term message)
 
 /* ---- monitors ---- */
 
-/* Tells the watcher that `object` has ended, and drops that. */
+/* Notifies the watcher that `object` has ended, and drops `object`. */
 static void put_down(struct writer *w, es_pid watcher, es_ref there, es_term object, es_term reason)
 {
     esi_outgoing_add(&w->out, es_lend(ES_TUPLE(ESI_CONTROL_PAYLOAD_MONITOR_EXIT, object, watcher, there)),
@@ -148,20 +151,20 @@ static void down(struct writer *w, es_ref here, es_term reason)
     es_pid watcher;
     es_ref there;
     es_term object;
-    if (esi_watch_take(&w->watches, here, &watcher, &there, &object))
+    if (esi_monitor_table_take(&w->monitors, here, &watcher, &there, &object))
         put_down(w, watcher, there, object, reason);
 }
 
 static void forget(struct writer *w, es_ref there)
 {
-    es_ref here = esi_watch_forget(&w->watches, there);
+    es_ref here = esi_monitor_table_remove(&w->monitors, there);
     if (here.id)
         es_demonitor(here, ES_DEMONITOR_FLUSH);
 }
 
 static void refuse(struct writer *w, es_ref there, es_term reason)
 {
-    es_ref here = esi_watch_here(&w->watches, there);
+    es_ref here = esi_monitor_table_find(&w->monitors, there);
     if (!here.id)
         return;
     es_demonitor(here, ES_DEMONITOR_FLUSH);
@@ -177,7 +180,7 @@ static void fire(es_ref ref, es_term reason)
 
 /* ---- processes that wait ---- */
 
-static void let_go(struct writer *w)
+static void waiters_release(struct writer *w)
 {
     while (w->waiters) {
         struct waiter *waiter = w->waiters;
@@ -188,60 +191,61 @@ static void let_go(struct writer *w)
     }
 }
 
-static void say_if_busy(struct writer *w)
+static void log_if_busy(struct writer *w)
 {
-    const int64_t bytes = esi_route_wait(es_self().id, 0),
+    const int64_t bytes = esi_conn_table_add_bytes(es_self().id, 0),
                   messages = (int64_t)esi_room_count(esi_process_slot(es_self().id)->queued);
     const bool has_bytes = bytes > esi_busy_bytes();
-    if ((!has_bytes && messages < ESI_CARRIER_ROOM) || es_now_ns() - w->said_ns < SAY_AGAIN_NS)
+    if ((!has_bytes && messages < ESI_WRITER_CAPACITY) || es_now_ns() - w->logged_ns < LOG_AGAIN_NS)
         return;
-    w->said_ns = es_now_ns();
+    w->logged_ns = es_now_ns();
     es_log(ES_LOG_WARNING, "%lld %s wait for the connection to %s, and processes that send there wait, too",
            (long long)(has_bytes ? bytes : messages), has_bytes ? "bytes" : "messages",
            es_atom_text(w->node));
 }
 
-static void wants_to_go_on(struct writer *w, es_term from)
+static void waiter_add(struct writer *w, es_term from)
 {
     struct waiter *waiter = es_alloc(sizeof *waiter);
     *waiter = (struct waiter){w->waiters, es_keep(from)};
     w->waiters = waiter;
-    if (esi_route_wait(es_self().id, 0) <= esi_busy_bytes())
-        let_go(w);
+    if (esi_conn_table_add_bytes(es_self().id, 0) <= esi_busy_bytes())
+        waiters_release(w);
     else
-        say_if_busy(w);
+        log_if_busy(w);
 }
 
 static void written(struct writer *w)
 {
     int64_t weight = esi_outgoing_written(&w->out);
-    if (weight && esi_route_wait(es_self().id, -weight) <= esi_busy_bytes())
-        let_go(w);
+    if (weight && esi_conn_table_add_bytes(es_self().id, -weight) <= esi_busy_bytes())
+        waiters_release(w);
 }
 
-/* While the other node does not read, the carrier takes no message. So it looks here at what gathers. */
+/* The process receives no message while a write blocks, so this function checks the queue at intervals. */
 static bool write_pieces(struct writer *w, const struct iovec *pieces, size_t count)
 {
     size_t done = 0;
     int64_t now_ns = es_now_ns();
-    const int64_t deadline_ns = now_ns + esi_tick_ms() * NS_PER_MS;
+    const int64_t deadline_ns = now_ns + esi_tick_ms() * (int64_t)ESI_NS_PER_MS;
+    esi_assert(!w->is_cut);
     w->written_ns = now_ns;
     for (;;) {
         es_err error =
-            esi_stream_write_pieces(w->fd, pieces, count, &done, now_ns + (int64_t)LOOK_MS * NS_PER_MS);
+            esi_stream_write_pieces(w->fd, pieces, count, &done, now_ns + CHECK_MS * (int64_t)ESI_NS_PER_MS);
         if (error != ES_ETIMEOUT)
             return error == ES_OK;
         now_ns = es_now_ns();
-        if (now_ns >= deadline_ns || esi_route_has_failed(es_self().id))
+        if (now_ns >= deadline_ns || esi_conn_table_has_failed(es_self().id))
             return false;
-        say_if_busy(w);
+        log_if_busy(w);
     }
 }
 
 /* Writes what is ready. A long message adds its next fragment to it. */
 static bool write_out(struct writer *w)
 {
-    if (w->is_cut || esi_route_has_failed(es_self().id))
+    if (w->is_cut || esi_conn_table_has_failed(es_self().id))
         return false;
     esi_outgoing_continue(&w->out);
     struct iovec pieces[ESI_OUTGOING_PIECES];
@@ -263,23 +267,23 @@ static bool write_tick(struct writer *w)
 /* The time until a tick is due. It counts from the last write: not each message leads to one. */
 static int64_t tick_left_ms(const struct writer *w)
 {
-    const int64_t time_ms = esi_tick_ms() / TICKS - (es_now_ns() - w->written_ns) / NS_PER_MS;
+    const int64_t time_ms = esi_tick_ms() / TICKS - (es_now_ns() - w->written_ns) / (int64_t)ESI_NS_PER_MS;
     return time_ms > 0 ? time_ms : 0;
 }
 
-/* Does what is due. False: the connection ends. */
+/* Expires unlinks and writes a tick, if they are due. False: the connection ends. */
 static bool write_if_due(struct writer *w)
 {
     if (w->written_ns >= w->expire_ns) {
-        esi_tie_expire_unlinks();
-        w->expire_ns = w->written_ns + esi_tick_ms() * NS_PER_MS;
+        esi_link_table_expire_unlinks();
+        w->expire_ns = w->written_ns + esi_tick_ms() * (int64_t)ESI_NS_PER_MS;
     }
     return tick_left_ms(w) > 0 || write_tick(w);
 }
 
-/* The other node may expect ticks more often than this one sends them. So its tick gets an answer, if nothing
- * went there since the one before. The answer counts as such: two nodes do not answer one another for ever.
- * */
+/* The peer may expect ticks more often than this node sends them. So its tick gets a reply if nothing was
+ * written since its previous tick. The reply counts as a write, so two nodes do not reply to one another for
+ * ever. */
 static bool answer_tick(struct writer *w)
 {
     if (!w->has_written && !w->out.used)
@@ -288,7 +292,7 @@ static bool answer_tick(struct writer *w)
     return true;
 }
 
-/* ---- the carrier's loop ---- */
+/* ---- the connection process's loop ---- */
 
 /* The process that encrypts (engset/tls.h) closes the connection when it has sent all. Then the process that
  * reads here ends. */
@@ -304,10 +308,10 @@ static void wait_until_encrypted(void)
 
 static inline void write_signal(struct writer *w, es_term control, es_term payload, int64_t weight)
 {
-    if (!w->lacks || !esi_older_replace(w->lacks, control, &w->out))
+    if (!w->lacks || !esi_old_peer_replace(w->lacks, control, &w->out))
         esi_outgoing_add(&w->out, control, payload, weight);
-    else if (weight && esi_route_wait(es_self().id, -weight) <= esi_busy_bytes())
-        let_go(w);
+    else if (weight && esi_conn_table_add_bytes(es_self().id, -weight) <= esi_busy_bytes())
+        waiters_release(w);
 }
 
 /* Acts on one of the rarer messages of writer.h. False: the connection ends. */
@@ -327,7 +331,7 @@ static __attribute__((noinline)) bool write_take_other(struct writer *w, es_term
     else if (es_is(message, tick))
         return answer_tick(w);
     else if (es_match(message, ES_TUPLE(watched, &here, &watcher, &there, &object)))
-        esi_watch_add(&w->watches, here, watcher, there, object);
+        esi_monitor_table_add(&w->monitors, here, watcher, there, object);
     else if (es_match(message, ES_TUPLE(forgotten, &there)))
         forget(w, there);
     else if (es_match(message, ES_TUPLE(refused, &there, &payload)))
@@ -337,7 +341,7 @@ static __attribute__((noinline)) bool write_take_other(struct writer *w, es_term
     else if (es_match(message, ES_TUPLE(take, &late, ES_ANY, ES_ANY)))
         es_close(late); /* the other node has called, too */
     else if (es_match(message, ES_TUPLE(es_am_gen_call, &from, busy)))
-        wants_to_go_on(w, from);
+        waiter_add(w, from);
     else if (es_match(message, ES_TUPLE(es_am_EXIT, ES_ANY, &payload))) {
         w->is_lost = es_match(payload, ES_TUPLE(connection, ES_ANY)); /* reader.h */
         return false;
@@ -350,9 +354,9 @@ void esi_write_signals(int fd, es_atom node, uint64_t flags, const struct esi_al
     const int64_t now_ns = es_now_ns();
     struct writer w = {.fd = fd,
                        .node = node,
-                       .said_ns = now_ns - SAY_AGAIN_NS,
+                       .logged_ns = now_ns - LOG_AGAIN_NS,
                        .written_ns = now_ns,
-                       .lacks = esi_older_lacks(flags)};
+                       .lacks = esi_old_peer_lacks(flags)};
     bool is_up = true;
     esi_outgoing_init(&w.out, flags, alias);
     while (is_up) {
@@ -371,7 +375,7 @@ void esi_write_signals(int fd, es_atom node, uint64_t flags, const struct esi_al
     do /* the last signals, if this node ends the connection */
         is_up = write_out(&w);
     while (is_up && (w.out.used || w.out.longs));
-    if (esi_route_has_failed(es_self().id))
+    if (esi_conn_table_has_failed(es_self().id))
         es_log(ES_LOG_WARNING,
                "the connection to %s ends: there is no memory, or 1,000,000 signals wait for it",
                es_atom_text(node));

@@ -1,43 +1,43 @@
-/* cluster/conn/writer.h - the signals that a carrier writes to another node.
+/* cluster/conn/writer.h - the signals that a connection process writes to another node.
  *
- * A carrier gets these messages. Control and Payload are terms of the distribution protocol (control.h).
+ * A connection process gets these messages. Control and Payload are terms of the distribution protocol
+ * (control.h).
  *
- *   {signal, Control}, {signal, Control, Payload}   to write
- *   {watched, Here, Watcher, There, Object}         the other node's process Watcher monitors the local Object
- *                                                   by its reference There, and the carrier does so by Here
- *   {forgotten, There}                              it no longer does
- *   {refused, There, Reason}                        it gets its DOWN now: its call has no answer
- *   tick                                            the other node has sent a frame without content
- *   {take, Fd, Creation, Flags}                           another connection to the same node: it is closed
- *   {signal, Control, Message, Weight}              the same for a long message; esi_route_wait() counts it
+ *   {signal, Control}, {signal, Control, Payload}   a signal to write
+ *   {signal, Control, Message, Weight}              a long message; the connection table counts its Weight
  *   {signal, frames, Bytes}                         whole frames to write: see esi_outgoing_add()
- *   call `busy`                                     answered when fewer bytes wait than `busy_bytes`
- *   {fired, Ref, Reason}                            what a local process monitors by Ref has ended */
+ *   {watched, Here, Watcher, There, Object}         the remote Watcher monitors the local Object by the
+ *                                                   reference There; Here is the local monitor for it
+ *   {forgotten, There}                              the watcher has removed that monitor
+ *   {refused, There, Reason}                        the watcher's call gets no reply: send its DOWN now
+ *   {fired, Ref, Reason}                            the remote process that Ref monitors has ended
+ *   tick                                            the peer has sent an empty frame
+ *   {take, Fd, Creation, Flags}                     a second connection to the peer, which is closed
+ *   call `busy`                                     gets its reply when at most `busy_bytes` are queued */
 #ifndef CLUSTER_CONN_WRITER_H
 #define CLUSTER_CONN_WRITER_H
 
 #include <engset/match.h>
 #include "term/alias.h"
 
-/* How many messages of processes may wait in a carrier's mailbox: further senders wait. */
-enum { ESI_CARRIER_ROOM = 1024 };
+/* How many messages of processes may wait in a connection process's mailbox: further senders wait. */
+enum { ESI_WRITER_CAPACITY = 1024 };
 
-/* Sends one of these messages without a wait, whatever is in the mailbox. ES_ENOMEM. Any thread, outside the
- * runtime. */
-es_err esi_carrier_tell(es_pid carrier, es_literal message);
+/* Sends one of these messages without waiting, even if the mailbox is full. ES_ENOMEM. Any thread, outside
+ * the runtime. */
+es_err esi_carrier_tell(es_pid conn, es_literal message);
 
 /* Sends a message to the process `name` of the other node, over this connection only, and without a wait.
  * Process only. */
-es_err esi_carrier_send(es_pid carrier, es_atom name, es_literal message);
+es_err esi_carrier_send(es_pid conn, es_atom name, es_literal message);
 
-/* Sends `message` from the calling process to `to`, a process of the other node, in less time than
- * es_send_wait() takes for the same signal. False: nothing was sent, for whatever reason, as that the carrier
- * has no room. Any thread, outside the runtime. */
-bool esi_carrier_try_send(es_pid carrier, es_pid to, es_term message);
+/* The fast path of es_send_wait() from the calling process to the remote process `to`. False: nothing was
+ * sent, for example because the mailbox of `conn` is full. Any thread, outside the runtime. */
+bool esi_writer_try_send(es_pid conn, es_pid to, es_term message);
 
-/* Writes signals to `fd` until the connection is lost or the node stops. The caller is the carrier, traps
- * exits, and is linked to the process that reads. `flags` are those that both nodes have sent in the
- * handshake. `alias` is NULL, or that of an isolated child. */
+/* Writes signals to `fd` until the connection is lost or the node stops. The caller is the connection
+ * process, traps exits, and is linked to the process that reads. `flags` are those that both nodes have sent
+ * in the handshake. `alias` is NULL, or that of an isolated child. */
 void esi_write_signals(int fd, es_atom node, uint64_t flags, const struct esi_alias *alias);
 
 #endif

@@ -19,11 +19,11 @@ struct esi_cleartext_cache {
     unsigned next;
 };
 
-/* Another node has named `node`. Must this one ignore it, since it is not connected, and its host has an
- * address outside loopback? May wait for the resolver. Warns once a membership. */
+/* Returns true if this node must ignore `node`, which a peer has named: it is not connected, and its host has
+ * an address outside loopback. May wait for the resolver. Warns once after each join. */
 bool esi_cleartext_ignores(struct esi_cleartext_cache *cache, es_atom node);
 
-/* This node is about to call `node` at `addresses`. Warns once a membership if one is outside loopback. */
+/* This node is about to call `node` at `addresses`. Warns once after each join if one is outside loopback. */
 void esi_cleartext_warn(const char *node, const struct esi_addresses *addresses);
 
 #endif

@@ -1,4 +1,5 @@
-/* cluster/security/encryption.h - the hooks by which libengset-tls encrypts the connections of a node. Process only. */
+/* cluster/security/encryption.h - the hooks by which libengset-tls encrypts the connections of a node.
+ * Process only. */
 #ifndef CLUSTER_SECURITY_ENCRYPTION_H
 #define CLUSTER_SECURITY_ENCRYPTION_H
 

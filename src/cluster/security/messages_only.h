@@ -1,4 +1,5 @@
-/* cluster/security/messages_only.h - which messages a node for messages only refuses: es_join_options.messages_only. */
+/* cluster/security/messages_only.h - which messages a node for messages only refuses:
+ * es_join_options.messages_only. */
 #ifndef CLUSTER_SECURITY_MESSAGES_ONLY_H
 #define CLUSTER_SECURITY_MESSAGES_ONLY_H
 
@@ -6,8 +7,9 @@
 #include <stdatomic.h>
 #include "proc/node/hooks.h"
 
-/* Is `message`, which comes from another node, dropped? Supervisors, `sys` and rex decide by the caller that a
- * request names, so it may not name a process of this node. Nor may a message pretend to be an exit signal. */
+/* Returns true if `message`, which comes from another node, must be dropped. Supervisors, `sys` and rex
+ * decide by the caller that a request names, so it may not name a process of this node. Nor may a message
+ * pretend to be an exit signal. */
 static inline bool esi_is_restricted(es_term message)
 {
     es_pid caller;

@@ -1,11 +1,12 @@
-/* deliver.c - links, monitors and exit signals of another node's processes to local ones. */
+/* deliver.c - delivers link, monitor and exit signals of remote processes to local ones. */
 #include "cluster/signal/deliver.h"
 
 #include <engset/link.h>
 #include <engset/match.h>
 #include <engset/process.h>
-#include "cluster/signal/link_table.h"
+#include "base/assert.h"
 #include "cluster/conn/writer.h"
+#include "cluster/signal/link_table.h"
 #include "link/remote.h"
 #include "proc/mailbox/signal.h"
 #include "proc/node/hooks.h"
@@ -16,23 +17,24 @@ ES_ATOMS(watched);
 /* Each of these functions does its work in the runtime. */
 static void leave(struct esi_process *self)
 {
+    esi_assert(self);
     esi_charge(self, 1);
     esi_leave();
 }
 
 /* ---- links ----
  *
- * The carrier hears of a link before the local process, and of its end, too: so no link is without its tie
- * when the connection is lost. If the carrier has ended by then, its tie has told the end before the link
- * began. */
+ * The connection process learns of a link, and of its end, before the local process does. So each link is in
+ * the link table when the connection is lost. If the connection process has already ended, its `noconnection`
+ * may have arrived before the link, and is sent again. */
 
-es_err esi_attach_link(es_pid carrier, es_pid from, uint64_t to)
+es_err esi_attach_link(es_pid conn, es_pid from, uint64_t to)
 {
     struct esi_process *self = esi_enter();
-    esi_tie_noted(carrier.id, ESI_REMOTE_LINK, from, to, 0);
+    esi_link_table_record(conn.id, ESI_REMOTE_LINK, from, to, 0);
     es_err error = esi_remote_link_arrives(from, to);
     leave(self);
-    if (error != ES_OK || es_is_alive(carrier))
+    if (error != ES_OK || es_is_alive(conn))
         return error;
     self = esi_enter();
     error = esi_remote_exit_arrives(from, to, es_from_atom(es_am_noconnection));
@@ -40,7 +42,7 @@ es_err esi_attach_link(es_pid carrier, es_pid from, uint64_t to)
     return error;
 }
 
-es_err esi_attach_unlink(es_pid from, uint64_t to, uint64_t id)
+es_err esi_deliver_unlink(es_pid from, uint64_t to, uint64_t id)
 {
     struct esi_process *self = esi_enter();
     es_err error = esi_remote_unlink_arrives(from, to, id);
@@ -48,22 +50,22 @@ es_err esi_attach_unlink(es_pid from, uint64_t to, uint64_t id)
     return error;
 }
 
-es_err esi_attach_unlink_ack(es_pid carrier, es_pid from, uint64_t to, uint64_t id)
+es_err esi_deliver_unlink_ack(es_pid conn, es_pid from, uint64_t to, uint64_t id)
 {
     struct esi_process *self = esi_enter();
-    esi_tie_noted(carrier.id, ESI_REMOTE_UNLINK_ACK, from, to, id);
+    esi_link_table_record(conn.id, ESI_REMOTE_UNLINK_ACK, from, to, id);
     es_err error = esi_remote_unlink_ack_arrives(from, to, id);
     leave(self);
     return error;
 }
 
-es_err esi_attach_exit(es_pid carrier, es_pid from, uint64_t to, es_term reason)
+es_err esi_deliver_exit(es_pid conn, es_pid from, uint64_t to, es_term reason)
 {
     struct esi_process *self = esi_enter();
     struct esi_message *signal;
     es_err error = esi_remote_exit_new(from, reason, &signal);
-    if (error == ES_OK) { /* otherwise the tie tells the local process when the connection ends */
-        esi_tie_noted(carrier.id, ESI_REMOTE_EXIT, from, to, 0);
+    if (error == ES_OK) { /* otherwise the link table notifies the process when the connection ends */
+        esi_link_table_record(conn.id, ESI_REMOTE_EXIT, from, to, 0);
         esi_signal_send(to, signal);
     }
     leave(self);
@@ -78,7 +80,7 @@ es_err esi_attach_exit_sent(es_pid from, uint64_t to, es_term reason)
     return error;
 }
 
-es_err esi_attach_exit_to_alias(es_pid from, es_ref to, es_term reason, bool has_priority)
+es_err esi_deliver_exit_to_alias(es_pid from, es_ref to, es_term reason, bool has_priority)
 {
     struct esi_process *self = esi_enter();
     es_err error = esi_remote_exit_to_alias(from, to, reason, has_priority);
@@ -88,7 +90,7 @@ es_err esi_attach_exit_to_alias(es_pid from, es_ref to, es_term reason, bool has
 
 /* ---- monitors ---- */
 
-es_err esi_attach_monitor(es_pid carrier, es_pid from, es_term object, es_ref there)
+es_err esi_attach_monitor(es_pid conn, es_pid from, es_term object, es_ref there)
 {
     es_pid pid = ES_NO_PID;
     es_atom name = {0};
@@ -98,12 +100,12 @@ es_err esi_attach_monitor(es_pid carrier, es_pid from, es_term object, es_ref th
     else if (es_get_atom(object, &name))
         target = esi_id_by_name(name);
     es_ref here = es_make_ref();
-    here.pid = carrier.id;
-    es_err error = esi_carrier_tell(carrier, ES_TUPLE(watched, here, from, there, object));
+    here.pid = conn.id;
+    es_err error = esi_carrier_tell(conn, ES_TUPLE(watched, here, from, there, object));
     if (error != ES_OK)
         return error;
     struct esi_process *self = esi_enter();
-    error = esi_monitor_for(carrier.id, target, here);
+    error = esi_monitor_for(conn.id, target, here);
     leave(self);
     return error;
 }

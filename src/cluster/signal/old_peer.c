@@ -1,17 +1,17 @@
-/* old_peer.c - what becomes of a signal that the other node has not offered to read. */
+/* old_peer.c - replaces or drops the signals that the peer does not support. */
 #include "cluster/signal/old_peer.h"
 
 #include <engset/match.h>
 #include <engset/process.h>
 #include <engset/send.h>
 #include "behaviour/retry.h"
-#include "cluster/conn/handshake.h"
 #include "cluster/conn/control.h"
+#include "cluster/conn/handshake.h"
 #include "cluster/signal/link_table.h"
 
 ES_ATOMS(spawn_reply, notsup);
 
-uint64_t esi_older_lacks(uint64_t flags)
+uint64_t esi_old_peer_lacks(uint64_t flags)
 {
 #define NEEDS(name, number, traced, size, sender, needs, handler) all |= (needs);
     uint64_t all = 0;
@@ -21,7 +21,7 @@ uint64_t esi_older_lacks(uint64_t flags)
     return flags & (ESI_NODE_DEMANDED | ESI_NODE_ALL_OF_25) ? all & ~flags : 0;
 }
 
-bool esi_older_replace(uint64_t lacks, es_term control, struct esi_outgoing *out)
+bool esi_old_peer_replace(uint64_t lacks, es_term control, struct esi_outgoing *out)
 {
     int64_t number = 0;
     uint64_t id;
@@ -32,7 +32,7 @@ bool esi_older_replace(uint64_t lacks, es_term control, struct esi_outgoing *out
         return false;
     if (es_match(control, ES_TUPLE(ESI_CONTROL_UNLINK, &id, &from, &to))) {
         esi_outgoing_add(out, es_lend(ES_TUPLE(ESI_CONTROL_OLD_UNLINK, from, to)), es_none(), 0);
-        ESI_RETRY(esi_tie_answer_unlink(from.id, to, id));
+        ESI_RETRY(esi_link_table_answer_unlink(from.id, to, id));
     } else if (es_match(control,
                         ES_TUPLE(ESI_CONTROL_SPAWN_REQUEST, &request, &from, ES_ANY, ES_ANY, ES_ANY))) {
         ESI_RETRY(es_send(from, ES_TUPLE(spawn_reply, request, notsup)));

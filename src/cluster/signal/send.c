@@ -1,4 +1,5 @@
-/* send.c - gives the signals of the modules below to the carriers: each becomes a message (conn/writer.h). */
+/* send.c - implements esi_remote_hooks: each signal for another node becomes a message to its connection
+ * process (conn/writer.h). */
 #include <engset/call.h>
 #include <engset/link.h>
 #include <engset/match.h>
@@ -6,15 +7,16 @@
 #include <engset/process.h>
 #include <engset/receive.h>
 #include <engset/send.h>
-#include "cluster/conn/setup.h"
-#include "cluster/conn/control.h"
-#include "cluster/rpc/server.h"
 #include "cluster/conn/connection_table.h"
+#include "cluster/conn/control.h"
+#include "cluster/conn/setup.h"
+#include "cluster/conn/writer.h"
 #include "cluster/node/identity.h"
+#include "cluster/rpc/server.h"
 #include "cluster/signal/link_table.h"
 #include "cluster/static_link.h"
-#include "cluster/conn/writer.h"
 #include "link/monitor.h"
+#include "platform/clock.h"
 #include "proc/mailbox/send.h"
 #include "proc/node/hooks.h"
 #include "proc/process/memory.h"
@@ -28,15 +30,16 @@
 ES_ATOMS(signal_, refused, busy);
 ES_ATOM(nothing, "");
 
-enum { NS_PER_MS = 1000000, SHORT_DEPTH = 3 };
+enum { SHORT_DEPTH = 3 };
 
-static uint64_t carry_carrier(es_atom node)
+static uint64_t remote_connection(es_atom node)
 {
     return esi_node_is_here(node) ? 0 : esi_connection_to(node).id;
 }
 
-/* Must the calling thread not wait: is it none of a process, or does its process end? */
-static bool may_not_wait(void)
+/* Returns true if the caller must not wait: it is a thread outside the runtime, or a process that is
+ * ending. */
+static bool must_not_wait(void)
 {
     const struct esi_process *self = esi_enter();
     bool is_ending = !self || self->is_ending;
@@ -45,8 +48,8 @@ static bool may_not_wait(void)
     return is_ending;
 }
 
-/* Is it one of the usual messages? Of these, a number may wait for a connection; of others, a sum of bytes.
- * */
+/* Returns true if `term` is small. Back-pressure limits small messages by their number, and others by their
+ * bytes. */
 static bool is_short(es_term term, int depth)
 {
     enum { ELEMENTS = 16 };
@@ -72,35 +75,37 @@ static int64_t weight_of(es_term message)
     return (int64_t)size;
 }
 
-/* Much waits for the connection. The message is on its way, so a time-out does not matter. */
-static void wait_until_written(es_pid carrier, int64_t timeout_ms)
+/* Waits until the connection is no longer busy. The message is already queued, so a timeout is not an
+ * error. */
+static void wait_until_written(es_pid conn, int64_t timeout_ms)
 {
     es_term answer = es_none();
-    (void)es_try_call(carrier, busy, timeout_ms, &answer);
+    (void)es_try_call(conn, busy, timeout_ms, &answer);
     es_drop(answer);
 }
 
-/* Sends a signal with a message to a carrier. Without one the message is lost, as after a loss of the
- * connection. An answer passes, whatever waits: the process that gives it serves others, too. */
-static es_err carry_message(uint64_t carrier_id, es_literal control, es_term message, int64_t timeout_ms,
-                            bool is_answer)
+/* Sends a signal with a message to a connection process. If there is none, the message is lost, as after a
+ * loss of the connection. A reply is exempt from back-pressure, since its sender serves other callers too. */
+static es_err remote_message(uint64_t conn_id, es_literal control, es_term message, int64_t timeout_ms,
+                             bool is_answer)
 {
-    es_pid carrier = {carrier_id, 0, 0};
-    if (!carrier.id)
+    es_pid conn = {conn_id, 0, 0};
+    if (!conn.id)
         return ES_OK;
     int64_t weight = weight_of(message);
-    bool passes = is_answer || may_not_wait();
+    bool is_exempt = is_answer || must_not_wait();
     es_literal signal =
         weight ? ES_TUPLE(signal_, control, message, weight) : ES_TUPLE(signal_, control, message);
-    if (!passes && timeout_ms == 0 && esi_route_wait(carrier_id, 0) > esi_busy_bytes())
+    if (!is_exempt && timeout_ms == 0 && esi_conn_table_add_bytes(conn_id, 0) > esi_busy_bytes())
         return ES_EBUSY;
-    es_err error = passes ? esi_carrier_tell(carrier, signal) : es_send_wait(carrier, signal, timeout_ms);
-    if (error == ES_OK && weight && esi_route_wait(carrier_id, weight) > esi_busy_bytes() && !passes)
-        wait_until_written(carrier, timeout_ms);
+    es_err error = is_exempt ? esi_carrier_tell(conn, signal) : es_send_wait(conn, signal, timeout_ms);
+    if (error == ES_OK && weight && esi_conn_table_add_bytes(conn_id, weight) > esi_busy_bytes() &&
+        !is_exempt)
+        wait_until_written(conn, timeout_ms);
     return error == ES_ECLOSED ? ES_OK : error == ES_ETIMEOUT && timeout_ms == 0 ? ES_EBUSY : error;
 }
 
-/* The node of a receiver on another node; w 0: it is none. */
+/* Returns the node of a remote receiver; w 0: `to` is not a valid receiver. */
 static es_atom node_of(es_term to)
 {
     es_pid pid;
@@ -114,75 +119,74 @@ static es_atom node_of(es_term to)
     return node;
 }
 
-/* An answer, or a message with priority: it passes those that wait. Older releases get it without `flags`
+/* Sends a reply or a priority message, without back-pressure. Older releases get it without `flags`
  * (conn/encode.c). */
-static es_err carry_to_alias(uint64_t carrier, es_ref to, es_term message, int64_t timeout_ms, int flags)
+static es_err remote_to_alias(uint64_t conn, es_ref to, es_term message, int64_t timeout_ms, int flags)
 {
     es_literal control = ES_TUPLE(ESI_CONTROL_ALTERNATIVE, flags | ESI_ALTERNATIVE_TO_ALIAS, es_self(), to);
-    return carry_message(carrier, control, message, timeout_ms, true);
+    return remote_message(conn, control, message, timeout_ms, true);
 }
 
-static es_err carry_over(uint64_t carrier, es_term to, es_term message, int64_t timeout_ms)
+static es_err remote_send_over(uint64_t conn, es_term to, es_term message, int64_t timeout_ms)
 {
     es_pid pid;
     es_ref ref;
     const bool may_wait = timeout_ms > 0 || timeout_ms == ES_INFINITY;
     if (may_wait && es_get_pid(to, &pid) && is_short(message, SHORT_DEPTH) &&
-        esi_carrier_try_send((es_pid){carrier, 0, 0}, pid, message))
+        esi_writer_try_send((es_pid){conn, 0, 0}, pid, message))
         return ES_OK;
     const es_pid self = es_self();
-    if (es_get_pid(to, &pid) && es_pid_is_none(self)) /* a thread that is not a process */
-        return carry_message(carrier, ES_TUPLE(ESI_CONTROL_SEND, nothing, pid), message, timeout_ms, false);
+    if (es_get_pid(to, &pid) && es_pid_is_none(self)) /* a thread outside the runtime */
+        return remote_message(conn, ES_TUPLE(ESI_CONTROL_SEND, nothing, pid), message, timeout_ms, false);
     if (es_get_pid(to, &pid))
-        return carry_message(carrier, ES_TUPLE(ESI_CONTROL_SEND_SENDER, self, pid), message, timeout_ms,
-                             false);
+        return remote_message(conn, ES_TUPLE(ESI_CONTROL_SEND_SENDER, self, pid), message, timeout_ms, false);
     if (es_get_ref(to, &ref))
-        return carry_to_alias(carrier, ref, message, timeout_ms, 0);
-    return carry_message(carrier, ES_TUPLE(ESI_CONTROL_REG_SEND, self, nothing, es_tuple_get(to, 0)), message,
-                         timeout_ms, false);
+        return remote_to_alias(conn, ref, message, timeout_ms, 0);
+    return remote_message(conn, ES_TUPLE(ESI_CONTROL_REG_SEND, self, nothing, es_tuple_get(to, 0)), message,
+                          timeout_ms, false);
 }
 
-static es_err carry_send(es_term to, es_term message, int64_t timeout_ms)
+static es_err remote_send(es_term to, es_term message, int64_t timeout_ms)
 {
     es_atom node = node_of(to);
-    return node.w ? carry_over(carry_carrier(node), to, message, timeout_ms) : ES_EINVAL;
+    return node.w ? remote_send_over(remote_connection(node), to, message, timeout_ms) : ES_EINVAL;
 }
 
-static es_err carry_send_priority(es_ref to, es_term message)
+static es_err remote_send_priority(es_ref to, es_term message)
 {
-    uint64_t carrier = carry_carrier(esi_atom_of_index(to.node));
-    return carry_to_alias(carrier, to, message, ES_INFINITY, ESI_ALTERNATIVE_PRIORITY);
+    uint64_t conn = remote_connection(esi_atom_of_index(to.node));
+    return remote_to_alias(conn, to, message, ES_INFINITY, ESI_ALTERNATIVE_PRIORITY);
 }
 
-static es_err carry_request(es_ref monitor, es_term to, es_term request)
+static es_err remote_request(es_ref monitor, es_term to, es_term request)
 {
-    return carry_over(esi_monitor_target(monitor), to, request, ES_INFINITY);
+    return remote_send_over(esi_monitor_target(monitor), to, request, ES_INFINITY);
 }
 
-static es_err carry_send_exit(es_pid to, es_term reason)
+static es_err remote_send_exit(es_pid to, es_term reason)
 {
-    es_pid carrier = {carry_carrier(esi_atom_of_index(to.node)), 0, 0};
-    if (!carrier.id)
+    es_pid conn = {remote_connection(esi_atom_of_index(to.node)), 0, 0};
+    if (!conn.id)
         return ES_OK;
-    return esi_carrier_tell(carrier,
+    return esi_carrier_tell(conn,
                             ES_TUPLE(signal_, ES_TUPLE(ESI_CONTROL_PAYLOAD_EXIT2, es_self(), to), reason));
 }
 
 /* The control message of a monitor, or of its end. `object` is a pid or {Name, Node}. */
-static es_err carry_monitor(es_pid carrier, int control, es_pid watcher, es_ref ref, es_term object)
+static es_err remote_monitor(es_pid conn, int control, es_pid watcher, es_ref ref, es_term object)
 {
     es_term name = es_tuple_size(object) == 2 ? es_tuple_get(object, 0) : object;
-    return esi_carrier_tell(carrier, ES_TUPLE(signal_, ES_TUPLE(control, watcher, name, ref)));
+    return esi_carrier_tell(conn, ES_TUPLE(signal_, ES_TUPLE(control, watcher, name, ref)));
 }
 
-static void carry_monitored(uint64_t carrier_id, es_ref ref, es_term object)
+static void remote_monitored(uint64_t conn_id, es_ref ref, es_term object)
 {
-    es_pid carrier = {carrier_id, 0, 0};
-    if (carry_monitor(carrier, ESI_CONTROL_MONITOR, es_self(), ref, object) != ES_OK)
-        esi_route_fail(carrier_id);
+    es_pid conn = {conn_id, 0, 0};
+    if (remote_monitor(conn, ESI_CONTROL_MONITOR, es_self(), ref, object) != ES_OK)
+        esi_conn_table_fail(conn_id);
 }
 
-static void carry_demonitored(struct esi_process *self, es_ref ref, es_term object)
+static void remote_demonitored(struct esi_process *self, es_ref ref, es_term object)
 {
     es_pid watcher = {ref.pid, 0, 0};
     es_term name = es_tuple_size(object) == 2 ? es_tuple_get(object, 0) : object;
@@ -195,7 +199,7 @@ static void carry_demonitored(struct esi_process *self, es_ref ref, es_term obje
 /* ---- calls ---- */
 
 /* The reference of the monitor is also the alias for the answer. */
-static es_err carry_call(es_term label, es_term to, es_term request, int64_t timeout_ms, es_term *out)
+static es_err remote_call(es_term label, es_term to, es_term request, int64_t timeout_ms, es_term *out)
 {
     const es_monitor_options options = {.alias = ES_ALIAS_REPLY_DEMONITOR};
     es_pid pid;
@@ -208,15 +212,15 @@ static es_err carry_call(es_term label, es_term to, es_term request, int64_t tim
                                                               : (es_ref){0};
     if (!ref.id)
         return ES_EINVAL;
-    error = carry_over(esi_monitor_target(ref), to,
-                       es_lend(ES_TUPLE(label, ES_TUPLE(es_self(), ES_CONS(es_am_alias, ref)), request)),
-                       timeout_ms);
+    error = remote_send_over(
+        esi_monitor_target(ref), to,
+        es_lend(ES_TUPLE(label, ES_TUPLE(es_self(), ES_CONS(es_am_alias, ref)), request)), timeout_ms);
     if (error != ES_OK) {
         es_demonitor(ref, ES_DEMONITOR_FLUSH);
         return error;
     }
     if (timeout_ms != ES_INFINITY)
-        left_ms -= (es_now_ns() - from_ns) / NS_PER_MS;
+        left_ms -= (es_now_ns() - from_ns) / (int64_t)ESI_NS_PER_MS;
     es_receive {
         es_case(ES_TUPLE(ES_CONS(es_am_alias, ref), &answer)) {
             *out = esi_keep_answer(answer);
@@ -235,28 +239,28 @@ static es_err carry_call(es_term label, es_term to, es_term request, int64_t tim
     return error;
 }
 
-static void carry_refuse_call(es_ref ref, es_term reason)
+static void remote_refuse_call(es_ref ref, es_term reason)
 {
-    es_pid carrier = {carry_carrier(esi_atom_of_index(ref.node)), 0, 0};
-    if (carrier.id) /* without memory the caller is told when this process ends */
-        (void)!esi_carrier_tell(carrier, ES_TUPLE(refused, ref, reason));
+    es_pid conn = {remote_connection(esi_atom_of_index(ref.node)), 0, 0};
+    if (conn.id) /* without memory the caller is notified when this process ends */
+        (void)!esi_carrier_tell(conn, ES_TUPLE(refused, ref, reason));
 }
 
 void esi_carry_is_wanted(void)
 {
 }
 
-__attribute__((constructor(150))) static void carry_register(void)
+__attribute__((constructor(150))) static void remote_register(void)
 {
-    esi_remote_hooks = (struct esi_remote_hooks){.send = carry_send,
-                                                 .send_priority = carry_send_priority,
-                                                 .send_request = carry_request,
-                                                 .send_exit = carry_send_exit,
-                                                 .call = carry_call,
-                                                 .refuse_call = carry_refuse_call,
+    esi_remote_hooks = (struct esi_remote_hooks){.send = remote_send,
+                                                 .send_priority = remote_send_priority,
+                                                 .send_request = remote_request,
+                                                 .send_exit = remote_send_exit,
+                                                 .call = remote_call,
+                                                 .refuse_call = remote_refuse_call,
                                                  .tell_state = esi_rex_tell_state,
-                                                 .carrier = carry_carrier,
-                                                 .monitored = carry_monitored,
-                                                 .demonitored = carry_demonitored,
-                                                 .linked = esi_tie_linked};
+                                                 .carrier = remote_connection,
+                                                 .monitored = remote_monitored,
+                                                 .demonitored = remote_demonitored,
+                                                 .linked = esi_link_table_send};
 }
