@@ -4,7 +4,6 @@
 #include "cluster/conn/pending.h"
 #include "cluster/global/locks.h"
 #include "cluster/global/names.h"
-#include "isolate/isolate.h"
 #include "cluster/conn/reassemble.h"
 #include "cluster/pg/groups.h"
 #include "cluster/security/atom_quota.h"
@@ -302,42 +301,6 @@ SHORT_STORY(a_node_is_calling_until_its_handshake_is_over_or_its_process_ends)
     EXPECT(es_pid_is_none(esi_pending_name_find(es_atom_text(peer_name))));
 }
 
-/* ---- what an isolated child may send ---- */
-
-static bool may_send(es_term to, es_term message)
-{
-    es_pid receiver;
-    return esi_isolated_may_send(es_self(), to, message, &receiver);
-}
-
-SHORT_STORY(an_isolated_child_reaches_neither_the_runtime_nor_other_nodes_and_forges_no_signal)
-{
-    const es_atom forged[] = {es_am_system, es_am_EXIT, es_am_DOWN}, heartbeat = atom_of("heartbeat");
-    const es_pid usual = es_spawn_opt(ES_WITH(.name = "echo"), waits);
-    EXPECT(may_send(TERM(usual), TERM(hello)) && may_send(TERM(echo), TERM(hello)));
-    EXPECT(!may_send(TERM(pid_there()), TERM(hello)));
-    EXPECT(may_send(TERM(ref_there(1)), TERM(hello))); /* the answer to a call of another node */
-    EXPECT(!may_send(TERM(ES_TUPLE(echo, peer_name)), TERM(hello)));
-    for (int i = 0; i < 3; i++)
-        EXPECT(!may_send(TERM(usual), TERM(ES_TUPLE(forged[i], 1, 2))));
-    const es_pid marked = esi_spawn(ES_WITH(.name = "any_name"), waits, (esi_argument){ESI_KIND_MARKED, 0});
-    EXPECT(!may_send(TERM(marked), TERM(hello)));
-    EXPECT(!may_send(TERM(atom_of("any_name")), TERM(ES_TUPLE(ES_TUPLE(heartbeat, es_self()), 1))));
-}
-
-/* Otherwise a process of the library could get the name, or the pid, between the check and the sending. */
-SHORT_STORY(the_message_of_an_isolated_child_goes_only_to_the_process_that_was_checked)
-{
-    es_pid receiver;
-    const es_pid usual = es_spawn_opt(ES_WITH(.name = "echo"), waits);
-    EXPECT(esi_isolated_may_send(es_self(), TERM(echo), TERM(hello), &receiver));
-    EXPECT(es_pid_equal(receiver, usual));
-    es_send_exit(usual, es_am_kill);
-    settle();
-    EXPECT(esi_isolated_may_send(es_self(), TERM(echo), TERM(hello), &receiver) && es_pid_is_none(receiver));
-    EXPECT(esi_isolated_may_send(es_self(), TERM(usual), TERM(hello), &receiver) && es_pid_is_none(receiver));
-}
-
 /* ---- atoms ---- */
 
 SHORT_STORY(a_node_may_make_100000_atoms_and_the_log_warns_once_before)
@@ -440,8 +403,6 @@ int main(void)
         cmocka_unit_test(a_new_route_has_nothing_of_the_one_before),
         cmocka_unit_test(each_of_a_hundred_nodes_has_its_own_route),
         cmocka_unit_test(a_node_is_calling_until_its_handshake_is_over_or_its_process_ends),
-        cmocka_unit_test(the_message_of_an_isolated_child_goes_only_to_the_process_that_was_checked),
-        cmocka_unit_test(an_isolated_child_reaches_neither_the_runtime_nor_other_nodes_and_forges_no_signal),
         cmocka_unit_test(a_node_may_make_100000_atoms_and_the_log_warns_once_before),
         cmocka_unit_test(all_nodes_together_may_make_half_of_the_atoms),
         cmocka_unit_test(fragments_count_down_by_one),

@@ -1,4 +1,4 @@
-module_tests = ['isolated', 'isolated_life', 'isolated_signals']
+module_tests = ['isolated', 'isolated_life', 'isolated_signals', 'message_policy']
 
 # The sandbox of isolated children.
 confined = executable('test_isolate_confined', 'confined.c', include_directories: [source_include, test_support_include],
