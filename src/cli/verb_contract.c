@@ -108,8 +108,12 @@ static bool write_one(const struct options *options, const struct esi_file *file
         esi_write_erlang(to, contract, stem);
     else
         esi_write_elixir(to, contract, stem);
-    bool is_written = fclose(to) == 0 && write_file(options->folder, contract ? contract->name.text : stem,
-                                                    endings[what], text, length);
+    bool is_whole = !ferror(to);
+    is_whole &= fclose(to) == 0;
+    if (!is_whole)
+        fputs("error: no memory\n", stderr);
+    bool is_written = is_whole && write_file(options->folder, contract ? contract->name.text : stem,
+                                             endings[what], text, length);
     free(text);
     return is_written;
 }

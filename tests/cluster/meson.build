@@ -3,7 +3,6 @@ module_tests += ['bytes', 'groups', 'meeting', 'member', 'names', 'service', 'si
 module_tests += ['addresses', 'admission', 'older', 'served']
 module_tests += ['cookie_file', 'security']
 module_thread_tests = ['flow', 'peer']
-module_top_layer = 'isolate'
 
 static_link = executable('static_link', 'static_link.c', link_with: libengset.get_static_lib(), dependencies: threads,
   include_directories: public_include, c_args: consumer_cflags, override_options: unoptimized)
