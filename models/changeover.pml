@@ -1,10 +1,13 @@
-/* changeover.pml - processes go from one version to another: all of them, or none (upgrade/switch/member.c, upgrade/switch/changeover.c).
+/* changeover.pml - processes go from one version to another: all of them, or none (upgrade/switch/member.c,
+ * upgrade/switch/changeover.c).
  *
- * Member 0 may call member 1, and both have a state to convert, which may fail. Member 2 is lazy. Member 3 begins at any time. The
- * leader may make member 0 lazy while it is late. Each step under the lock is atomic here.
+ * Member 0 may call member 1, and both have a state to convert, which may fail. Member 2 is lazy. Member 3
+ * begins at any time. The leader may make member 0 lazy while it is late. Each step under the lock is atomic
+ * here.
  *
- * Proved: no process begins a message in the old version after another one has run the new one; no message is lost to a converted
- * state; all end in one version; the leader and the members do not wait for each other for ever.
+ * Proved: no process begins a message in the old version after another one has run the new one; no message is
+ * lost to a converted state; all end in one version; the leader and the members do not wait for each other
+ * for ever.
  * BUG=1  the leader does not release a member that a late one calls
  * BUG=2  a member that is held handles messages
  * BUG=3  lazy members get their flag only after the commit
@@ -29,7 +32,7 @@ bool is_called, new_has_run, has_failed;
 #define are_free (state[0] == FREE || state[1] == FREE || state[NEW_ONE] == FREE)
 #define is_over(i) (state[i] == OUT || state[i] == DONE)
 
-inline interlude(me) {
+inline safe_point(me) {
     has_flag[me] = false;
     if
     :: state[me] == LAZY && phase == COMMITTED -> is_new[me] = true; state[me] = DONE
@@ -61,7 +64,7 @@ proctype member(byte me) {
     }
 end:
     do
-    :: atomic { has_flag[me] -> interlude(me) }
+    :: atomic { has_flag[me] -> safe_point(me) }
     :: atomic { may_handle(me) && mail[me] > 0 -> mail[me]--; begin_message(me) }
        if
        :: me == 0 -> is_called = true; !is_called

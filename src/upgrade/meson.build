@@ -3,6 +3,7 @@ module_sources = files(
   'canary/proxy.c',
   'canary/steps.c',
   'command/client.c',
+  'command/commands.c',
   'command/handler.c',
   'command/purge.c',
   'command/request.c',

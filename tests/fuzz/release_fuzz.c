@@ -16,7 +16,7 @@ static void try_record(const char *text, size_t size)
     static char first[ESI_RECORD_BYTES], second[ESI_RECORD_BYTES];
     if (esi_record_parse(text, size, &record) != ES_OK)
         record = (struct esi_record){.good_count = 2, .good = {"1", "2"}};
-    (void)esi_record_judge_crashes(&record, text, size, 1000);
+    (void)esi_record_check_crashes(&record, text, size, 1000);
     (void)!esi_record_parse_starts(text, size, first, 1024);
     for (int round = 0; round < 2; round++) { /* the first one drops the space at the end of a cause */
         if (esi_record_parse(first, esi_record_print(&record, first), &record) != ES_OK)

@@ -1,5 +1,5 @@
-/* tests/sweep/code.c - the functions of engset/code.h and engset/release.h without memory. The version is the one that
- * is linked into this program; tests/upgrade/trial.c changes versions while allocations fail. */
+/* tests/sweep/code.c - the functions of engset/code.h and engset/release.h without memory. The version is the
+ * one that is linked into this program; tests/upgrade/trial.c changes versions while allocations fail. */
 #include "sweep.h"
 
 ES_ATOMS(engset_release);
@@ -9,11 +9,11 @@ ES_APPLICATION(plain, .version = "1", .supervisor = &top);
 
 static const es_release_options release = {.folder = "/", .builtin = &plain_application};
 
-static void says_so(es_term to)
+static void notifies(es_term to)
 {
     es_send(to, answered);
 }
-ES_FUNCTION(says_so);
+ES_FUNCTION(notifies);
 
 SWEEP(es_persistent, KEEPS_BLOCKS)
 {
@@ -37,7 +37,7 @@ SWEEP(esi_part_add, TAKES_NOTHING)
 
 SWEEP(esi_part_current, TAKES_NOTHING)
 {
-    EXPECT(TRY(es_current(says_so)) == says_so);
+    EXPECT(TRY(es_current(notifies)) == notifies);
 }
 
 static void ends(es_term argument)

@@ -1,5 +1,5 @@
-/* tests/upgrade/account.c - a module whose state changes by the macros that are defined. `put` stores an account,
- * and each request shows it. */
+/* tests/upgrade/account.c - a module whose state changes by the macros that are defined. `put` stores an
+ * account, and each request shows it. */
 #include <engset.h>
 #include <stdio.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-/* tests/upgrade/builtin.c - a program that has a version in itself: it is linked with version 1 of shop.c. */
+/* tests/upgrade/builtin.c - a program with a builtin version: it is linked with version 1 of shop.c. */
 #include "release.h"
 #include "cluster/rpc/export.h"
 
@@ -18,8 +18,8 @@ static void starts_in_the_executable(void)
     EXPECT(ANSWERS(till, total, ES_TUPLE(5, 23, true)) && ANSWERS(till, listen_, ES_TUPLE(3, 0)));
     EXPECT(esi_export_run(named("shop"), edition, es_nil(), &answer) && es_match(answer, 3));
     EXPECT(es_application_env("shop", edition, &answer) == ES_OK && es_match(answer, 3));
-    EXPECT(DO(STATUS) == ES_OK && SAYS("in the executable") && DO(PURGE, .kill = true) == ES_OK);
-    EXPECT(DO(PURGE, .version = "1", .kill = true) == ES_EINVAL && SAYS("cannot be unloaded"));
+    EXPECT(DO(STATUS) == ES_OK && PRINTS("in the executable") && DO(PURGE, .kill = true) == ES_OK);
+    EXPECT(DO(PURGE, .version = "1", .kill = true) == ES_EINVAL && PRINTS("cannot be unloaded"));
     EXPECT(ANSWERS(pid, edition, ES_TUPLE(1, 3, 5)));
 
     /* The way back leads into the executable, and the module can be unloaded. */
@@ -49,7 +49,7 @@ static void upgrades_to_an_isolated_child(void)
     release.builtin = &shop_application;
     shop_switches()->isolates_in = 2;
     EXPECT(opens() && UPGRADE("2") == ES_EINVAL && RUNS("1") && ANSWERS(till, edition, 1));
-    story_expect(SAYS("an isolated child cannot be in a module"), said, __FILE__, __LINE__);
+    story_expect(PRINTS("an isolated child cannot be in a module"), command_output, __FILE__, __LINE__);
     const es_child_spec own = {.id = "own", ES_START(porter_server), .isolated = true};
     EXPECT(es_check_children(&(es_supervisor_spec){.children = &own, .child_count = 1}) == ES_OK);
 }

@@ -1,4 +1,5 @@
-/* tests/upgrade/commands.c - what each command answers, and what a node reads and writes in its release folder. */
+/* tests/upgrade/commands.c - what each command answers, and what a node reads and writes in its release
+ * folder. */
 #include <time.h>
 #include "release.h"
 #include "upgrade/release/state.h"
@@ -6,7 +7,7 @@
 
 ES_ATOMS(engset_release, command, confirm, done, verb, promote);
 
-#define TELLS(text) (strstr(es_last_detail(), (text)) != NULL)
+#define DETAIL_HAS(text) (strstr(es_last_detail(), (text)) != NULL)
 
 /* These stories open the release themselves. */
 static void play_in_folder(void (*body)(void))
@@ -30,7 +31,7 @@ static bool is_listed(const char *version, const char *text)
 {
     char start[16];
     snprintf(start, sizeof start, "\n  %s ", version);
-    const char *line = DO(STATUS) == ES_OK ? strstr(said, start) : NULL;
+    const char *line = DO(STATUS) == ES_OK ? strstr(command_output, start) : NULL;
     return line && memmem(line, strcspn(line + 1, "\n") + 1, text, strlen(text));
 }
 
@@ -51,7 +52,7 @@ static void test_outside_of_a_process_nothing_is_opened_or_asked(void **state)
 
 FOLDER_STORY(a_release_is_opened_once_and_may_be_tried_again_after_an_error)
 {
-    EXPECT(DO(STATUS) == ES_ECLOSED && SAYS("was not started with a release folder"));
+    EXPECT(DO(STATUS) == ES_ECLOSED && PRINTS("was not started with a release folder"));
     EXPECT(es_release_open(&(es_release_options){0}) == ES_EINVAL);
     EXPECT(es_release_open(&(es_release_options){.folder = folder, .builtin = &(es_application){0}}) ==
            ES_EINVAL);
@@ -60,7 +61,7 @@ FOLDER_STORY(a_release_is_opened_once_and_may_be_tried_again_after_an_error)
     EXPECT(es_release_open(&(es_release_options){.folder = path_in("7", "")}) == ES_ENOTFOUND);
     EXPECT(es_release_open(&(es_release_options){.folder = folder, .version = "7"}) == ES_ENOTFOUND);
     EXPECT(es_release_open(&(es_release_options){.folder = folder}) == ES_EINVAL &&
-           TELLS("several versions"));
+           DETAIL_HAS("several versions"));
     EXPECT(es_release_version().w == 0);
     remove_all(path_in("1", ""));
     remove_all(path_in("3", ""));
@@ -75,13 +76,13 @@ FOLDER_STORY(the_status_lists_the_versions_in_their_order_with_their_roles)
     char hash[7 + 16 + 1] = "sha256 ";
     FILE *sums = fopen(path_in("2", "SHA256SUMS"), "r");
     EXPECT(sums && fgets(hash + 7, 17, sums) && fclose(sums) == 0);
-    EXPECT(opens() && DO(LOAD, .version = "3") == ES_OK && SAYS("version 3 is loaded") &&
+    EXPECT(opens() && DO(LOAD, .version = "3") == ES_OK && PRINTS("version 3 is loaded") &&
            UPGRADE("2") == ES_OK);
     es_sleep(7500);
     EXPECT(is_listed("1", "   known good") && is_listed("1", " 0 processes") && is_listed("3", " loaded "));
     EXPECT(is_listed("2", "current, on trial") && is_listed("2", hash) && !is_listed("2", " 0 processes"));
-    EXPECT(SAYS("shop runs version 2 since 7 s; the known good version is 1\n  1 ") &&
-           strstr(said, "\n  2 ") < strstr(said, "\n  3 "));
+    EXPECT(PRINTS("shop runs version 2 since 7 s; the known good version is 1\n  1 ") &&
+           strstr(command_output, "\n  2 ") < strstr(command_output, "\n  3 "));
     EXPECT(DO(PROMOTE) == ES_OK && is_listed("1", " old ") && is_listed("2", "current, known good"));
 }
 
@@ -90,33 +91,33 @@ FOLDER_STORY(the_status_orders_versions_by_their_numbers_and_not_by_their_charac
     put("10", "shop.so", "shop_10.so");
     EXPECT(opens() && DO(LOAD, .version = "10") == ES_OK && DO(LOAD, .version = "2") == ES_OK);
     EXPECT(is_listed("2", " loaded ") && is_listed("10", " loaded ") &&
-           strstr(said, "\n  2 ") < strstr(said, "\n  10 "));
+           strstr(command_output, "\n  2 ") < strstr(command_output, "\n  10 "));
 }
 
-FOLDER_STORY(an_upgrade_tells_what_it_does_with_each_kind_of_process)
+FOLDER_STORY(an_upgrade_lists_what_it_does_with_each_kind_of_process)
 {
-    EXPECT(opens() && UPGRADE("2", .dry_run = true) == ES_OK && SAYS("can change from 1 to 2"));
-    EXPECT(UPGRADE("2") == ES_OK && SAYS("version 2 runs, on trial: ") && SAYS("changed over from 1 "));
-    EXPECT(SAYS("till_server                    1 process    state converted"));
-    EXPECT(SAYS("clerk_server                   1 process    state checked"));
-    EXPECT(SAYS("gate_machine                   1 process    state as it is"));
-    EXPECT(SAYS("root_supervisor                1 process    new specification"));
-    EXPECT(SAYS("event managers                 1 process    their handlers change over"));
-    EXPECT(UPGRADE("1") == ES_OK && SAYS("version 1 runs: ") && is_listed("1", "current, known good") &&
-           !SAYS("refused"));
+    EXPECT(opens() && UPGRADE("2", .dry_run = true) == ES_OK && PRINTS("can change from 1 to 2"));
+    EXPECT(UPGRADE("2") == ES_OK && PRINTS("version 2 runs, on trial: ") && PRINTS("changed over from 1 "));
+    EXPECT(PRINTS("till_server                    1 process    state converted"));
+    EXPECT(PRINTS("clerk_server                   1 process    state checked"));
+    EXPECT(PRINTS("gate_machine                   1 process    state as it is"));
+    EXPECT(PRINTS("root_supervisor                1 process    new specification"));
+    EXPECT(PRINTS("event managers                 1 process    their handlers change over"));
+    EXPECT(UPGRADE("1") == ES_OK && PRINTS("version 1 runs: ") && is_listed("1", "current, known good") &&
+           !PRINTS("refused"));
 }
 
 FOLDER_STORY(a_command_that_does_not_fit_the_node_is_refused_with_the_cause)
 {
     EXPECT(opens() && DO(LOAD) == ES_EINVAL && DO(ROLLBACK) == ES_ENOTFOUND &&
-           SAYS("no version was good before 1"));
-    EXPECT(DO(PROMOTE, .version = "2") == ES_EINVAL && SAYS("version 1 runs, not 2"));
+           PRINTS("no version was good before 1"));
+    EXPECT(DO(PROMOTE, .version = "2") == ES_EINVAL && PRINTS("version 1 runs, not 2"));
     EXPECT(DO(PURGE, .version = "2") == ES_ENOTFOUND && DO(PURGE) == ES_OK &&
-           SAYS("no old version is loaded"));
-    EXPECT(UPGRADE("2", .restart = true, .dry_run = true) == ES_EINVAL && SAYS("a restart has no dry run"));
-    EXPECT(UPGRADE("2", .restart = true, .proxy.service = "till") == ES_EINVAL && SAYS("and no proxy"));
+           PRINTS("no old version is loaded"));
+    EXPECT(UPGRADE("2", .restart = true, .dry_run = true) == ES_EINVAL && PRINTS("a restart has no dry run"));
+    EXPECT(UPGRADE("2", .restart = true, .proxy.service = "till") == ES_EINVAL && PRINTS("and no proxy"));
     EXPECT(UPGRADE("2", .restart = true) == ES_EINVAL && RUNS("1"));
-    EXPECT(UPGRADE("2") == ES_OK && DO(PURGE, .version = "2") == ES_EINVAL && SAYS("is the current one") &&
+    EXPECT(UPGRADE("2") == ES_OK && DO(PURGE, .version = "2") == ES_EINVAL && PRINTS("is the current one") &&
            is_quiet());
 }
 
@@ -126,22 +127,22 @@ FOLDER_STORY(a_version_needs_its_applications_and_settings_that_are_a_term)
     static es_application later;
     later = (es_application){.name = "shop", .version = "9", .needs = needs, .env = "#{"};
     release.builtin = &later;
-    EXPECT(opens() && UPGRADE("9") == ES_EINVAL && SAYS("version 9 needs the application absent"));
+    EXPECT(opens() && UPGRADE("9") == ES_EINVAL && PRINTS("version 9 needs the application absent"));
     later.needs = NULL;
-    EXPECT(UPGRADE("9") == ES_EINVAL && SAYS("the .env of version 9") && RUNS("1"));
+    EXPECT(UPGRADE("9") == ES_EINVAL && PRINTS("the .env of version 9") && RUNS("1"));
 }
 
 FOLDER_STORY(only_a_rollback_that_takes_place_refuses_the_version)
 {
     EXPECT(opens() && UPGRADE("2") == ES_OK && DO(PROMOTE) == ES_OK && ANSWERS(till, ES_TUPLE(add, 13), 13));
-    EXPECT(DO(ROLLBACK, .dry_run = true) == ES_OK && RUNS("2") && DO(STATUS) == ES_OK && !SAYS("refused"));
+    EXPECT(DO(ROLLBACK, .dry_run = true) == ES_OK && RUNS("2") && DO(STATUS) == ES_OK && !PRINTS("refused"));
     shop_switches()->conversion = FAILS;
-    EXPECT(DO(ROLLBACK) == ES_EINVAL && SAYS("version 2 stays") && is_listed("2", "current, known good") &&
-           !SAYS("refused"));
+    EXPECT(DO(ROLLBACK) == ES_EINVAL && PRINTS("version 2 stays") && is_listed("2", "current, known good") &&
+           !PRINTS("refused"));
     shop_switches()->conversion = CONVERTS;
-    EXPECT(DO(ROLLBACK) == ES_OK && is_listed("1", "current, known good") && SAYS("refused"));
+    EXPECT(DO(ROLLBACK) == ES_OK && is_listed("1", "current, known good") && PRINTS("refused"));
     EXPECT(UPGRADE("2", .dry_run = true) == ES_OK && UPGRADE("2") == ES_EINVAL);
-    EXPECT(UPGRADE("2", .again = true) == ES_OK && is_listed("2", "on trial") && !SAYS("refused"));
+    EXPECT(UPGRADE("2", .again = true) == ES_OK && is_listed("2", "on trial") && !PRINTS("refused"));
 }
 
 FOLDER_STORY(an_upgrade_that_fails_begins_no_trial_and_ends_none)
@@ -174,12 +175,12 @@ FOLDER_STORY(a_purge_lists_twenty_holders_and_goes_on_with_the_next_version)
     for (int i = 0; i < 22; i++)
         EXPECT(ANSWERS(till, ES_TUPLE(start, looper), ES_ANY));
     EXPECT(UPGRADE("2") == ES_OK && DO(PROMOTE) == ES_OK && DO(LOAD, .version = "3") == ES_OK);
-    EXPECT(DO(PURGE) == ES_EBUSY && SAYS("  and 2 more\n") && SAYS("it has 22 holders; --kill") &&
-           SAYS("version 3 is unloaded"));
+    EXPECT(DO(PURGE) == ES_EBUSY && PRINTS("  and 2 more\n") && PRINTS("it has 22 holders; --kill") &&
+           PRINTS("version 3 is unloaded"));
     int listed = 0;
-    for (const char *at = said; (at = strstr(at, "runs its code\n")); at++)
+    for (const char *at = command_output; (at = strstr(at, "runs its code\n")); at++)
         listed++;
-    EXPECT(listed == 20 && DO(PURGE, .kill = true) == ES_OK && SAYS("runs its code: killed"));
+    EXPECT(listed == 20 && DO(PURGE, .kill = true) == ES_OK && PRINTS("runs its code: killed"));
 }
 
 FOLDER_STORY(the_node_unloads_by_itself_only_what_it_no_longer_needs)
@@ -283,7 +284,7 @@ FOLDER_STORY(a_second_version_on_trial_is_compared_with_the_known_good_one)
     EXPECT(UPGRADE("3") == ES_OK);
     for (int i = 0; i < 5; i++)
         end_a_till(es_lend(crash));
-    EXPECT(SOON(RUNS("1")) && SOON(DO(STATUS) == ES_OK && SAYS("and version 1 0 times in")));
+    EXPECT(SOON(RUNS("1")) && SOON(DO(STATUS) == ES_OK && PRINTS("and version 1 0 times in")));
 }
 
 FOLDER_STORY(the_node_goes_back_without_waiting_for_a_long_callback)
@@ -356,7 +357,7 @@ FILES_STORY(the_node_starts_in_the_last_good_version_that_can_be_loaded)
 FILES_STORY(only_whole_lines_of_the_last_8192_bytes_of_crashes_count)
 {
     static char text[9000];
-    snprintf(text, sizeof text, "5 1\n16 1\n7 1\n%8184s", ""); /* they begin behind the 1 of 16 */
+    snprintf(text, sizeof text, "5 1\n16 1\n7 1\n%8184s", ""); /* the read begins after the 1 of "16" */
     write_file("record", FORMAT "good 1\n");
     write_file("crashes", text);
     EXPECT(es_release_open(&release) == ES_OK && file_has("record", FORMAT "good 1\nrefused 7 ") &&
@@ -395,8 +396,8 @@ FILES_STORY(a_version_is_not_known_good_if_the_record_cannot_be_written)
 {
     EXPECT(opens() && UPGRADE("2") == ES_OK && DO(STATUS) == ES_OK);
     EXPECT(remove(path_in(".", "record")) == 0 && mkdir(path_in(".", "record"), 0700) == 0);
-    EXPECT(DO(PROMOTE) != ES_OK && SAYS("the record cannot be written") && is_listed("2", "on trial"));
-    EXPECT(DO(ROLLBACK) == ES_OK && SAYS("does not know of this rollback") && RUNS("1"));
+    EXPECT(DO(PROMOTE) != ES_OK && PRINTS("the record cannot be written") && is_listed("2", "on trial"));
+    EXPECT(DO(ROLLBACK) == ES_OK && PRINTS("does not know of this rollback") && RUNS("1"));
     EXPECT(UPGRADE("2", .again = true) != ES_OK && RUNS("1") && UPGRADE("2") == ES_EINVAL);
 }
 
@@ -407,7 +408,7 @@ int main(void)
         cmocka_unit_test(a_release_is_opened_once_and_may_be_tried_again_after_an_error),
         cmocka_unit_test(the_status_lists_the_versions_in_their_order_with_their_roles),
         cmocka_unit_test(the_status_orders_versions_by_their_numbers_and_not_by_their_characters),
-        cmocka_unit_test(an_upgrade_tells_what_it_does_with_each_kind_of_process),
+        cmocka_unit_test(an_upgrade_lists_what_it_does_with_each_kind_of_process),
         cmocka_unit_test(a_command_that_does_not_fit_the_node_is_refused_with_the_cause),
         cmocka_unit_test(a_version_needs_its_applications_and_settings_that_are_a_term),
         cmocka_unit_test(only_a_rollback_that_takes_place_refuses_the_version),

@@ -1,5 +1,5 @@
-/* tests/upgrade/edges.c - the limits of a release's files, of struct messages between versions, and of a trial. No node
- * runs. */
+/* tests/upgrade/edges.c - the limits of a release's files, of struct messages between versions, and of a
+ * trial. No node runs. */
 #include <fcntl.h>
 #include "release.h"
 #include "upgrade/convert/struct_message.h"
@@ -7,8 +7,8 @@
 #include "upgrade/restart/successor.h"
 #include "upgrade/trial/verdict.h"
 
-#define HASH        "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
-#define TELLS(text) assert_non_null(strstr(es_last_detail(), (text)))
+#define HASH             "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
+#define DETAIL_HAS(text) assert_non_null(strstr(es_last_detail(), (text)))
 
 static char text[2 * ESI_RECORD_BYTES];
 #define ADD(...) snprintf(text + strlen(text), sizeof text - strlen(text), __VA_ARGS__)
@@ -157,7 +157,7 @@ static void test_a_version_has_16_files_with_names_of_95_bytes(void **state)
     assert_int_equal(parse_sums(text), ES_ESYNTAX);
 }
 
-static void test_a_wrong_line_of_the_list_is_told_by_its_number(void **state)
+static void test_a_wrong_line_of_the_list_is_reported_by_its_number(void **state)
 {
     (void)state;
     static const char *const lines[] = {
@@ -172,7 +172,7 @@ static void test_a_wrong_line_of_the_list_is_told_by_its_number(void **state)
     for (size_t i = 0; i < sizeof lines / sizeof *lines; i++) {
         snprintf(text, sizeof text, "#\n\n%s\n", lines[i]);
         assert_int_equal(parse_sums(text), ES_ESYNTAX);
-        TELLS("line 3:");
+        DETAIL_HAS("line 3:");
     }
     assert_int_equal(esi_files_parse(HASH "  a\0b", ESI_HASH_DIGITS + 5, &files), ES_ESYNTAX);
     assert_int_equal(parse_sums(HASH " a"), ES_OK);
@@ -281,13 +281,13 @@ static void test_a_file_that_is_refused_leaves_no_descriptor_open(void **state)
     assert_int_equal(open_and_close(), ES_ENOTFOUND);
     assert_int_equal(mkfifo(path_in("v", "b"), 0600), 0);
     assert_int_equal(open_and_close(), ES_ENOTFOUND);
-    TELLS("v/b is not a regular file");
+    DETAIL_HAS("v/b is not a regular file");
     assert_int_equal(remove(path_in("v", "b")), 0);
     write_file("v", "b", "");
     assert_int_equal(open_and_close(), ES_EINVAL);
     assert_int_equal(truncate(path_in("v", "b"), 1), 0);
     assert_int_equal(open_and_close(), ES_EAUTH);
-    assert_int_equal(truncate(path_in("v", "b"), (1 << 30) + 1), 0); /* it takes no room */
+    assert_int_equal(truncate(path_in("v", "b"), (1 << 30) + 1), 0); /* the file is sparse */
     assert_int_equal(open_and_close(), ES_ELIMIT);
     assert_int_equal(remove(path_in("v", "b")), 0);
     assert_int_equal(symlink("b", path_in("v", "b")), 0);
@@ -339,21 +339,21 @@ static void test_a_later_line_about_a_version_replaces_an_earlier_one(void **sta
 static void test_the_record_keeps_8_good_and_64_refused_versions_of_any_length(void **state)
 {
     (void)state;
-    char why[300];
-    snprintf(why, sizeof why, "%s", name_of_length(299));
+    char reason[300];
+    snprintf(reason, sizeof reason, "%s", name_of_length(299));
     assert_int_equal(parse(""), ES_OK);
     for (int i = 0; i < 9 + 65; i++) {
         snprintf(text, sizeof text, "%047d", i);
         if (i < 9)
             esi_record_promote(&record, text);
         else
-            esi_record_refuse(&record, text, why);
+            esi_record_refuse(&record, text, reason);
     }
     assert_int_equal(esi_record_parse(text, esi_record_print(&record, text), &record), ES_OK);
     assert_true(record.good_count == 8 && record.refused_count == 64);
     assert_int_equal(atoi(esi_record_good(&record, 7)), 1);
     assert_int_equal(atoi(record.refused[0].version), 10);
-    assert_int_equal(strlen(record.refused[63].why), ESI_WHY_BYTES - 1);
+    assert_int_equal(strlen(record.refused[63].reason), ESI_REFUSAL_BYTES - 1);
 }
 
 static void test_a_line_of_another_form_damages_the_record(void **state)
@@ -363,30 +363,30 @@ static void test_a_line_of_another_form_damages_the_record(void **state)
                                         "bad 1", "Good 1",   "good\t1 2\r\ngood \x7f"};
     for (size_t i = 0; i < sizeof lines / sizeof *lines; i++) {
         assert_int_equal(parse(lines[i]), ES_ESYNTAX);
-        TELLS("line 2 is neither");
+        DETAIL_HAS("line 2 is neither");
     }
     assert_int_equal(parse("good \x7f"), ES_ESYNTAX);
-    TELLS("line 2 has the byte 0x7f");
+    DETAIL_HAS("line 2 has the byte 0x7f");
     snprintf(text, sizeof text, "refused 1 %s", name_of_length(254));
     assert_int_equal(parse(text), ES_ESYNTAX);
     assert_int_equal(esi_record_parse("engset-release 1\ngood 1\0x", 25, &record), ES_ESYNTAX);
     assert_int_equal(esi_record_parse("\xef\xbb\xbf", 3, &record), ES_ESYNTAX);
-    TELLS("line 1 is not");
+    DETAIL_HAS("line 1 is not");
 }
 
-static bool judge(const char *lines, const char *crashes)
+static bool check_crashes(const char *lines, const char *crashes)
 {
     assert_int_equal(parse(lines), ES_OK);
-    return esi_record_judge_crashes(&record, crashes, strlen(crashes), 1000);
+    return esi_record_check_crashes(&record, crashes, strlen(crashes), 1000);
 }
 
 static void test_crashes_refuse_no_earlier_good_version_and_change_no_cause(void **state)
 {
     (void)state;
-    assert_false(judge("good 1\ngood 2\nrefused 3 why", "1 999\n1 999\n1 999\n3 999\n../4 999\n"));
+    assert_false(check_crashes("good 1\ngood 2\nrefused 3 why", "1 999\n1 999\n1 999\n3 999\n../4 999\n"));
     assert_string_equal(printed(), "good 1\ngood 2\nrefused 3 why\n");
-    assert_false(judge("", "1 999\n"));
-    assert_true(judge("good 1", "1 999\n1 999\n1 999\n2 1\n3 1"));
+    assert_false(check_crashes("", "1 999\n"));
+    assert_true(check_crashes("good 1", "1 999\n1 999\n1 999\n2 1\n3 1"));
     assert_true(record.good_count == 1 && record.refused_count == 2);
 }
 
@@ -396,10 +396,12 @@ static void test_ten_times_the_rate_of_crashes_is_too_often(void **state)
 {
     (void)state;
     const int64_t s = 1000000000;
-    assert_true(esi_trial_crashes_too_often((struct esi_crashes){5, s}, (struct esi_crashes){1, 2 * s + 1}));
-    assert_false(esi_trial_crashes_too_often((struct esi_crashes){5, s}, (struct esi_crashes){1, 2 * s - 1}));
-    assert_false(esi_trial_crashes_too_often((struct esi_crashes){19, 2 * s}, (struct esi_crashes){1, 0}));
-    assert_true(esi_trial_crashes_too_often((struct esi_crashes){21, 2 * s}, (struct esi_crashes){1, 0}));
+    assert_true(
+        esi_verdict_crashes_too_often((struct esi_crashes){5, s}, (struct esi_crashes){1, 2 * s + 1}));
+    assert_false(
+        esi_verdict_crashes_too_often((struct esi_crashes){5, s}, (struct esi_crashes){1, 2 * s - 1}));
+    assert_false(esi_verdict_crashes_too_often((struct esi_crashes){19, 2 * s}, (struct esi_crashes){1, 0}));
+    assert_true(esi_verdict_crashes_too_often((struct esi_crashes){21, 2 * s}, (struct esi_crashes){1, 0}));
 }
 
 /* ---- what outlives a version or an OS process ---- */
@@ -413,7 +415,7 @@ static void test_each_name_has_its_own_persistent_memory(void **state)
     memset(a, 'x', 3);
     assert_true(es_persistent("a", 3) == a && es_persistent("ab", 3) == ab);
     assert_true(!es_persistent("a", 4) && es_last_error() == ES_EINVAL);
-    TELLS("a has 3 bytes, not 4");
+    DETAIL_HAS("a has 3 bytes, not 4");
     assert_true(!es_persistent("large", SIZE_MAX) && es_last_error() == ES_ENOMEM);
 }
 
@@ -479,7 +481,7 @@ int main(void)
         cmocka_unit_test(test_the_digest_is_right_at_the_ends_of_a_block),
         cmocka_unit_test(test_a_version_has_47_letters_digits_and_four_signs),
         cmocka_unit_test(test_a_version_has_16_files_with_names_of_95_bytes),
-        cmocka_unit_test(test_a_wrong_line_of_the_list_is_told_by_its_number),
+        cmocka_unit_test(test_a_wrong_line_of_the_list_is_reported_by_its_number),
         cmocka_unit_test(test_the_hash_of_a_version_depends_on_each_of_its_files),
         cmocka_unit_test(test_the_highest_version_is_a_folder_with_a_list_in_the_order_of_numbers),
         cmocka_unit_test(test_a_copy_cannot_be_changed_and_no_program_gets_it),

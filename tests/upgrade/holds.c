@@ -29,7 +29,7 @@ static void expect_hold(void (*holder)(void), const char *reason)
     const es_pid pid = es_spawn(holder);
     es_sleep(10);
     EXPECT(UPGRADE("2") == ES_OK && DO(PROMOTE) == ES_OK && DO(PURGE) == ES_EBUSY && is_mapped("1"));
-    story_expect(SAYS(reason), said, __FILE__, __LINE__);
+    story_expect(PRINTS(reason), command_output, __FILE__, __LINE__);
     es_send_exit(pid, es_am_kill);
     EXPECT(is_unmapped_soon("1"));
 }
@@ -104,17 +104,18 @@ static void put_with_library(const char *version, const char *name, const char *
 ONE_STORY(versions_share_a_library_only_if_it_has_the_same_contents)
 {
     put_with_library("2", "libother.so", "odd_foreign.so");
-    EXPECT(DO(LOAD, .version = "2") == ES_EINVAL && SAYS("libother.so has another soname"));
+    EXPECT(DO(LOAD, .version = "2") == ES_EINVAL && PRINTS("libother.so has another soname"));
     put_with_library("2", "libodd.so", "odd_foreign.so");
     put_with_library("3", "libodd.so", "odd_other.so");
     EXPECT(DO(LOAD, .version = "2") == ES_OK && DO(LOAD, .version = "3") == ES_EINVAL &&
-           SAYS("another library libodd.so is loaded"));
+           PRINTS("another library libodd.so is loaded"));
     put_with_library("3", "libodd.so", "odd_foreign.so");
     EXPECT(DO(LOAD, .version = "3") == ES_OK && DO(PURGE, .version = "2") == ES_OK &&
            DO(LOAD, .version = "2") == ES_OK);
     EXPECT(DO(PURGE) == ES_OK);
     put_with_library("3", "libodd.so", "odd_other.so");
-    EXPECT(DO(LOAD, .version = "3") == ES_EINVAL && SAYS("has another soname")); /* the first one has gone */
+    EXPECT(DO(LOAD, .version = "3") == ES_EINVAL &&
+           PRINTS("has another soname")); /* the first one has gone */
 }
 
 /* A simulated world has no probe, so its node loads each of them itself. */
@@ -128,7 +129,7 @@ ONE_STORY(a_module_that_is_refused_does_not_stay_loaded)
         remove_all(path_in("9", ""));
         put("9", "shop.so", modules[i][0]);
         EXPECT(DO(LOAD, .version = "9") == ES_EINVAL && !is_mapped("9"));
-        story_expect(SAYS(modules[i][1]), said, __FILE__, __LINE__);
+        story_expect(PRINTS(modules[i][1]), command_output, __FILE__, __LINE__);
     }
 }
 

@@ -1,4 +1,5 @@
-/* tests/upgrade/load.c - a version is checked before anything changes, and unloaded only when nothing holds it. */
+/* tests/upgrade/load.c - a version is checked before anything changes, and unloaded only when nothing holds
+ * it. */
 #include <fcntl.h>
 #include <malloc.h>
 #include "proc/schedule/worker.h"
@@ -20,11 +21,11 @@ static void put_odd(const char *built)
 
 REAL_RELEASE_STORY(a_missing_version_or_file_is_found_before_anything_changes, "REL-09")
 {
-    EXPECT(UPGRADE("7") == ES_ENOTFOUND && UPGRADE("../2") == ES_ENOTFOUND && SAYS("is no version") &&
+    EXPECT(UPGRADE("7") == ES_ENOTFOUND && UPGRADE("../2") == ES_ENOTFOUND && PRINTS("is no version") &&
            DO(UPGRADE) == ES_EINVAL);
-    EXPECT(remove(path_in("2", "shop.so")) == 0 && UPGRADE("2") == ES_ENOTFOUND && SAYS("2/shop.so"));
-    EXPECT(UPGRADE("3") == ES_ENOTFOUND && SAYS("by way of another version"));
-    EXPECT(remove(path_in("2", "SHA256SUMS")) == 0 && UPGRADE("2") == ES_ENOTFOUND && SAYS("sha256sum"));
+    EXPECT(remove(path_in("2", "shop.so")) == 0 && UPGRADE("2") == ES_ENOTFOUND && PRINTS("2/shop.so"));
+    EXPECT(UPGRADE("3") == ES_ENOTFOUND && PRINTS("by way of another version"));
+    EXPECT(remove(path_in("2", "SHA256SUMS")) == 0 && UPGRADE("2") == ES_ENOTFOUND && PRINTS("sha256sum"));
     EXPECT(is_untouched());
 }
 
@@ -42,16 +43,16 @@ REAL_RELEASE_STORY(files_that_others_may_write_are_refused_and_the_hash_is_logge
     char hash[ESI_HASH_DIGITS + 1] = "none";
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
         EXPECT(chmod(path_in("2", names[i]), 0757) == 0 && UPGRADE("2") == ES_EAUTH &&
-               SAYS("writable by everyone"));
+               PRINTS("writable by everyone"));
         EXPECT(chmod(path_in("2", names[i]), 0755) == 0);
     }
     if (geteuid() == 0) {
         EXPECT(chown(path_in("2", "shop.so"), 12345, 0) == 0 && UPGRADE("2") == ES_EAUTH &&
-               SAYS("another user"));
+               PRINTS("another user"));
         EXPECT(chown(path_in("2", "shop.so"), 0, 0) == 0);
     }
-    EXPECT(truncate(path_in("3", "shop.so"), 1000) == 0 && UPGRADE("3") == ES_EAUTH && SAYS("another hash") &&
-           is_untouched());
+    EXPECT(truncate(path_in("3", "shop.so"), 1000) == 0 && UPGRADE("3") == ES_EAUTH &&
+           PRINTS("another hash") && is_untouched());
     FILE *sums = fopen(path_in("2", "SHA256SUMS"), "r");
     EXPECT(sums && fgets(hash, sizeof hash, sums) && fclose(sums) == 0);
     const es_log_level level = es_log_set_level(ES_LOG_NOTICE);
@@ -82,7 +83,7 @@ REAL_RELEASE_STORY(the_node_runs_a_copy_and_refuses_the_same_version_with_other_
     EXPECT(DO(LOAD, .version = "2") == ES_OK && DO(LOAD, .version = "2") == ES_OK);
     remove_all(path_in("2", ""));
     put("2", "shop.so", "shop_3.so");
-    EXPECT(UPGRADE("2") == ES_EEXIST && SAYS("other contents") && UPGRADE("3") == ES_OK &&
+    EXPECT(UPGRADE("2") == ES_EEXIST && PRINTS("other contents") && UPGRADE("3") == ES_OK &&
            UPGRADE("3") == ES_EEXIST);
 }
 
@@ -96,7 +97,7 @@ REAL_RELEASE_STORY(a_module_without_its_end_is_refused, "")
     esi_sha256(start, sizeof start, hash);
     EXPECT(fprintf(sums, "%s  shop.so\n", hash) > 0 && fclose(sums) == 0);
     EXPECT(truncate(path_in("2", "shop.so"), sizeof start) == 0 && UPGRADE("2") == ES_EINVAL);
-    EXPECT(SAYS("2/shop.so is cut off") && is_untouched());
+    EXPECT(PRINTS("2/shop.so is cut off") && is_untouched());
 }
 
 /* ---- the record ---- */
@@ -121,7 +122,7 @@ static void ends_on_trial(void)
     EXPECT(opens() && UPGRADE("2") == ES_OK);
 }
 
-/* The link still leads to the old record if the new one has taken its place as a whole. */
+/* The link still leads to the old record if the new one has replaced it as a whole. */
 static void ends_after_a_promotion(void)
 {
     char record[256];
@@ -148,13 +149,13 @@ CASE(the_next_node_starts_in_a_version_only_after_its_promotion, 1, "REL-11 REL-
 
 REAL_RELEASE_STORY(a_promotion_or_rollback_that_fails_changes_no_verdict, "")
 {
-    EXPECT(UPGRADE("2") == ES_OK && DO(PROMOTE, .version = "3") == ES_EINVAL && SAYS("upgrade first"));
+    EXPECT(UPGRADE("2") == ES_OK && DO(PROMOTE, .version = "3") == ES_EINVAL && PRINTS("upgrade first"));
     EXPECT(remove(path_in(".", "record")) == 0 && mkdir(path_in(".", "record"), 0755) == 0);
-    EXPECT(DO(PROMOTE) != ES_OK && SAYS("the record cannot be written"));
+    EXPECT(DO(PROMOTE) != ES_OK && PRINTS("the record cannot be written"));
     shop_switches()->conversion = FAILS;
     EXPECT(ANSWERS(till, ES_TUPLE(add, 13), 13) && DO(ROLLBACK) == ES_EINVAL);
-    EXPECT(DO(STATUS) == ES_OK && SAYS("the known good version is 1") && SAYS("on trial") &&
-           !SAYS("refused"));
+    EXPECT(DO(STATUS) == ES_OK && PRINTS("the known good version is 1") && PRINTS("on trial") &&
+           !PRINTS("refused"));
 }
 
 /* ---- the module ---- */
@@ -180,7 +181,7 @@ REAL_RELEASE_STORY(a_module_that_cannot_be_loaded_is_refused_with_the_cause, "RE
             remove_all(path_in("3", ""));
         }
         EXPECT(UPGRADE("9") == ES_EINVAL);
-        story_expect(SAYS(modules[i][1]), said, __FILE__, __LINE__);
+        story_expect(PRINTS(modules[i][1]), command_output, __FILE__, __LINE__);
         EXPECT(DO(PURGE) == ES_OK && is_untouched());
     }
 }
@@ -188,7 +189,7 @@ REAL_RELEASE_STORY(a_module_that_cannot_be_loaded_is_refused_with_the_cause, "RE
 REAL_RELEASE_STORY(a_machine_in_a_state_that_the_new_version_lacks_stops_the_upgrade, "")
 {
     put_odd("odd_states.so");
-    EXPECT(ANSWERS(gate, open_, ES_ANY) && UPGRADE("9") == ES_EINVAL && SAYS("wide") && RUNS("1"));
+    EXPECT(ANSWERS(gate, open_, ES_ANY) && UPGRADE("9") == ES_EINVAL && PRINTS("wide") && RUNS("1"));
     EXPECT(ANSWERS(gate, total, ES_TUPLE(1, true)));
 }
 
@@ -199,9 +200,9 @@ static void tries_constructor(void)
     EXPECT(opens());
     esi_release.options.probe_ms = how == 'l' ? 300 : 0; /* the first version may take longer */
     EXPECT(UPGRADE("9") == (how == 'l' ? ES_ETIMEOUT : ES_EINVAL) && is_untouched());
-    EXPECT(SAYS(how == 'l'   ? "has not returned within 300 ms"
-                : how == 'e' ? "ends the program with status 0"
-                             : "a constructor"));
+    EXPECT(PRINTS(how == 'l'   ? "has not returned within 300 ms"
+                  : how == 'e' ? "ends the program with status 0"
+                               : "a constructor"));
 }
 
 CASE(a_constructor_that_crashes_exits_or_loops_harms_only_the_probe, 1, "REL-16")
@@ -221,19 +222,19 @@ REAL_RELEASE_STORY(a_library_that_a_module_brings_along_is_checked_and_loaded_fr
     put("9", "libodd.so", "odd_foreign.so");
     put("9", "shop.so", "odd_library.so");
     EXPECT(chmod(path_in("9", "libodd.so"), 0666) == 0 && DO(LOAD, .version = "9") == ES_EAUTH &&
-           SAYS("libodd.so"));
+           PRINTS("libodd.so"));
     EXPECT(chmod(path_in("9", "libodd.so"), 0644) == 0 && DO(LOAD, .version = "9") == ES_OK &&
            is_mapped("9"));
     remove_all(path_in("3", ""));
     put_longer("3", "libodd.so", "odd_foreign.so", 1);
     put("3", "shop.so", "shop_3.so");
-    EXPECT(DO(LOAD, .version = "3") == ES_EINVAL && SAYS("another library libodd.so is loaded"));
+    EXPECT(DO(LOAD, .version = "3") == ES_EINVAL && PRINTS("another library libodd.so is loaded"));
     EXPECT(DO(PURGE, .version = "9") == ES_OK && !is_mapped("9"));
     put_odd("odd_library.so");
     put("9", "libodd.so", "odd_foreign.so");
-    EXPECT(DO(LOAD, .version = "9") == ES_EINVAL && SAYS("shop.so counts as a library"));
+    EXPECT(DO(LOAD, .version = "9") == ES_EINVAL && PRINTS("shop.so counts as a library"));
     put("2", "README", "odd_foreign.so");
-    EXPECT(DO(LOAD, .version = "2") == ES_EINVAL && SAYS("shop.so counts as a library"));
+    EXPECT(DO(LOAD, .version = "2") == ES_EINVAL && PRINTS("shop.so counts as a library"));
 }
 
 /* The variable has the effect of a RUNPATH that names the folder. */
@@ -243,7 +244,7 @@ static void finds_a_library_beside_the_module(void)
     EXPECT(remove(path_in("9", "SHA256SUMS")) == 0);
     put("9", "shop.so", "odd_library.so");
     EXPECT(opens() && DO(LOAD, .version = "9") == ES_EINVAL && is_untouched());
-    story_expect(SAYS("9/libodd.so, which is not checked"), said, __FILE__, __LINE__);
+    story_expect(PRINTS("9/libodd.so, which is not checked"), command_output, __FILE__, __LINE__);
 }
 
 static void a_library_of_the_folder_that_is_not_in_the_list_is_refused(void **state)
@@ -267,17 +268,17 @@ static es_pid started(es_atom by, es_atom what)
     return pid;
 }
 
-RELEASE_STORY(the_soft_purge_says_no_and_the_hard_one_ends_exactly_the_holders, "REL-02 REL-03")
+RELEASE_STORY(the_soft_purge_refuses_and_the_hard_one_ends_exactly_the_holders, "REL-02 REL-03")
 {
     es_pid old = started(till, looper), waiting = started(till, reactor), changes = started(till, looper);
-    EXPECT(UPGRADE("2") == ES_OK && DO(PURGE, .version = "1") == ES_EINVAL && SAYS("known good") &&
+    EXPECT(UPGRADE("2") == ES_OK && DO(PURGE, .version = "1") == ES_EINVAL && PRINTS("known good") &&
            DO(PROMOTE) == ES_OK);
     es_pid newer = started(till, looper);
     es_send(changes, change);
     EXPECT(ANSWERS(changes, edition, ES_TUPLE(2, 2, ES_ANY)));
     EXPECT(DO(LOAD, .version = "3") == ES_OK && DO(PURGE, .version = "1") == ES_EBUSY &&
-           SAYS("has 2 holders"));
-    EXPECT(SAYS("runs its code") && ANSWERS(old, edition, ES_TUPLE(1, 2, 5)) && is_mapped("1"));
+           PRINTS("has 2 holders"));
+    EXPECT(PRINTS("runs its code") && ANSWERS(old, edition, ES_TUPLE(1, 2, 5)) && is_mapped("1"));
     const int64_t before = es_processes(NULL, 0);
     es_err purged = DO(PURGE, .version = "1", .kill = true);
     if (purged == ES_EBUSY && !esi_node.is_sim) { /* a thread that ends them has had no core for 80 ms */
@@ -308,7 +309,7 @@ RELEASE_STORY(a_return_address_on_a_stack_holds_the_version, "REL-03")
     es_send_exit(model, es_am_kill);
     wait_for_end(model);
     EXPECT(ANSWERS(pid, edition, ES_ANY) && UPGRADE("2") == ES_OK && DO(PROMOTE) == ES_OK);
-    EXPECT(DO(PURGE) == ES_EBUSY && SAYS("has 1 holders") && ANSWERS(pid, edition, ES_TUPLE(1, 2, ES_NIL)));
+    EXPECT(DO(PURGE) == ES_EBUSY && PRINTS("has 1 holders") && ANSWERS(pid, edition, ES_TUPLE(1, 2, ES_NIL)));
     es_send(pid, change);
     EXPECT(is_unmapped_soon("1") && ANSWERS(pid, edition, ES_TUPLE(2, 2, ES_ANY)));
 }
@@ -317,8 +318,8 @@ RELEASE_STORY(a_destructor_a_log_handler_and_a_pointer_hold_the_version, "REL-03
 {
     EXPECT(ANSWERS(till, ES_TUPLE(start, owner), true) && ANSWERS(clerk, ES_TUPLE(start, pointer), true));
     EXPECT(ANSWERS(porter, ES_TUPLE(start, logger), true) && UPGRADE("2") == ES_OK && DO(PROMOTE) == ES_OK);
-    EXPECT(DO(PURGE) == ES_EBUSY && SAYS("has one of its destructors") && SAYS("has a pointer") &&
-           SAYS("log handlers"));
+    EXPECT(DO(PURGE) == ES_EBUSY && PRINTS("has one of its destructors") && PRINTS("has a pointer") &&
+           PRINTS("log handlers"));
     EXPECT(DO(PURGE, .kill = true) == ES_OK && shop_switches()->destructors == 1 && !is_mapped("1"));
     es_log(ES_LOG_ERROR, "no handler of version 1 gets this");
     EXPECT(SOON(ANSWERS(till, edition, 2)) && SOON(ANSWERS(clerk, edition, 2)));
@@ -327,10 +328,10 @@ RELEASE_STORY(a_destructor_a_log_handler_and_a_pointer_hold_the_version, "REL-03
 RELEASE_STORY(a_state_a_contract_and_a_child_specification_hold_the_version, "REL-03")
 {
     const es_pid top = es_whereis(root);
-    EXPECT(ANSWERS(porter, pointer, ES_ANY) && ANSWERS(till, ES_TUPLE(start, talk), true));
+    EXPECT(ANSWERS(porter, pointer, ES_ANY) && ANSWERS(till, ES_TUPLE(start, converse), true));
     EXPECT(ANSWERS(till, ES_TUPLE(start, guest), true) && UPGRADE("2") == ES_OK && DO(PROMOTE) == ES_OK);
-    EXPECT(DO(PURGE) == ES_EBUSY && SAYS("porter <") && SAYS("one of its contracts") && SAYS("root <"));
-    EXPECT(DO(PURGE, .kill = true) == ES_EBUSY && SAYS("that were not ended") && es_is_alive(top));
+    EXPECT(DO(PURGE) == ES_EBUSY && PRINTS("porter <") && PRINTS("one of its contracts") && PRINTS("root <"));
+    EXPECT(DO(PURGE, .kill = true) == ES_EBUSY && PRINTS("that were not ended") && es_is_alive(top));
     EXPECT(es_delete_child(root, guest) == ES_OK && SOON(DO(PURGE) == ES_OK) && !is_mapped("1"));
 }
 
@@ -346,7 +347,7 @@ SIMULATED_RELEASE_STORY(a_version_on_the_way_back_stays_until_the_trial_is_over,
 REAL_RELEASE_STORY(a_thread_that_still_runs_its_function_holds_the_version, "REL-03")
 {
     EXPECT(ANSWERS(till, ES_TUPLE(start, blocker), true) && UPGRADE("2") == ES_OK && DO(PROMOTE) == ES_OK);
-    EXPECT(DO(PURGE, .kill = true) == ES_EBUSY && SAYS("es_blocking"));
+    EXPECT(DO(PURGE, .kill = true) == ES_EBUSY && PRINTS("es_blocking"));
     shop_switches()->blocker_may_end = true;
     EXPECT(SOON(DO(PURGE) == ES_OK) && !is_mapped("1"));
 }
@@ -386,7 +387,7 @@ RELEASE_STORY(a_descriptor_in_a_mailbox_outlives_the_version_that_has_opened_it,
 RELEASE_STORY(an_event_handler_that_the_new_version_lacks_holds_the_old_one, "REL-03")
 {
     EXPECT(ANSWERS(till, ES_TUPLE(start, leftover), true) && UPGRADE("2") == ES_OK && DO(PROMOTE) == ES_OK);
-    EXPECT(DO(PURGE) == ES_EBUSY && SAYS("news <") && es_event_sync_notify(news, note) == ES_OK);
+    EXPECT(DO(PURGE) == ES_EBUSY && PRINTS("news <") && es_event_sync_notify(news, note) == ES_OK);
     EXPECT(DO(PURGE, .kill = true) == ES_OK && !is_mapped("1"));
     EXPECT(SOON(es_event_sync_notify(news, note) == ES_OK));
 }
@@ -444,7 +445,7 @@ SIMULATED_RELEASE_STORY(upgrades_back_and_forth_leave_no_memory_mapping_or_proce
     EXPECT(malloc_bytes() <= bytes + 512 && count_descriptors() == descriptors);
 }
 
-REAL_RELEASE_STORY(a_module_that_the_loader_keeps_is_told_in_words, "")
+REAL_RELEASE_STORY(a_module_that_the_loader_keeps_is_reported_with_the_cause, "")
 {
     const char *const modules[][2] = {
         {"odd_stays.so", "stays in memory: it was linked with -z nodelete"},
@@ -456,7 +457,7 @@ REAL_RELEASE_STORY(a_module_that_the_loader_keeps_is_told_in_words, "")
         if (EXPECT(DO(LOAD, .version = "9") == ES_OK) && esi_version_named("9")->application->drain)
             EXPECT(esi_version_named("9")->application->drain());
         EXPECT(DO(PURGE) == ES_OK);
-        story_expect(SAYS(modules[i][1]), said, __FILE__, __LINE__);
+        story_expect(PRINTS(modules[i][1]), command_output, __FILE__, __LINE__);
     }
     EXPECT(UPGRADE("2") == ES_OK && ANSWERS(till, edition, 2));
 }
@@ -477,7 +478,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_constructor_that_crashes_exits_or_loops_harms_only_the_probe),
         cmocka_unit_test(a_library_that_a_module_brings_along_is_checked_and_loaded_from_its_copy),
         cmocka_unit_test(a_library_of_the_folder_that_is_not_in_the_list_is_refused),
-        cmocka_unit_test(the_soft_purge_says_no_and_the_hard_one_ends_exactly_the_holders),
+        cmocka_unit_test(the_soft_purge_refuses_and_the_hard_one_ends_exactly_the_holders),
         cmocka_unit_test(a_return_address_on_a_stack_holds_the_version),
         cmocka_unit_test(a_destructor_a_log_handler_and_a_pointer_hold_the_version),
         cmocka_unit_test(a_state_a_contract_and_a_child_specification_hold_the_version),
@@ -487,7 +488,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_descriptor_in_a_mailbox_outlives_the_version_that_has_opened_it),
         cmocka_unit_test(an_event_handler_that_the_new_version_lacks_holds_the_old_one),
         cmocka_unit_test(upgrades_back_and_forth_leave_no_memory_mapping_or_process),
-        cmocka_unit_test(a_module_that_the_loader_keeps_is_told_in_words),
+        cmocka_unit_test(a_module_that_the_loader_keeps_is_reported_with_the_cause),
     };
     be_quiet();
     if (argc > 1)

@@ -1,5 +1,5 @@
-/* tests/upgrade/odd.c - small modules that are wrong in one way each, by the macro that is defined. Each says that it is
- * version 9 of `shop`. */
+/* tests/upgrade/odd.c - small modules that are wrong in one way each, by the macro that is defined. Each
+ * claims to be version 9 of `shop`. */
 #include <engset.h>
 #include <stdlib.h>
 #include <unistd.h>

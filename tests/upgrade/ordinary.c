@@ -32,7 +32,7 @@ typedef struct {
 void *callback_new(int (*function)(void));
 int callback_run(void *callback);
 
-__attribute__((destructor)) static void says_goodbye(void)
+__attribute__((destructor)) static void prints_goodbye(void)
 {
     fputs("the destructor of " VERSION " runs\n", stderr);
 }

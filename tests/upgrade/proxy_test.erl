@@ -24,8 +24,8 @@ the_proxy_ends_with_its_last_client(N) ->
 the_end_of_the_service_reaches_link_and_monitor(N) ->
     {Proxy, [Caller, Linked, Watcher]} = upgrade(N, 3),
     {'EXIT', {on_purpose, _}} = run(Caller, fun() -> catch gen_server:call(Proxy, {crash, on_purpose}) end),
-    on_purpose = run(Linked, fun() -> receive {'EXIT', Proxy, Why} -> Why end end),
-    on_purpose = run(Watcher, fun() -> receive {'DOWN', _, process, Proxy, Why} -> Why end end).
+    on_purpose = run(Linked, fun() -> receive {'EXIT', Proxy, Reason} -> Reason end end),
+    on_purpose = run(Watcher, fun() -> receive {'DOWN', _, process, Proxy, Reason} -> Reason end end).
 
 %% Returns the proxy, and three clients that have found it during the upgrade. The old version gets no call, so no
 %% comparison of times can refuse the new one.
@@ -45,7 +45,7 @@ upgrade(N, To) ->
 
 visit_until_done(N, Tag) ->
     receive
-        {Tag, {done, Code, Why}} -> {0, <<>>} = {Code, Why}
+        {Tag, {done, Code, Reason}} -> {0, <<>>} = {Code, Reason}
     after 0 ->
         {_, Ref} = spawn_monitor(fun() -> gen_server:call({till, N}, edition) end),
         receive {'DOWN', Ref, process, _, Reason} -> normal = Reason end,

@@ -79,22 +79,22 @@ static void a_cause_stays_one_line_and_the_lists_drop_their_oldest(void **state)
     assert_string_equal(esi_record_refusal(&record, "bad99"), "one good 7");
 }
 
-static bool judge(const char *crashes)
+static bool check_crashes(const char *crashes)
 {
     assert_int_equal(parse("engset-release 1\ngood 1\ngood 2\n"), ES_OK);
-    return esi_record_judge_crashes(&record, crashes, strlen(crashes), 1000);
+    return esi_record_check_crashes(&record, crashes, strlen(crashes), 1000);
 }
 
 static void one_crash_refuses_a_trial_and_three_in_ten_minutes_a_good_version(void **state)
 {
     (void)state;
-    assert_true(judge("\n3 5\n") && esi_record_refusal(&record, "3"));
-    assert_false(judge("2 399\n2 900\n2 950\n1 990\n3"));
-    assert_false(judge("2 1001\n2 50000\n2 90000\n")); /* the clock is behind */
-    assert_true(judge("2 400\n2 900\n2 950\n"));
+    assert_true(check_crashes("\n3 5\n") && esi_record_refusal(&record, "3"));
+    assert_false(check_crashes("2 399\n2 900\n2 950\n1 990\n3"));
+    assert_false(check_crashes("2 1001\n2 50000\n2 90000\n")); /* the clock is behind */
+    assert_true(check_crashes("2 400\n2 900\n2 950\n"));
     assert_string_equal(esi_record_good(&record, 0), "1");
     assert_false(
-        esi_record_judge_crashes(&record, "1 999\n1 999\n1 999\n", 18, 1000)); /* the only one stays */
+        esi_record_check_crashes(&record, "1 999\n1 999\n1 999\n", 18, 1000)); /* the only one stays */
 }
 
 #define HASH "E3B0C44298FC1C149AFBF4C8996FB92427AE41E4649B934CA495991B7852B855"
@@ -122,8 +122,8 @@ static void the_list_of_files_is_that_of_sha256sum_and_names_no_path(void **stat
 
 static bool is_worse(struct esi_figures new, struct esi_figures old)
 {
-    char why[200];
-    return esi_trial_is_worse(&new, &old, why, sizeof why);
+    char reason[200];
+    return esi_verdict_is_worse(&new, &old, reason, sizeof reason);
 }
 
 static void a_version_is_worse_only_by_a_clear_margin(void **state)
@@ -131,12 +131,12 @@ static void a_version_is_worse_only_by_a_clear_margin(void **state)
     const int64_t s = 1000000000, ms = 1000000;
     const struct esi_figures old = {.calls = 1000, .errors = 50, .latency_ns = ms};
     (void)state;
-    assert_false(esi_trial_crashes_too_often((struct esi_crashes){4, s}, (struct esi_crashes){0, s}));
-    assert_true(esi_trial_crashes_too_often((struct esi_crashes){5, 100 * s}, (struct esi_crashes){0, s}));
+    assert_false(esi_verdict_crashes_too_often((struct esi_crashes){4, s}, (struct esi_crashes){0, s}));
+    assert_true(esi_verdict_crashes_too_often((struct esi_crashes){5, 100 * s}, (struct esi_crashes){0, s}));
     assert_false(
-        esi_trial_crashes_too_often((struct esi_crashes){9, ms}, (struct esi_crashes){100, 100 * s}));
+        esi_verdict_crashes_too_often((struct esi_crashes){9, ms}, (struct esi_crashes){100, 100 * s}));
     assert_true(
-        esi_trial_crashes_too_often((struct esi_crashes){11, ms}, (struct esi_crashes){100, 100 * s}));
+        esi_verdict_crashes_too_often((struct esi_crashes){11, ms}, (struct esi_crashes){100, 100 * s}));
     assert_false(is_worse((struct esi_figures){.calls = 100, .errors = 10, .latency_ns = 39 * ms / 10}, old));
     assert_true(is_worse((struct esi_figures){.calls = 100, .errors = 12}, old));
     assert_true(is_worse((struct esi_figures){.calls = 100, .latency_ns = 41 * ms / 10}, old));
@@ -147,16 +147,16 @@ static void a_version_is_worse_only_by_a_clear_margin(void **state)
     assert_false(is_worse((struct esi_figures){.calls = 95, .timeouts = 5},
                           (struct esi_figures){.calls = 99, .timeouts = 1}));
     assert_false(is_worse((struct esi_figures){.timeouts = 5}, (struct esi_figures){.latency_ns = 6 * s}));
-    char why[100];
-    assert_true(
-        esi_trial_is_worse(&(struct esi_figures){.violations = 9, .crashes = {9, s}}, &old, why, sizeof why));
-    assert_string_equal(why, "it has violated a contract");
+    char reason[100];
+    assert_true(esi_verdict_is_worse(&(struct esi_figures){.violations = 9, .crashes = {9, s}}, &old, reason,
+                                     sizeof reason));
+    assert_string_equal(reason, "it has violated a contract");
     int64_t times[ESI_TIME_CLASSES] = {0};
-    times[esi_trial_class_of(ms)] = 90;
-    times[esi_trial_class_of(9 * ms)] = 10;
-    assert_in_range(esi_trial_latency_of(times), ms * 4 / 5, ms);
-    times[esi_trial_class_of(9 * ms)]++;
-    assert_in_range(esi_trial_latency_of(times), 7 * ms, 9 * ms);
+    times[esi_verdict_class_of(ms)] = 90;
+    times[esi_verdict_class_of(9 * ms)] = 10;
+    assert_in_range(esi_verdict_latency_of(times), ms * 4 / 5, ms);
+    times[esi_verdict_class_of(9 * ms)]++;
+    assert_in_range(esi_verdict_latency_of(times), 7 * ms, 9 * ms);
 }
 
 int main(void)

@@ -1,5 +1,5 @@
-/* tests/upgrade/relay.c - a module with a datagram socket, for restarts. A datagram is "CALL WORD": `begin`, `end`, or
- * `crash`, which ends the node. The answer is the pid of the OS process that has the call. */
+/* tests/upgrade/relay.c - a module with a datagram socket, for restarts. A datagram is "CALL WORD": `begin`,
+ * `end`, or `crash`, which ends the node. The answer is the pid of the OS process that has the call. */
 #include <engset.h>
 #include <stdatomic.h>
 #include <stdlib.h>

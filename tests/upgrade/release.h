@@ -2,8 +2,8 @@
  *
  *     RELEASE_STORY(an_upgrade_converts_the_state, "REL-04") { ... }
  *
- * plays the story on a real node and in simulated worlds, each time with a new folder, in which version 1 runs.
- * The node unloads old versions, so that a pointer which the runtime keeps into one is a fault. */
+ * plays the story on a real node and in simulated worlds, each time with a new folder, in which version 1
+ * runs. The node unloads old versions, so that a pointer which the runtime keeps into one is a fault. */
 #ifndef TESTS_UPGRADE_RELEASE_H
 #define TESTS_UPGRADE_RELEASE_H
 
@@ -16,7 +16,7 @@
 
 static char folder[64];
 static es_release_options release;
-static char said[16384]; /* by the last command, with its error */
+static char command_output[16384]; /* by the last command, with its error */
 
 static inline const char *path_in(const char *version, const char *name)
 {
@@ -25,8 +25,8 @@ static inline const char *path_in(const char *version, const char *name)
     return path;
 }
 
-/* Returns the hash of `bytes`, which are the module `built` with `size` bytes. Each world has the same modules,
- * and with a sanitizer a hash takes longer than most stories. */
+/* Returns the hash of `bytes`, which are the module `built` with `size` bytes. Each world has the same
+ * modules, and with a sanitizer a hash takes longer than most stories. */
 static inline const char *hash_of(const char *built, const char *bytes, size_t size)
 {
     static struct {
@@ -67,9 +67,9 @@ static inline void put(const char *version, const char *name, const char *built)
     put_longer(version, name, built, 0);
 }
 
-static inline int remove_entry(const char *path, const struct stat *about, int kind, struct FTW *place)
+static inline int remove_entry(const char *path, const struct stat *about, int kind, struct FTW *position)
 {
-    (void)about, (void)kind, (void)place;
+    (void)about, (void)kind, (void)position;
     return remove(path);
 }
 
@@ -100,12 +100,13 @@ static inline bool opens(void)
 static inline void note_line(const char *line, void *unused)
 {
     (void)unused;
-    snprintf(said + strlen(said), sizeof said - strlen(said), "%s\n", line);
+    snprintf(command_output + strlen(command_output), sizeof command_output - strlen(command_output), "%s\n",
+             line);
 }
 
 static inline es_err give(es_release_command command)
 {
-    said[0] = '\0';
+    command_output[0] = '\0';
     command.say = note_line;
     const es_err error = es_release_do(&command);
     note_line(error == ES_OK ? "" : es_last_detail(), NULL);
@@ -113,7 +114,7 @@ static inline es_err give(es_release_command command)
 }
 #define DO(verb_, ...)                give((es_release_command){.verb = ES_RELEASE_##verb_, __VA_ARGS__})
 #define UPGRADE(...)                  DO(UPGRADE, .version = __VA_ARGS__)
-#define SAYS(text)                    (strstr(said, (text)) != NULL)
+#define PRINTS(text)                  (strstr(command_output, (text)) != NULL)
 #define RUNS(version)                 (strcmp(es_atom_text(es_release_version()), (version)) == 0)
 #define ANSWERS(to, request, pattern) (es_try_ask(to, request, STORY_PATIENCE_MS, pattern) == ES_OK)
 

@@ -1,9 +1,9 @@
-/* tests/upgrade/requests.c - a command on its way to a node, and the conversions that a node finds for it. */
+/* tests/upgrade/requests.c - the encoding of a command, and the conversions that a node finds for it. */
 #include "release.h"
 #include "upgrade/command/request.h"
 #include "upgrade/convert/route.h"
 
-#define TELLS(text) (strstr(es_last_detail(), (text)) != NULL)
+#define DETAIL_HAS(text) (strstr(es_last_detail(), (text)) != NULL)
 
 static void play_once(void (*body)(void))
 {
@@ -13,14 +13,14 @@ static void play_once(void (*body)(void))
 
 /* ---- the map of a command ---- */
 
-static struct esi_order order;
-static const es_release_command *const arrived = &order.command;
+static struct esi_release_request request;
+static const es_release_command *const arrived = &request.command;
 
 static es_err travels(es_release_command command)
 {
     es_term map;
-    const es_err error = esi_order_write(&command, &map);
-    return error == ES_OK ? esi_order_read(map, &order) : error;
+    const es_err error = esi_release_request_write(&command, &map);
+    return error == ES_OK ? esi_release_request_read(map, &request) : error;
 }
 #define TRAVELS(...) travels((es_release_command){__VA_ARGS__})
 #define STEPS(...)   .proxy.steps = ((const int[]){__VA_ARGS__, 0})
@@ -30,14 +30,14 @@ static es_err travels(es_release_command command)
 static es_err reads(const char *text)
 {
     es_term map = es_none();
-    return EXPECT(es_parse_term(text, &map) == ES_OK) ? esi_order_read(map, &order) : ES_ESYNTAX;
+    return EXPECT(es_parse_term(text, &map) == ES_OK) ? esi_release_request_read(map, &request) : ES_ESYNTAX;
 }
 
 static bool has_all_values(void)
 {
     const es_release_proxy *proxy = &arrived->proxy;
     return arrived->verb == ES_RELEASE_UPGRADE && strcmp(arrived->version, "v") == 0 &&
-           es_match(order.extra, 7) && arrived->timeout_ms == 1 && strcmp(proxy->service, "s") == 0 &&
+           es_match(request.extra, 7) && arrived->timeout_ms == 1 && strcmp(proxy->service, "s") == 0 &&
            HAS_STEPS(1, 100) && proxy->step_ms == 2 && proxy->step_calls == 3 && proxy->key == 4 &&
            proxy->idle_ms == 5;
 }
@@ -72,14 +72,14 @@ ONE_STORY(each_switch_and_each_verb_arrives_alone)
         EXPECT(reads(text) == ES_OK && (int)arrived->verb == i && switches() == (1 << i) % 32);
     }
     EXPECT(TRAVELS(.verb = (es_release_verb)6) == ES_EINVAL && TRAVELS(.extra = "{") == ES_ESYNTAX &&
-           TELLS("extra: "));
+           DETAIL_HAS("extra: "));
 }
 
 ONE_STORY(what_a_command_leaves_out_has_its_default)
 {
     for (int i = 0; i < 2; i++) {
         EXPECT((i ? TRAVELS(0) : reads("#{verb => status}")) == ES_OK);
-        EXPECT(!arrived->version && !arrived->proxy.service && es_match(order.extra, ES_NIL) &&
+        EXPECT(!arrived->version && !arrived->proxy.service && es_match(request.extra, ES_NIL) &&
                HAS_STEPS(10, 50, 100));
         EXPECT(arrived->proxy.step_ms == 10000 && arrived->proxy.step_calls == 20 &&
                arrived->proxy.idle_ms == 30000);
@@ -222,13 +222,13 @@ ONE_STORY(a_state_of_another_name_size_or_layout_needs_a_conversion)
     struct esi_part *server = add_version(1, "2", 4);
     EXPECT(finds(0, 1) == ES_OK && routes.count == 1 && !esi_route_may_fail(routes.all));
     server->layout = layouts + 1;
-    EXPECT(finds(0, 1) == ES_EINVAL && TELLS("version 2 needs ES_CONVERT(s, \"1\""));
+    EXPECT(finds(0, 1) == ES_EINVAL && DETAIL_HAS("version 2 needs ES_CONVERT(s, \"1\""));
     add_version(1, "2", 4)->state_name = "U";
-    EXPECT(finds(1, 0) == ES_EINVAL && TELLS("version 2 needs ES_CONVERT_BACK(s, \"1\""));
+    EXPECT(finds(1, 0) == ES_EINVAL && DETAIL_HAS("version 2 needs ES_CONVERT_BACK(s, \"1\""));
     add_version(1, "2", 8);
     EXPECT(finds(0, 1) == ES_EINVAL);
     add_conversion(1, ESI_PART_FROM, 0)->state_bytes = 2;
-    EXPECT(finds(0, 1) == ES_EINVAL && TELLS("expects 2 bytes in version 1, where the state has 4"));
+    EXPECT(finds(0, 1) == ES_EINVAL && DETAIL_HAS("expects 2 bytes in version 1, where the state has 4"));
     server->name = "renamed";
     EXPECT(finds(0, 1) == ES_OK && routes.count == 0);
     forget_versions();
@@ -259,7 +259,7 @@ ONE_STORY(a_state_machine_is_checked_if_it_loses_a_state_and_keeps_its_kind_of_c
     EXPECT(finds(0, 1) == ES_OK && esi_route_may_fail(routes.all) && finds(1, 0) == ES_OK &&
            !esi_route_may_fail(routes.all));
     EXPECT(finds(1, 2) == ES_EINVAL && finds(2, 1) == ES_EINVAL &&
-           TELLS("between .states and .handle_event"));
+           DETAIL_HAS("between .states and .handle_event"));
     forget_versions();
 }
 

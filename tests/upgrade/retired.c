@@ -41,13 +41,13 @@ RETIRING_STORY(the_exports_and_the_application_of_a_retired_version_are_forgotte
     es_term answer = es_none();
     EXPECT(UPGRADE("2") == ES_OK && DO(ROLLBACK) == ES_OK);
     es_sleep(RETIRED_AFTER_MS);
-    EXPECT(!esi_version_named("2") && is_mapped("2") && DO(STATUS) == ES_OK && SAYS("retired"));
+    EXPECT(!esi_version_named("2") && is_mapped("2") && DO(STATUS) == ES_OK && PRINTS("retired"));
     EXPECT(esi_export_run(named("shop"), edition, es_nil(), &answer) && es_match(answer, 1));
     EXPECT(es_application_stop("shop", ES_INFINITY) == ES_OK && es_application_unload("shop") == ES_OK);
     EXPECT(es_application_start("shop", ES_START_TEMPORARY, ES_INFINITY, NULL) == ES_OK &&
            ANSWERS(till, edition, 1));
-    EXPECT(DO(PURGE, .version = "2") == ES_OK && SAYS("you vouch") && !is_mapped("2"));
-    EXPECT(DO(PURGE, .version = "2") == ES_ENOTFOUND && DO(STATUS) == ES_OK && !SAYS("retired"));
+    EXPECT(DO(PURGE, .version = "2") == ES_OK && PRINTS("you vouch") && !is_mapped("2"));
+    EXPECT(DO(PURGE, .version = "2") == ES_ENOTFOUND && DO(STATUS) == ES_OK && !PRINTS("retired"));
 }
 
 RETIRING_STORY(retired_code_finds_the_current_version_after_the_next_one_was_purged)
@@ -71,7 +71,7 @@ RETIRING_STORY(a_purge_finds_the_holders_that_a_retired_version_has_got_since)
     changes_to("2");
     const es_pid holder = es_spawn(keeps_pointer, address);
     es_sleep(10);
-    EXPECT(!esi_version_named("1") && DO(PURGE) == ES_EBUSY && SAYS("has a pointer") && is_mapped("1"));
+    EXPECT(!esi_version_named("1") && DO(PURGE) == ES_EBUSY && PRINTS("has a pointer") && is_mapped("1"));
     EXPECT(DO(PURGE, .kill = true) == ES_OK && !es_is_alive(holder) && !is_mapped("1"));
 }
 
@@ -93,7 +93,7 @@ RETIRING_STORY(a_refusal_for_the_library_of_a_retired_version_names_purge)
     remove_all(path_in("9", ""));
     put_longer("9", "libodd.so", "odd_foreign.so", 1);
     put("9", "shop.so", "odd_library.so");
-    EXPECT(DO(LOAD, .version = "9") == ES_EINVAL && SAYS("purge the versions"));
+    EXPECT(DO(LOAD, .version = "9") == ES_EINVAL && PRINTS("purge the versions"));
     EXPECT(DO(PURGE) == ES_OK && DO(LOAD, .version = "9") == ES_OK);
 }
 
@@ -122,7 +122,7 @@ RETIRING_STORY(hundreds_of_retired_versions_fill_no_table)
                is_known_code(span));
     }
     EXPECT(mallinfo2().uordblks <= bytes + (size_t)COUNT * EACH_BYTES_MAX);
-    EXPECT(DO(STATUS) == ES_OK && SAYS("and 260 more retired") && DO(PURGE) == ES_OK && !is_mapped("9"));
+    EXPECT(DO(STATUS) == ES_OK && PRINTS("and 260 more retired") && DO(PURGE) == ES_OK && !is_mapped("9"));
 }
 
 int main(void)

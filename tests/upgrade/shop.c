@@ -1,7 +1,7 @@
 /* tests/upgrade/shop.c - a module with one of each thing that an upgrade meets, in the versions 1, 2 and 3.
  *
  * The state of a till has another type in each version, and each version converts only from the one before.
- * Version 10 has no conversions: it serves the order of versions. */
+ * Version 10 has no conversions: it tests the ordering of versions. */
 #include "shop.h"
 
 #include <unistd.h>
@@ -35,7 +35,7 @@ typedef struct {
 ES_STRUCT(slip, second, first, text, is_new);
 #endif
 
-/* ---- processes that are no behaviours ---- */
+/* ---- processes that are not behaviours ---- */
 
 static void loop(es_term count);
 ES_FUNCTION(loop);
@@ -176,7 +176,7 @@ static es_answer start_one(es_term what, es_pid to)
     static const es_child_spec spec = {.id = "guest", .start = start_nothing};
     static receipt_client_Empty *client;
     static receipt_server_Empty *server;
-    if (es_is(what, talk))
+    if (es_is(what, converse))
         receipt_new(&client, &server);
     if (es_is(what, guest))
         return es_reply((bool)(es_add_child(root, &spec, &to, NULL) == ES_EIGNORE));
@@ -223,7 +223,7 @@ static es_answer common_call(es_term request, es_from from)
         *s = (slip){.first = (__typeof__(s->first))first, .second = 2, .text = "text"};
         return es_reply((bool)(es_give(to, s) == ES_OK));
     }
-    if (es_is(request, slow)) { /* waits for a message that is no answer to a call */
+    if (es_is(request, slow)) { /* waits for a message that is not the answer to a call */
         es_send(to, told);
         es_receive
             es_case(fine) {
@@ -356,7 +356,7 @@ ES_CONVERT_BACK(till_server, "2", till_v2, till_down);
 /* ---- a server with code_change, and one without ---- */
 
 typedef struct {
-    es_term mark; /* what code_change was told */
+    es_term mark; /* what code_change has received */
     const char *text;
 } marked;
 
@@ -398,7 +398,7 @@ typedef struct {
 ES_STRUCT(range, low, high);
 ES_SERVER(range_server, range, .state = ES_STATE(range));
 
-/* ---- a state machine, whose states change their places ---- */
+/* ---- a state machine, whose states are reordered ---- */
 
 static es_step shut(marked *self, const es_event *event);
 static es_step wide(marked *self, const es_event *event);
@@ -473,14 +473,14 @@ ES_SUPERVISOR(
                 {.id = "crowd", ES_START(crowd_supervisor, .name = "crowd"), .type = ES_CHILD_SUPERVISOR},
                 OWN_CHILD));
 
-static es_term tell_edition(es_term arguments)
+static es_term send_edition(es_term arguments)
 {
     (void)arguments;
     if (shop_switches()->crashes_in == VERSION)
         __builtin_trap();
     return es_keep(VERSION);
 }
-ES_EXPORT(shop, edition, 0, tell_edition);
+ES_EXPORT(shop, edition, 0, send_edition);
 
 ES_APPLICATION(shop, .version = TEXT(VERSION), .supervisor = &root_supervisor,
                .env = "#{edition => " TEXT(VERSION) "}");

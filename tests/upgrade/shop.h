@@ -8,7 +8,7 @@
 ES_ATOMS(till, clerk, porter, gate, news, staff, crowd, root, add, total, edition, via, start, change, open_,
          told, note, crash, fine, looper, reactor, owner, logger, blocker, pointer, listen_, ask, sender,
          tills, slow, read_);
-ES_ATOMS(talk, guest, piped, leftover);
+ES_ATOMS(converse, guest, piped, leftover);
 
 enum conversion { CONVERTS, FAILS, CRASHES, HANGS };
 

@@ -54,7 +54,7 @@ class Channels(release_node.Node):
         self.upgrade(2)
         self.assertIn('{bad_layout,{size,4,8}}', self.ask('s', 'number'))
 
-    def test_the_type_of_a_channel_in_a_state_may_change_only_as_far_as_the_channel_converts_it(self) -> None:
+    def test_the_type_of_a_channel_in_a_state_may_change_only_if_the_channel_converts_it(self) -> None:
         for version, layout in ((1, 1), (2, 2), (3, 3)):
             self.build(version, 'payments.c', f'-DLAYOUT={layout}', '-DTYPED=payment')
         self.start()

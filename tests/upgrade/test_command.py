@@ -87,12 +87,12 @@ class Commands(Node):
                 self.soon(lambda: self.log().count(wanted) > wanted.startswith('is'))
                 time.sleep(chance.random() * 0.003)
                 self.kill()
-                said = commands.communicate()[0]
+                printed = commands.communicate()[0]
             record = (self.home / 'app/record').read_text()
             self.assertRegex(record, r'\Aengset-release 1\n(good [12]\n){1,2}\Z')
-            if 'is known good' in said:
+            if 'is known good' in printed:
                 self.assertTrue(record.endswith(f'good {other}\n'))
-            if 'on trial' not in said:
+            if 'on trial' not in printed:
                 self.assertFalse(record.endswith(f'good {other}\n'))
             good = record.split()[-1]
             self.start_in(good)
@@ -114,7 +114,7 @@ class Commands(Node):
         self.assertIn('runs version 1', self.engset('status', 'app'))
         self.assertIn('version 2 runs', self.engset('upgrade', 'app', '2'))
 
-    def test_mistakes_are_told_with_the_way_out(self) -> None:
+    def test_mistakes_are_reported_with_the_way_out(self) -> None:
         self.assertIn('name one by --version', self.engset('run', 'app', status=1))
         self.assertIn('No such file', self.engset('run', 'nowhere', status=1))
         self.assertIn('cannot be reached', self.engset('status', 'app', status=1))

@@ -22,9 +22,9 @@ class Account(Node):
         self.assertEqual(self.ask('account', 'put'), AS_PUT)
 
     def upgrades(self, name, shown, *options):
-        said = self.engset('upgrade', 'app', name, *options)
+        printed = self.engset('upgrade', 'app', name, *options)
         self.assertEqual(self.ask('account', 'get'), shown)
-        return said
+        return printed
 
     def rolls_back(self, shown=AS_PUT):
         self.engset('rollback', 'app')
@@ -275,7 +275,7 @@ class Chains(Account):
 
 
 class Notes(Account):
-    def test_the_command_and_its_dry_run_say_what_stays_old_and_what_is_not_checked(self):
+    def test_the_command_and_its_dry_run_list_what_stays_old_and_what_is_not_checked(self):
         self.begin()
         self.ask('account', 'leave')
         self.version('2')

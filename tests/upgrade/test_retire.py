@@ -155,10 +155,10 @@ class Tools(Ordinary):
         self.retire_first('leave')
         self.ask('keeper', 'leave')
         self.assertIn('memfd:app.so@v0001', self.maps())
-        said = self.tool(*GDB, '-p', str(self.process.pid), '-ex', 'thread apply all bt')
-        if 'ptrace: ' in said:
+        printed = self.tool(*GDB, '-p', str(self.process.pid), '-ex', 'thread apply all bt')
+        if 'ptrace: ' in printed:
             self.skipTest('this user may not attach to an OS process')
-        self.assertEqual(said.count('ordinary_tick (argument='), 2, said)
+        self.assertEqual(printed.count('ordinary_tick (argument='), 2, printed)
         self.assertEqual(self.ask('keeper', 'count'), '1')
 
     def test_gdb_finds_each_version_in_a_core_file(self) -> None:
@@ -173,8 +173,8 @@ class Tools(Ordinary):
         self.process.wait(PATIENCE_S)
         shutil.rmtree(self.tmp)
         [core] = self.home.glob('core*')
-        said = self.tool(*GDB, program, str(core), '-ex', 'thread apply all bt')
-        self.assertEqual(said.count('ordinary_tick (argument='), 2, said)
+        printed = self.tool(*GDB, program, str(core), '-ex', 'thread apply all bt')
+        self.assertEqual(printed.count('ordinary_tick (argument='), 2, printed)
 
     def test_the_next_node_removes_the_copies_of_one_that_was_killed(self) -> None:
         self.start(version=self.make(1))

@@ -15,10 +15,10 @@ RELEASE_STORY(the_node_goes_back_at_the_fifth_crash_also_of_temporary_children, 
     EXPECT(ANSWERS(till, ES_TUPLE(add, 3), 3) && UPGRADE("2") == ES_OK);
     for (int i = 0; i < 4; i++)
         crash_a_till();
-    EXPECT(DO(STATUS) == ES_OK && SAYS("4 crashes") && RUNS("2"));
+    EXPECT(DO(STATUS) == ES_OK && PRINTS("4 crashes") && RUNS("2"));
     crash_a_till();
     EXPECT(SOON(RUNS("1")) && ANSWERS(till, total, ES_TUPLE(3, 0, true)));
-    EXPECT(DO(STATUS) == ES_OK && SAYS("refused: it has crashed 5 times") && UPGRADE("2") == ES_EINVAL);
+    EXPECT(DO(STATUS) == ES_OK && PRINTS("refused: it has crashed 5 times") && UPGRADE("2") == ES_EINVAL);
     EXPECT(is_unmapped_soon("2"));
 }
 
@@ -30,7 +30,7 @@ RELEASE_STORY(the_node_goes_back_before_a_supervisor_gives_up, "REL-10")
     for (int i = 0; i < 3; i++) /* version 3 allows two restarts */
         EXPECT(SOON(ANSWERS(till, edition, 3)) && !ANSWERS(till, ES_TUPLE(add, 1), ES_ANY));
     EXPECT(SOON(RUNS("1")) && SOON(ANSWERS(till, ES_TUPLE(add, 1), 1)) && es_is_alive(top));
-    EXPECT(DO(STATUS) == ES_OK && SAYS("a supervisor would have given up, after 3 crashes"));
+    EXPECT(DO(STATUS) == ES_OK && PRINTS("a supervisor would have given up, after 3 crashes"));
 }
 
 static void calls_an_export(void)
@@ -43,11 +43,11 @@ REAL_RELEASE_STORY(a_fault_in_an_event_handler_or_an_exported_function_counts_fo
     EXPECT(UPGRADE("2") == ES_OK);
     for (int i = 0; i < 3; i++)
         EXPECT(ANSWERS(till, ES_TUPLE(start, listen_), true) && es_event_sync_notify(news, crash) == ES_OK);
-    EXPECT(DO(STATUS) == ES_OK && SAYS(" 3 crashes"));
+    EXPECT(DO(STATUS) == ES_OK && PRINTS(" 3 crashes"));
     shop_switches()->crashes_in = 2;
     for (int i = 0; i < 2; i++)
         wait_for_end(es_spawn(calls_an_export));
-    EXPECT(DO(STATUS) == ES_OK && (SAYS(" 5 crashes") || SAYS("crashed 5 times")) && SOON(RUNS("1")));
+    EXPECT(DO(STATUS) == ES_OK && (PRINTS(" 5 crashes") || PRINTS("crashed 5 times")) && SOON(RUNS("1")));
 }
 
 RELEASE_STORY(a_state_that_cannot_go_back_costs_only_its_process, "")
@@ -75,7 +75,7 @@ SIMULATED_RELEASE_STORY(kills_do_not_count_and_crashes_are_compared_with_those_o
     }
     for (int i = 0; i < 50; i++)
         crash_a_till();
-    EXPECT(DO(STATUS) == ES_OK && SAYS("50 crashes") && RUNS("2"));
+    EXPECT(DO(STATUS) == ES_OK && PRINTS("50 crashes") && RUNS("2"));
     for (int i = 0; i < 50; i++)
         crash_a_till();
     EXPECT(SOON(RUNS("1")));
@@ -96,7 +96,7 @@ SIMULATED_RELEASE_STORY(orderly_ends_and_kills_refuse_no_version_even_if_a_super
         es_send_exit(pid = es_whereis(clerk), es_am_kill);
         wait_for_end(pid);
     }
-    EXPECT(SOON(!es_is_alive(top)) && DO(STATUS) == ES_OK && !SAYS("refused") && RUNS("3"));
+    EXPECT(SOON(!es_is_alive(top)) && DO(STATUS) == ES_OK && !PRINTS("refused") && RUNS("3"));
 }
 
 static void is_promoted_by_itself(void)
@@ -105,15 +105,15 @@ static void is_promoted_by_itself(void)
     release.trial_reductions = 5000;
     EXPECT(opens() && UPGRADE("2") == ES_OK);
     es_sleep(5000);
-    EXPECT(DO(STATUS) == ES_OK && SAYS("on trial"));
+    EXPECT(DO(STATUS) == ES_OK && PRINTS("on trial"));
     for (int i = 0; i < 10000; i++)
         EXPECT(ANSWERS(till, edition, 2));
     es_sleep(2000);
-    EXPECT(DO(STATUS) == ES_OK && SAYS("current, known good") && !is_mapped("1"));
+    EXPECT(DO(STATUS) == ES_OK && PRINTS("current, known good") && !is_mapped("1"));
     EXPECT(UPGRADE("3") == ES_OK);
     for (int i = 0; i < 10000; i++)
         EXPECT(ANSWERS(till, edition, 3));
-    EXPECT(DO(STATUS) == ES_OK && SAYS("on trial"));
+    EXPECT(DO(STATUS) == ES_OK && PRINTS("on trial"));
 }
 
 static void a_version_is_known_good_after_its_time_and_its_load(void **state)
@@ -194,11 +194,11 @@ SIMULATED_RELEASE_STORY(old_conversations_finish_on_the_old_version_and_new_ones
     }
     EXPECT(seen[0] == 0 && seen[1] > 0 && RUNS("1") && es_is_alive(old) && ANSWERS(proxy, edition, 2));
     es_send(guest, fine);
-    EXPECT(got(ES_TUPLE(told, (int)ES_OK)) && RUNS("2") && SAYS("50 %") && ANSWERS(clerk, edition, 2));
+    EXPECT(got(ES_TUPLE(told, (int)ES_OK)) && RUNS("2") && PRINTS("50 %") && ANSWERS(clerk, edition, 2));
     wait_for_end(old);
     es_pid new = es_whereis(till);
     EXPECT(!es_pid_equal(new, proxy) && ANSWERS(new, edition, 2) && ANSWERS(proxy, edition, 2));
-    EXPECT(DO(STATUS) == ES_OK && SAYS("proxy of till: callers 1") && DO(PROMOTE) == ES_OK &&
+    EXPECT(DO(STATUS) == ES_OK && PRINTS("proxy of till: callers 1") && DO(PROMOTE) == ES_OK &&
            is_unmapped_soon("1"));
     es_ref ref = es_monitor(proxy);
     es_send_exit(new, es_am_kill);
@@ -217,7 +217,7 @@ RELEASE_STORY(the_proxy_ends_with_its_last_client, "REL-13")
         proxy = es_whereis(till);
         ref = es_monitor(proxy);
         result = visit_until_it_ends();
-        if (tries == 10 || result != ES_EPROTO || !SAYS("it answers in"))
+        if (tries == 10 || result != ES_EPROTO || !PRINTS("it answers in"))
             break;
         es_demonitor(ref, ES_DEMONITOR_FLUSH);
     }
@@ -233,7 +233,7 @@ SIMULATED_RELEASE_STORY(a_monitor_holds_the_old_process_and_a_link_or_a_call_hol
     const es_pid proxy = es_whereis(till);
     for (int i = 0; i < 300; i++)
         EXPECT(visit() > 0);
-    EXPECT(es_link(proxy) == ES_OK && RUNS("1") && SAYS("1 old conversations finish"));
+    EXPECT(es_link(proxy) == ES_OK && RUNS("1") && PRINTS("1 old conversations finish"));
     es_demonitor(ref, 0);
     EXPECT(got(ES_TUPLE(told, (int)ES_OK)));
     es_sleep(1000);
@@ -243,14 +243,14 @@ SIMULATED_RELEASE_STORY(a_monitor_holds_the_old_process_and_a_link_or_a_call_hol
     EXPECT(ANSWERS(proxy, edition, 2));
 }
 
-static void is_refused_by_the_proxy(_Atomic int *fault, const char *why)
+static void is_refused_by_the_proxy(_Atomic int *fault, const char *reason)
 {
     es_pid old = es_whereis(till);
     *fault = 2;
     begin_proxy((es_release_proxy){.steps = half, .step_calls = 200});
-    EXPECT(visit_until_it_ends() == ES_EPROTO && SAYS(why) && RUNS("1") &&
+    EXPECT(visit_until_it_ends() == ES_EPROTO && PRINTS(reason) && RUNS("1") &&
            es_pid_equal(es_whereis(till), old));
-    EXPECT(UPGRADE("2") == ES_EINVAL && SAYS(why) && is_unmapped_soon("2"));
+    EXPECT(UPGRADE("2") == ES_EINVAL && PRINTS(reason) && is_unmapped_soon("2"));
 }
 
 RELEASE_STORY(the_proxy_goes_back_for_crashes, "")
@@ -297,7 +297,7 @@ RELEASE_STORY(the_proxy_goes_back_for_one_violation_of_a_contract, "")
             es_spawn_link(reader, es_self());
             EXPECT(got(note));
         } while (!got_within(ES_TUPLE(told, &result), 1));
-        EXPECT(result == ES_EPROTO && SAYS("has violated a contract") && ANSWERS(till, edition, 1));
+        EXPECT(result == ES_EPROTO && PRINTS("has violated a contract") && ANSWERS(till, edition, 1));
     }
 }
 
@@ -313,13 +313,13 @@ SIMULATED_RELEASE_STORY(the_proxy_of_an_earlier_trial_is_no_old_conversation, ""
     es_monitor(es_whereis(till));
     roll_back_proxy();
     begin_proxy((es_release_proxy){0});
-    EXPECT(visit_until_it_ends() == ES_OK && !SAYS("the time is over"));
+    EXPECT(visit_until_it_ends() == ES_OK && !PRINTS("the time is over"));
 }
 
 SIMULATED_RELEASE_STORY(a_rollback_that_names_a_version_ends_only_the_proxy_of_that_one, "")
 {
     begin_proxy((es_release_proxy){0});
-    EXPECT(DO(ROLLBACK, .version = "3") == ES_OK && SAYS("the proxy goes on"));
+    EXPECT(DO(ROLLBACK, .version = "3") == ES_OK && PRINTS("the proxy goes on"));
     EXPECT(DO(ROLLBACK, .version = "1") == ES_EBUSY);
     EXPECT(DO(ROLLBACK, .version = "2") == ES_OK && got(ES_TUPLE(told, (int)ES_EPROTO)));
 }
@@ -352,11 +352,11 @@ SIMULATED_RELEASE_STORY(the_service_has_its_name_again_when_it_or_its_proxy_has_
     EXPECT(UPGRADE("2", .proxy.service = "nobody") == ES_ENOTFOUND &&
            UPGRADE("2", .proxy.service = "root") == ES_EINVAL);
     shop_switches()->fails_to_start_in = 2;
-    EXPECT(UPGRADE("2", .proxy.service = "till") == ES_EINVAL && SAYS("its start has failed") &&
+    EXPECT(UPGRADE("2", .proxy.service = "till") == ES_EINVAL && PRINTS("its start has failed") &&
            ANSWERS(till, edition, 1));
 }
 
-/* ---- calls that go past the proxy's process ---- */
+/* ---- calls that bypass the proxy's process ---- */
 
 static const int all[] = {100, 0};
 
@@ -366,8 +366,8 @@ static void waits_for_new_version(es_term boss)
     es_send(boss, fine);
 }
 
-/* Begins a trial that does not end by itself. The old version has had enough calls for a comparison, and gets no
- * new conversation. */
+/* Begins a trial that does not end by itself. The old version has had enough calls for a comparison, and gets
+ * no new conversation. */
 static void begin_last_step(es_release_proxy how)
 {
     how.steps = all;
@@ -410,7 +410,7 @@ SIMULATED_RELEASE_STORY(a_call_goes_past_the_proxy_unless_that_has_a_message_of_
 }
 
 /* One caller, so that the proxy's process sees only the first call. */
-static bool calls_until_refused(int64_t timeout_ms, const char *why)
+static bool calls_until_refused(int64_t timeout_ms, const char *reason)
 {
     int result = 1;
     for (int i = 0; i < 5000 && !there_is(ES_TUPLE(told, &result)); i++) {
@@ -418,7 +418,7 @@ static bool calls_until_refused(int64_t timeout_ms, const char *why)
                           ES_ANY);
         es_sleep(i % 4 == 3 ? 6 : 0);
     }
-    return result == ES_EPROTO && SAYS(why);
+    return result == ES_EPROTO && PRINTS(reason);
 }
 
 SIMULATED_RELEASE_STORY(errors_and_late_answers_count_in_a_long_conversation, "")
@@ -441,7 +441,7 @@ SIMULATED_RELEASE_STORY(an_answer_counts_with_its_whole_time_when_its_caller_doe
     EXPECT(calls_until_refused(1, "it answers in"));
 }
 
-static void crashes_when_told(es_term boss)
+static void crashes_on_request(es_term boss)
 {
     EXPECT(ANSWERS(till, edition, 2) && es_send(boss, fine) == ES_OK && got(go));
     EXPECT(!ANSWERS(till, ES_TUPLE(crash, crash), ES_ANY) && strstr(es_last_detail(), "crash"));
@@ -451,7 +451,7 @@ static void crashes_when_told(es_term boss)
 SIMULATED_RELEASE_STORY(the_old_version_takes_the_calls_of_a_new_process_that_has_crashed, "")
 {
     begin_last_step((es_release_proxy){0});
-    const es_pid other = es_spawn_link(crashes_when_told, es_self());
+    const es_pid other = es_spawn_link(crashes_on_request, es_self());
     EXPECT(got(fine) && ANSWERS(till, edition, 2));
     es_spawn_link(holds_for_a_while, es_self());
     EXPECT(got(note));
@@ -603,7 +603,8 @@ static void under_faults_all_processes_end_up_in_one_version(void **state)
         story_begin(NULL);
         const int status = es_simulate(upgrades_under_faults, NULL, &how);
         if (story_notes.failures || status != 0)
-            fail_msg("seed %lu: status %d, %s\n%s", (unsigned long)seed, status, story_notes.first, said);
+            fail_msg("seed %lu: status %d, %s\n%s", (unsigned long)seed, status, story_notes.first,
+                     command_output);
         whole += story_notes.is_told;
     }
     remove_all(folder);

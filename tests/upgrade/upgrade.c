@@ -33,7 +33,7 @@ RELEASE_STORY(a_server_is_converted_and_keeps_its_name_links_monitors_and_mailbo
     es_info before, after;
     es_monitor(pid);
     EXPECT(ANSWERS(till, ES_TUPLE(add, 5), 5) && es_process_info(pid, &before));
-    EXPECT(UPGRADE("2", .extra = "fine") == ES_OK && RUNS("2") && SAYS("state converted"));
+    EXPECT(UPGRADE("2", .extra = "fine") == ES_OK && RUNS("2") && PRINTS("state converted"));
     EXPECT(ANSWERS(till, total, ES_TUPLE(5, 9, true)) && ANSWERS(till, edition, 2) &&
            ANSWERS(porter, edition, 2));
     EXPECT(ANSWERS(clerk, total, ES_TUPLE(2, "1")));
@@ -62,7 +62,8 @@ RELEASE_STORY(all_go_on_with_the_old_state_when_one_conversion_fails_or_crashes,
     es_pid good = new_till(4), bad = new_till(13);
     for (int how = FAILS; how <= CRASHES; how++) {
         shop_switches()->conversion = how;
-        EXPECT(UPGRADE("2") == ES_EINVAL && SAYS(how == FAILS ? "has returned" : "has crashed") && RUNS("1"));
+        EXPECT(UPGRADE("2") == ES_EINVAL && PRINTS(how == FAILS ? "has returned" : "has crashed") &&
+               RUNS("1"));
         EXPECT(ANSWERS(good, total, ES_TUPLE(4, 0, true)) && ANSWERS(bad, total, ES_TUPLE(13, 0, true)));
         EXPECT(ANSWERS(good, edition, 1) && ANSWERS(porter, edition, 1) && ANSWERS(clerk, total, ES_NIL));
     }
@@ -74,7 +75,7 @@ SIMULATED_RELEASE_STORY(a_conversion_that_does_not_return_costs_only_its_own_pro
 {
     es_pid good = new_till(4), bad = new_till(13);
     shop_switches()->conversion = HANGS;
-    EXPECT(UPGRADE("2", .timeout_ms = 300) == ES_ETIMEOUT && SAYS("conversion has not returned"));
+    EXPECT(UPGRADE("2", .timeout_ms = 300) == ES_ETIMEOUT && PRINTS("conversion has not returned"));
     wait_for_end(bad);
     EXPECT(ANSWERS(good, total, ES_TUPLE(4, 0, true)) && UPGRADE("2") == ES_OK);
 }
@@ -82,7 +83,7 @@ SIMULATED_RELEASE_STORY(a_conversion_that_does_not_return_costs_only_its_own_pro
 RELEASE_STORY(a_dry_run_converts_copies_and_changes_nothing, "")
 {
     es_pid pid = new_till(13);
-    EXPECT(UPGRADE("2", .dry_run = true) == ES_OK && SAYS("till_server") && SAYS("nothing has changed"));
+    EXPECT(UPGRADE("2", .dry_run = true) == ES_OK && PRINTS("till_server") && PRINTS("nothing has changed"));
     shop_switches()->conversion = FAILS;
     EXPECT(UPGRADE("2", .dry_run = true) == ES_EINVAL && RUNS("1"));
     EXPECT(ANSWERS(pid, total, ES_TUPLE(13, 0, true)) && ANSWERS(clerk, total, ES_NIL));
@@ -119,7 +120,7 @@ RELEASE_STORY(no_call_fails_and_none_is_answered_twice_while_versions_change, "R
         shop_switches()->conversion = FAILS;
         EXPECT(UPGRADE("3") == ES_EINVAL);
         shop_switches()->conversion = CONVERTS;
-        EXPECT(UPGRADE("3") == ES_OK && SAYS("the longest pause was") && UPGRADE("1") == ES_OK);
+        EXPECT(UPGRADE("3") == ES_OK && PRINTS("the longest pause was") && UPGRADE("1") == ES_OK);
     }
     for (int i = 0; i < 4; i++) {
         es_send(customers[i], fine);
@@ -147,8 +148,8 @@ SIMULATED_RELEASE_STORY(members_are_released_when_a_late_one_waits_for_them_in_a
 RELEASE_STORY(a_process_without_a_conversion_is_not_waited_for, "")
 {
     es_send(porter, ES_TUPLE(es_am_gen_call, ES_TUPLE(es_self(), note), slow));
-    EXPECT(got(told) && UPGRADE("2") == ES_OK && SAYS(" more change over"));
-    EXPECT(UPGRADE("3", .timeout_ms = 1) == ES_EBUSY && SAYS("has not finished") &&
+    EXPECT(got(told) && UPGRADE("2") == ES_OK && PRINTS(" more change over"));
+    EXPECT(UPGRADE("3", .timeout_ms = 1) == ES_EBUSY && PRINTS("has not finished") &&
            DO(ROLLBACK, .dry_run = true, .timeout_ms = 1) == ES_EBUSY);
     es_send(porter, fine);
     EXPECT(ANSWERS(porter, edition, 2) && UPGRADE("3") == ES_OK);
@@ -172,7 +173,7 @@ RELEASE_STORY(the_way_back_converts_the_state_and_has_the_down_mark, "REL-07")
     EXPECT(ANSWERS(till, total, ES_TUPLE(6, 0, true)) &&
            ANSWERS(clerk, total, ES_TUPLE(2, ES_TUPLE(named("down"), "1"))));
     EXPECT(UPGRADE("2", .again = true, .proxy.service = "nobody") == ES_ENOTFOUND);
-    EXPECT(UPGRADE("2") == ES_EINVAL && SAYS("rolled back by command") &&
+    EXPECT(UPGRADE("2") == ES_EINVAL && PRINTS("rolled back by command") &&
            UPGRADE("2", .again = true) == ES_OK);
 }
 
@@ -208,7 +209,7 @@ SIMULATED_RELEASE_STORY(a_second_upgrade_is_refused_while_one_runs, "REL-15")
     EXPECT(es_sys_suspend(till) == ES_OK);
     es_spawn_link(upgrades, es_self());
     es_sleep(100);
-    EXPECT(UPGRADE("3") == ES_EBUSY && DO(STATUS) == ES_OK && SAYS("under way"));
+    EXPECT(UPGRADE("3") == ES_EBUSY && DO(STATUS) == ES_OK && PRINTS("under way"));
     EXPECT(es_sys_resume(till) == ES_OK && got(ES_TUPLE(told, (int)ES_OK)) && RUNS("2"));
 }
 
@@ -226,7 +227,7 @@ SIMULATED_RELEASE_STORY(the_upgrade_fails_cleanly_when_the_parent_of_a_held_proc
 
 SIMULATED_RELEASE_STORY(a_suspended_process_is_named_when_the_time_is_over, "")
 {
-    EXPECT(es_sys_suspend(till) == ES_OK && UPGRADE("2") == ES_ETIMEOUT && SAYS("till <") &&
+    EXPECT(es_sys_suspend(till) == ES_OK && UPGRADE("2") == ES_ETIMEOUT && PRINTS("till <") &&
            ANSWERS(clerk, edition, 1));
 }
 

@@ -1,15 +1,18 @@
-/* conversations.c - see conversations.h.
+/* conversations.c - the table that assigns each conversation to the old process or the canary, and the fast
+ * path by which local callers bypass the proxy.
  *
- * `lock` guards `open_table`, and the tables with their clients. It is taken in the runtime, so that no kill meets
- * its holder, and no other lock is taken under it.
+ * `lock` guards `open_table`, and the tables with their clients. It is taken in the runtime, so that its
+ * holder cannot be killed, and no other lock is taken under it.
  *
  * I1  Only the proxy changes `pids`, `only`, the map and a client's `side`. It reads them without the lock.
  * I2  A caller uses a table only while it is open. The proxy closes it before its memory is freed.
  * I3  The entry of a caller stays until the caller has ended, or the table is closed.
- * I4  While a caller `may_skip`, the proxy has none of its messages. The proxy works in order, so that holds when
- *     it has answered a call of the caller, and until the caller sends it something again.
- * I5  `unanswered` of a side counts the calls that the proxy has passed on, and the clients that are `calling`. */
+ * I4  While a caller `may_skip`, the proxy has none of its messages. The proxy works in order, so that holds
+ *     when it has answered a call of the caller, and until the caller sends it something again.
+ * I5  `unanswered` of a side counts the calls that the proxy has passed on, and the clients that are
+ *     `calling`. */
 #include "upgrade/canary/conversations.h"
+#include "base/assert.h"
 
 #include <engset/link.h>
 #include <string.h>
@@ -21,33 +24,33 @@
 #include "proc/node/hooks.h"
 #include "proc/schedule/schedule.h"
 
-enum { WHOLE = 100, NO_SIDE = -1 };
-/* Two looks at the clock take a third of a call's time. So after TIMED_ALL calls of a side, one of 2^SAMPLE_BITS
- * is timed. */
+enum { PERCENT_MAX = 100, NO_SIDE = -1 };
+/* Two reads of the clock take a third of a call's time. So after TIMED_ALL calls of a side, one of
+ * 2^SAMPLE_BITS is timed. */
 enum { TIMED_ALL = 1000, SAMPLE_BITS = 4 };
 
 /* A caller, or a key. A caller is kept until it ends: it may have the proxy's pid. */
 struct esi_client {
     struct esi_map_node in_map;
-    struct esi_list in_talking; /* while it has a side */
+    struct esi_list in_active; /* while it has a side */
     int side;
     int64_t last_tick;
     es_ref monitor; /* id 0: it is a key */
-    int calling;    /* the side that it calls itself at present, or NO_SIDE */
+    int calling;    /* the side that it is calling directly, or NO_SIDE */
     bool may_skip;
     bool has_timed_out; /* only the proxy sees a late answer, so all its calls go there from now on */
 };
 
 struct esi_conversations {
     uint64_t proxy;
-    es_release_proxy how;
+    es_release_proxy options;
     es_pid pids[ESI_SIDES];
     int only; /* a side, or NO_SIDE */
     int share;
     int64_t callers, ticks;
-    uint64_t dice; /* chooses the calls that are timed */
+    uint64_t random_state; /* chooses the calls that are timed */
     struct esi_map clients;
-    struct esi_list talking[ESI_SIDES]; /* the client that has been silent longest comes first */
+    struct esi_list active[ESI_SIDES]; /* the client that has been silent longest comes first */
     struct esi_side_counts of[ESI_SIDES];
 };
 
@@ -64,6 +67,11 @@ static void conversations_unlock(void)
 {
     esi_spin_unlock(&lock);
     esi_leave();
+}
+
+static bool conversations_is_owner(const struct esi_conversations *table)
+{
+    return table->proxy == es_self().id;
 }
 
 /* ---- opening and closing ---- */
@@ -88,14 +96,14 @@ static void conversations_proxy_ends(void *table)
     esi_conversations_close(table);
 }
 
-struct esi_conversations *esi_conversations_open(const es_release_proxy *how)
+struct esi_conversations *esi_conversations_open(const es_release_proxy *options)
 {
     struct esi_conversations *table = es_alloc(sizeof *table);
     table->proxy = es_self().id;
-    table->how = *how;
+    table->options = *options;
     table->only = NO_SIDE;
-    esi_list_init(&table->talking[ESI_OLD]);
-    esi_list_init(&table->talking[ESI_NEW]);
+    esi_list_init(&table->active[ESI_OLD]);
+    esi_list_init(&table->active[ESI_NEW]);
     ESI_RETRY(es_own(table, conversations_proxy_ends));
     /* relaxed: a caller that may skip has had an answer of the proxy, which orders this before its sends. */
     atomic_fetch_or_explicit(&esi_process_slot(table->proxy)->flags, ESI_FLAG_PROXY, memory_order_relaxed);
@@ -107,6 +115,7 @@ struct esi_conversations *esi_conversations_open(const es_release_proxy *how)
 
 void esi_conversations_set_share(int share)
 {
+    esi_assert((unsigned)share <= PERCENT_MAX);
     conversations_lock();
     if (open_table)
         open_table->share = share;
@@ -156,7 +165,7 @@ static struct esi_key key_of_term(es_term term)
 /* None: the request has no key. */
 static es_term key_in(const struct esi_conversations *table, es_term request)
 {
-    return table->how.key > 0 ? es_tuple_get(request, (size_t)table->how.key - 1) : es_none();
+    return table->options.key > 0 ? es_tuple_get(request, (size_t)table->options.key - 1) : es_none();
 }
 
 static struct esi_client *client_find(const struct esi_conversations *table, struct esi_key key)
@@ -169,6 +178,7 @@ static struct esi_client *client_of(struct esi_conversations *table, struct esi_
 {
     struct esi_client *client = client_find(table, key);
     if (!client) {
+        esi_assert(conversations_is_owner(table)); /* I1 */
         client = es_alloc(sizeof *client);
         client->side = client->calling = NO_SIDE;
         conversations_lock();
@@ -183,19 +193,21 @@ static void client_leave_side(struct esi_conversations *table, struct esi_client
 {
     if (client->side == NO_SIDE)
         return;
+    esi_assert(table->of[client->side].conversations > 0);
     table->of[client->side].conversations--;
-    esi_list_remove(&client->in_talking);
+    esi_list_remove(&client->in_active);
     client->side = NO_SIDE;
 }
 
 /* With the lock held. `client` has a side. */
-static void client_speaks(struct esi_conversations *table, struct esi_client *client)
+static void client_touch(struct esi_conversations *table, struct esi_client *client)
 {
+    esi_check(client->side != NO_SIDE);
     if (client->last_tick == table->ticks)
         return;
     client->last_tick = table->ticks;
-    esi_list_remove(&client->in_talking);
-    esi_list_push_back(&table->talking[client->side], &client->in_talking);
+    esi_list_remove(&client->in_active);
+    esi_list_push_back(&table->active[client->side], &client->in_active);
 }
 
 struct esi_client *esi_conversations_caller(struct esi_conversations *table, es_pid pid)
@@ -218,6 +230,8 @@ bool esi_conversations_caller_ended(struct esi_conversations *table, es_pid pid,
     struct esi_client *caller = client_find(table, key_of_caller(pid));
     if (!caller || !es_ref_equal(caller->monitor, monitor))
         return false;
+    esi_assert(conversations_is_owner(table)); /* I1 */
+    esi_assert(table->callers > 0);
     table->callers--;
     conversations_lock();
     if (caller->calling != NO_SIDE)
@@ -232,12 +246,13 @@ bool esi_conversations_caller_ended(struct esi_conversations *table, es_pid pid,
 /* Ends the conversations of a side that have been silent since `tick` or longer. */
 static void conversations_end(struct esi_conversations *table, enum esi_side side, int64_t tick)
 {
+    esi_assert(conversations_is_owner(table)); /* I1 */
     for (;;) {
         conversations_lock();
         struct esi_client *client =
-            esi_list_is_empty(&table->talking[side])
+            esi_list_is_empty(&table->active[side])
                 ? NULL
-                : ESI_CONTAINER_OF(table->talking[side].next, struct esi_client, in_talking);
+                : ESI_CONTAINER_OF(table->active[side].next, struct esi_client, in_active);
         const bool ends = client && client->last_tick <= tick, is_key = ends && !client->monitor.id;
         if (ends)
             client_leave_side(table, client);
@@ -251,10 +266,10 @@ static void conversations_end(struct esi_conversations *table, enum esi_side sid
     }
 }
 
-/* A client has spoken at some time before the tick after its `last_tick`. */
+/* A client's last message came at some time before the tick after its `last_tick`. */
 void esi_conversations_tick(struct esi_conversations *table)
 {
-    const int64_t idle_ticks = (table->how.idle_ms - 1) / ESI_CONVERSATIONS_TICK_MS + 1;
+    const int64_t idle_ticks = (table->options.idle_ms - 1) / ESI_CONVERSATIONS_TICK_MS + 1;
     conversations_lock();
     table->ticks++;
     conversations_unlock();
@@ -271,6 +286,7 @@ es_pid esi_conversations_pid(const struct esi_conversations *table, enum esi_sid
 
 void esi_conversations_set_pid(struct esi_conversations *table, enum esi_side side, es_pid pid)
 {
+    esi_assert(conversations_is_owner(table)); /* I1 */
     conversations_lock();
     table->pids[side] = pid;
     conversations_unlock();
@@ -291,8 +307,8 @@ void esi_conversations_set_only(struct esi_conversations *table, enum esi_side s
     conversations_end(table, ESI_NEW, INT64_MAX);
 }
 
-/* A caller may learn of the end of the side's process before the proxy does, and call again. The inbox is closed
- * before anyone is told. relaxed: that answer orders the close before this read. */
+/* A caller may learn of the end of the side's process before the proxy does, and call again. The inbox is
+ * closed before any process is notified. relaxed: that answer orders the close before this read. */
 static bool side_runs(const struct esi_conversations *table, int side)
 {
     const uint64_t id = table->pids[side].id;
@@ -304,7 +320,7 @@ static bool side_runs(const struct esi_conversations *table, int side)
 /* With the lock held. While the new process restarts, the old one takes its share. */
 static enum esi_side side_for(const struct esi_conversations *table, uint64_t chance)
 {
-    return chance % WHOLE < (uint64_t)table->share && side_runs(table, ESI_NEW) ? ESI_NEW : ESI_OLD;
+    return chance % PERCENT_MAX < (uint64_t)table->share && side_runs(table, ESI_NEW) ? ESI_NEW : ESI_OLD;
 }
 
 enum esi_side esi_conversations_side_of(struct esi_conversations *table, struct esi_client *caller,
@@ -314,9 +330,10 @@ enum esi_side esi_conversations_side_of(struct esi_conversations *table, struct 
         return (enum esi_side)table->only;
     const es_term key = key_in(table, request);
     struct esi_client *client = es_is_none(key) ? caller : client_of(table, key_of_term(key));
-    const uint64_t chance = !client                ? WHOLE - 1
-                            : table->how.at_random ? es_random()
-                                                   : hash_bytes(&client->in_map.key, sizeof(struct esi_key));
+    const uint64_t chance = !client ? PERCENT_MAX - 1
+                            : table->options.at_random
+                                ? es_random()
+                                : hash_bytes(&client->in_map.key, sizeof(struct esi_key));
     conversations_lock();
     if (client && client->side == ESI_NEW && !side_runs(table, ESI_NEW))
         client_leave_side(table, client);
@@ -325,10 +342,10 @@ enum esi_side esi_conversations_side_of(struct esi_conversations *table, struct 
     if (client && client->side == NO_SIDE) {
         client->side = (int)side;
         client->last_tick = table->ticks;
-        esi_list_push_back(&table->talking[side], &client->in_talking);
+        esi_list_push_back(&table->active[side], &client->in_active);
         table->of[side].conversations++;
     } else if (client) {
-        client_speaks(table, client);
+        client_touch(table, client);
     }
     conversations_unlock();
     return side;
@@ -343,13 +360,14 @@ static void counts_add(struct esi_side_counts *counts, es_term answer, bool is_r
     counts->calls++;
     counts->errors += is_refused || es_is(answer, es_am_error) || es_is(es_tuple_get(answer, 0), es_am_error);
     if (weight)
-        counts->times[esi_trial_class_of(time_ns)] += weight;
+        counts->times[esi_verdict_class_of(time_ns)] += weight;
 }
 
 void esi_conversations_add_unanswered(struct esi_conversations *table, enum esi_side side, int more)
 {
     conversations_lock();
     table->of[side].unanswered += more;
+    esi_check(table->of[side].unanswered >= 0); /* I5 */
     conversations_unlock();
 }
 
@@ -379,24 +397,27 @@ static struct esi_conversations *shortcut_table(const struct esi_shortcut *short
 /* With the lock held. NO_SIDE: the proxy decides. */
 static int shortcut_side(struct esi_conversations *table, struct esi_client *caller, es_term request)
 {
+    esi_check(table == open_table);    /* I2 */
+    esi_check(!caller->has_timed_out); /* I4 */
     if (table->only != NO_SIDE)
         return table->only;
     const es_term key = key_in(table, request);
     struct esi_client *client = es_is_none(key) ? caller : client_find(table, key_of_term(key));
     if (!client || client->side == NO_SIDE)
         return NO_SIDE;
-    client_speaks(table, client);
+    client_touch(table, client);
     return client->side;
 }
 
-/* With the lock held. Returns for how many calls the time of this one stands; 0: it is not timed. The choice is
- * random, since the work of a service may repeat with any period. */
+/* With the lock held. Returns for how many calls the time of this one stands; 0: it is not timed. The choice
+ * is random, since the work of a service may repeat with any period. */
 static int64_t shortcut_weight(struct esi_conversations *table, int side)
 {
     if (table->of[side].calls < TIMED_ALL)
         return 1;
-    table->dice = table->dice * 6364136223846793005u + 1442695040888963407u; /* Knuth's MMIX */
-    return table->dice >> (64 - SAMPLE_BITS) ? 0 : 1 << SAMPLE_BITS;
+    table->random_state =
+        table->random_state * 6364136223846793005u + 1442695040888963407u; /* Knuth's MMIX */
+    return table->random_state >> (64 - SAMPLE_BITS) ? 0 : 1 << SAMPLE_BITS;
 }
 
 static void shortcut_begin(struct esi_process *self, es_term request, struct esi_shortcut *shortcut)
@@ -419,10 +440,11 @@ static void shortcut_begin(struct esi_process *self, es_term request, struct esi
         shortcut->begun_ns = (int64_t)esi_clock_now_ns();
 }
 
-/* With the lock held. A call without an answer in time counts with its time-out, which is too little. */
+/* With the lock held. A call without an answer in time counts with its timeout, which is a lower bound. */
 static void shortcut_count(struct esi_side_counts *counts, const struct esi_shortcut *shortcut,
                            const struct esi_call *call, es_err result, int64_t time_ns)
 {
+    esi_check(counts->unanswered > 0); /* I5 */
     counts->unanswered--;
     if (call->is_answered)
         counts_add(counts, call->answer, call->is_down, time_ns, shortcut->weight);
@@ -439,6 +461,7 @@ static void shortcut_end(struct esi_process *self, const struct esi_shortcut *sh
     struct esi_client *caller = !table             ? NULL
                                 : shortcut->client ? shortcut->client /* I3 */
                                                    : client_find(table, key_of_caller(esi_process_pid(self)));
+    esi_check(!caller || caller == client_find(table, key_of_caller(esi_process_pid(self)))); /* I3 */
     if (caller && caller->calling != NO_SIDE)
         shortcut_count(&table->of[caller->calling], shortcut, call, result, time_ns);
     if (caller) {

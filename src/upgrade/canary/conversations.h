@@ -1,8 +1,10 @@
-/* upgrade/canary/conversations.h - which process of a service gets a conversation, and how each of the two has answered.
+/* upgrade/canary/conversations.h - which process of a service gets a conversation, and how each of the two
+ * has answered.
  *
- * Each proxy has one table. The table of the proxy that divides is *open*: a caller of this node looks its
- * conversation up there, and calls the service's process itself (proc/call/shortcut.h). A call goes through the
- * proxy's process if it begins a conversation, or if the proxy may still have an earlier message of the caller.
+ * Each proxy has one table. The table of the proxy that splits the traffic is *open*: a caller of this node
+ * looks its conversation up there, and calls the service's process directly (proc/call/shortcut.h). A call
+ * goes through the proxy's process if it begins a conversation, or if the proxy may still have an earlier
+ * message of the caller.
  *
  * The functions with a table are for its proxy alone, outside the runtime. */
 #ifndef UPGRADE_CANARY_CONVERSATIONS_H
@@ -23,8 +25,9 @@ struct esi_side_counts {
 struct esi_conversations;
 struct esi_client;
 
-/* Makes a table in the memory of the calling process, and opens it. It reads `key`, `at_random` and `idle_ms`. */
-struct esi_conversations *esi_conversations_open(const es_release_proxy *how);
+/* Makes a table in the memory of the calling process, and opens it. It reads `key`, `at_random` and
+ * `idle_ms`. */
+struct esi_conversations *esi_conversations_open(const es_release_proxy *options);
 
 /* From now on all calls go through the proxy's process. The end of the proxy closes the table, too. */
 void esi_conversations_close(struct esi_conversations *table);
@@ -58,12 +61,13 @@ int64_t esi_conversations_callers(const struct esi_conversations *table);
 /* Forgets the caller `pid` if `monitor` is its monitor. False: it is not. */
 bool esi_conversations_caller_ended(struct esi_conversations *table, es_pid pid, es_ref monitor);
 
-/* Returns the side for a message, which begins a conversation or goes on with one. `caller` may be NULL. A message
- * without caller or key stays with the old version until the last step. */
+/* Returns the side for a message, which begins a conversation or goes on with one. `caller` may be NULL. A
+ * message without caller or key stays with the old version until the last step. */
 enum esi_side esi_conversations_side_of(struct esi_conversations *table, struct esi_client *caller,
                                         es_term request);
 
-/* Ends the conversations that have been silent for too long. Call it ESI_CONVERSATIONS_TICK_MS after the last time. */
+/* Ends the conversations that have been silent for too long. Call it ESI_CONVERSATIONS_TICK_MS after the last
+ * time. */
 void esi_conversations_tick(struct esi_conversations *table);
 
 /* ---- calls through the proxy's process ---- */

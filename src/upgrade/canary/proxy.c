@@ -1,5 +1,7 @@
-/* proxy.c - see proxy.h. */
+/* proxy.c - the proxy's process: forwards calls and messages to the old process or the canary, and returns
+ * the answers. */
 #include "upgrade/canary/proxy.h"
+#include "platform/clock.h"
 
 #include <engset/link.h>
 #include <engset/receive.h>
@@ -12,12 +14,12 @@ ES_ATOM(proxy_tag, "$proxy");
 ES_ATOM(tick, "$proxy_tick");
 ES_ATOMS(engset_proxies);
 
-enum { NO_SIDE = -1, NS_PER_MS = 1000000 };
-#define UNANSWERED_MOST_NS (INT64_C(3600) * 1000000000) /* then the proxy forgets a call */
+enum { NO_SIDE = -1 };
+#define UNANSWERED_MAX_NS (INT64_C(3600) * (int64_t)ESI_NS_PER_S) /* then the proxy forgets a call */
 
 struct call {
     struct esi_map_node in_map; /* {the id of the alias, 0} */
-    struct esi_list in_order;
+    struct esi_list in_by_age;
     es_ref alias;
     es_term from; /* es_keep() */
     enum esi_side side;
@@ -31,7 +33,7 @@ struct proxy {
     int last_side;              /* after ESI_PROXY_LAST; NO_SIDE before */
     int64_t quiet_ticks;
     struct esi_map calls;
-    struct esi_list order;
+    struct esi_list by_age;
 };
 
 es_atom esi_proxy_group(void)
@@ -45,13 +47,13 @@ static void call_forget(struct proxy *p, struct call *call)
 {
     esi_conversations_add_unanswered(p->table, call->side, -1);
     esi_map_remove(&p->calls, &call->in_map);
-    esi_list_remove(&call->in_order);
+    esi_list_remove(&call->in_by_age);
     es_unalias(call->alias);
     es_drop(call->from);
     es_free(call);
 }
 
-static void call_pass_on(struct proxy *p, es_term from, es_pid caller, es_term request)
+static void call_forward(struct proxy *p, es_term from, es_pid caller, es_term request)
 {
     const enum esi_side side =
         esi_conversations_side_of(p->table, esi_conversations_caller(p->table, caller), request);
@@ -66,7 +68,7 @@ static void call_pass_on(struct proxy *p, es_term from, es_pid caller, es_term r
                           .side = side,
                           .begun_ns = es_now_ns()};
     (void)esi_map_insert(&p->calls, &call->in_map, (struct esi_key){call->alias.id, 0});
-    esi_list_push_back(&p->order, &call->in_order);
+    esi_list_push_back(&p->by_age, &call->in_by_age);
     esi_conversations_add_unanswered(p->table, side, 1);
     ESI_RETRY(
         es_send(to, ES_TUPLE(es_am_gen_call, ES_TUPLE(caller, ES_CONS(es_am_alias, call->alias)), request)));
@@ -92,9 +94,9 @@ static void side_ended(struct proxy *p, enum esi_side side, es_term reason)
 {
     p->monitors[side] = (es_ref){0};
     esi_conversations_side_ended(p->table, side);
-    ESI_LIST_EACH_SAFE(it, &p->order)
+    ESI_LIST_EACH_SAFE(it, &p->by_age)
     {
-        struct call *call = ESI_CONTAINER_OF(it, struct call, in_order);
+        struct call *call = ESI_CONTAINER_OF(it, struct call, in_by_age);
         if (call->side == side)
             call_answer(p, call, reason, true);
     }
@@ -115,14 +117,14 @@ static void side_set(struct proxy *p, enum esi_side side, es_pid pid)
         p->monitors[side] = es_monitor(pid);
 }
 
-static void proxy_obey(struct proxy *p, enum esi_proxy_wish wish, enum esi_side side, es_pid pid)
+static void proxy_execute(struct proxy *p, enum esi_proxy_command command, enum esi_side side, es_pid pid)
 {
-    if (wish != ESI_PROXY_ONLY)
+    if (command != ESI_PROXY_ONLY)
         side_set(p, side, pid);
-    if (wish == ESI_PROXY_SIDE)
+    if (command == ESI_PROXY_SIDE)
         return;
     esi_conversations_set_only(p->table, side);
-    if (wish == ESI_PROXY_LAST) {
+    if (command == ESI_PROXY_LAST) {
         esi_conversations_close(p->table);
         p->last_side = (int)side;
         (void)!es_join(engset_proxies, es_self());
@@ -145,21 +147,21 @@ static bool proxy_takes_down(struct proxy *p, es_ref ref, es_term object, es_ter
     return true;
 }
 
-/* A client may have looked up the name just before it went on: the proxy waits for two quiet ticks. */
+/* A client may have looked up the name just before the name moved: the proxy waits for two quiet ticks. */
 static void proxy_tick(struct proxy *p)
 {
     const int64_t now_ns = es_now_ns();
     es_info info;
     esi_conversations_tick(p->table);
-    ESI_LIST_EACH_SAFE(it, &p->order)
+    ESI_LIST_EACH_SAFE(it, &p->by_age)
     {
-        struct call *call = ESI_CONTAINER_OF(it, struct call, in_order);
-        if (now_ns - call->begun_ns < ESI_TRIAL_TIMEOUT_MS * (int64_t)NS_PER_MS)
+        struct call *call = ESI_CONTAINER_OF(it, struct call, in_by_age);
+        if (now_ns - call->begun_ns < ESI_TRIAL_TIMEOUT_MS * (int64_t)ESI_NS_PER_MS)
             break;
         if (!call->has_timed_out)
             esi_conversations_timed_out(p->table, call->side);
         call->has_timed_out = true;
-        if (now_ns - call->begun_ns >= UNANSWERED_MOST_NS)
+        if (now_ns - call->begun_ns >= UNANSWERED_MAX_NS)
             call_forget(p, call);
     }
     const bool has_clients = esi_conversations_callers(p->table) > 0 || !es_process_info(es_self(), &info) ||
@@ -170,7 +172,7 @@ static void proxy_tick(struct proxy *p)
     es_send_after(ESI_CONVERSATIONS_TICK_MS, es_self(), tick);
 }
 
-static void proxy_pass_on(struct proxy *p, es_term message)
+static void proxy_forward(struct proxy *p, es_term message)
 {
     es_term content = message;
     (void)!es_match(message, ES_TUPLE(es_am_gen_cast, &content));
@@ -180,15 +182,15 @@ static void proxy_pass_on(struct proxy *p, es_term message)
         ESI_RETRY(es_send(to, message));
 }
 
-static void proxy_take_wish(struct proxy *p, es_term from, es_term wish)
+static void proxy_handle_command(struct proxy *p, es_term from, es_term command)
 {
     int what, side;
     es_pid pid = ES_NO_PID;
-    if (!es_match(wish, ES_TUPLE(&what, &side, ES_ANY)) || p->last_side != NO_SIDE || side < 0 ||
+    if (!es_match(command, ES_TUPLE(&what, &side, ES_ANY)) || p->last_side != NO_SIDE || side < 0 ||
         side >= ESI_SIDES)
         return;
-    (void)es_get_pid(es_tuple_get(wish, 2), &pid);
-    proxy_obey(p, (enum esi_proxy_wish)what, (enum esi_side)side, pid);
+    (void)es_get_pid(es_tuple_get(command, 2), &pid);
+    proxy_execute(p, (enum esi_proxy_command)what, (enum esi_side)side, pid);
     ESI_RETRY(es_reply_to(from, es_am_ok));
     if (p->last_side != NO_SIDE && es_pid_is_none(pid))
         es_exit(es_am_shutdown);
@@ -201,12 +203,12 @@ static void proxy_handle(struct proxy *p, es_term message)
     es_pid pid;
     es_ref ref;
     if (es_match(message, ES_TUPLE(es_am_gen_call, &a, &b)) && es_match(a, ES_TUPLE(&pid, ES_ANY)))
-        call_pass_on(p, a, pid, b);
+        call_forward(p, a, pid, b);
     else if (es_match(message, ES_TUPLE(ES_CONS(es_am_alias, &ref), &a)) && (call = call_find(p, ref)))
         call_answer(p, call, a, false);
     else if (es_match(message, ES_TUPLE(proxy_tag, &a, &b)) && es_match(a, ES_TUPLE(&pid, ES_ANY)) &&
              !pid.node)
-        proxy_take_wish(p, a, b);
+        proxy_handle_command(p, a, b);
     else if (es_is(message, tick))
         proxy_tick(p);
     else if (es_match(message, ES_TUPLE(es_am_EXIT, es_am_undefined, es_am_shutdown))) /* the node stops */
@@ -214,21 +216,21 @@ static void proxy_handle(struct proxy *p, es_term message)
     else if (!es_match(message, ES_TUPLE(es_am_EXIT, ES_ANY, ES_ANY)) &&
              !(es_match(message, ES_TUPLE(es_am_DOWN, &ref, ES_ANY, &a, &b)) &&
                proxy_takes_down(p, ref, a, b)))
-        proxy_pass_on(p, message);
+        proxy_forward(p, message);
 }
 
-/* `about` is {Name, Key, AtRandom, IdleMs}. */
-static void proxy_main(es_term about)
+/* `arguments` is {Name, Key, AtRandom, IdleMs}. */
+static void proxy_main(es_term arguments)
 {
     struct proxy *p = es_alloc(sizeof *p);
-    es_release_proxy how = {0};
+    es_release_proxy options = {0};
     es_atom name = es_am_undefined;
-    (void)!es_match(about, ES_TUPLE(&name, &how.key, &how.at_random, &how.idle_ms));
+    (void)!es_match(arguments, ES_TUPLE(&name, &options.key, &options.at_random, &options.idle_ms));
     es_label("proxy of %.22s", es_atom_text(name));
     es_trap_exit(true);
-    p->table = esi_conversations_open(&how);
+    p->table = esi_conversations_open(&options);
     p->last_side = NO_SIDE;
-    esi_list_init(&p->order);
+    esi_list_init(&p->by_age);
     es_send_after(ESI_CONVERSATIONS_TICK_MS, es_self(), tick);
     for (es_term message;;)
         es_receive
@@ -236,16 +238,17 @@ static void proxy_main(es_term about)
                 proxy_handle(p, message);
 }
 
-es_pid esi_proxy_spawn(es_atom name, const es_release_proxy *how)
+es_pid esi_proxy_spawn(es_atom name, const es_release_proxy *options)
 {
-    return esi_spawn_unmarked(NULL, proxy_main, ES_TUPLE(name, how->key, how->at_random, how->idle_ms));
+    return esi_spawn_unmarked(NULL, proxy_main,
+                              ES_TUPLE(name, options->key, options->at_random, options->idle_ms));
 }
 
-void esi_proxy_tell(es_pid proxy, enum esi_proxy_wish wish, enum esi_side side, es_pid pid)
+void esi_proxy_control(es_pid proxy, enum esi_proxy_command command, enum esi_side side, es_pid pid)
 {
     es_term answer = es_none(),
             who = es_pid_is_none(pid) ? es_from_atom(es_am_none) : esi_from_local_pid(pid.id);
     ESI_RETRY(esi_try_call_as(es_from_atom(proxy_tag), es_lend(proxy),
-                              es_lend(ES_TUPLE((int)wish, (int)side, who)), ES_INFINITY, &answer));
+                              es_lend(ES_TUPLE((int)command, (int)side, who)), ES_INFINITY, &answer));
     es_drop(answer);
 }

@@ -1,13 +1,15 @@
-/* steps.c - leads a proxy through its steps, and compares the two versions. */
+/* steps.c - raises the canary's share of the conversations step by step, and compares the two versions. */
 #include <engset/link.h>
 #include <stdio.h>
 #include <string.h>
-#include "upgrade/command/commands.h"
-#include "upgrade/canary/proxy.h"
+#include "base/assert.h"
 #include "link/name.h"
+#include "platform/clock.h"
 #include "supervise/proxied.h"
+#include "upgrade/canary/proxy.h"
+#include "upgrade/command/commands.h"
 
-enum { LOOK_MS = 5, NS_PER_MS = 1000000, DRAIN_MS = 600000, ANSWERS_MS = 1000, PROXIES_MOST = 64 };
+enum { POLL_MS = 5, DRAIN_MS = 600000, ANSWERS_MS = 1000, PROXIES_MAX = 64 };
 
 /* Static: the next handler ends a trial whose handler has ended. */
 static struct {
@@ -29,7 +31,7 @@ static struct esi_figures figures_of(enum esi_side side)
     const struct esi_version *version = side == ESI_OLD ? esi_version_current : esi_version_candidate;
     return (struct esi_figures){counts.calls,
                                 counts.errors,
-                                esi_trial_latency_of(counts.times),
+                                esi_verdict_latency_of(counts.times),
                                 version->violations,
                                 esi_release_crashes_of(version),
                                 counts.timeouts};
@@ -37,27 +39,28 @@ static struct esi_figures figures_of(enum esi_side side)
 
 /* ---- the beginning ---- */
 
-static es_err trial_open(const struct esi_order *order, struct esi_version *version)
+static es_err trial_open(const struct esi_release_request *request, struct esi_version *version)
 {
     es_atom name;
-    es_pid old =
-        es_atom_find(order->service, strlen(order->service), &name) == ES_OK ? es_whereis(name) : ES_NO_PID;
+    es_pid old = es_atom_find(request->service, strlen(request->service), &name) == ES_OK ? es_whereis(name)
+                                                                                          : ES_NO_PID;
     if (es_pid_is_none(old))
         return es_fail(ES_ENOTFOUND, "no process has that name");
     es_err error = esi_proxied_begin(old, &trial.child);
     if (error != ES_OK)
         return error;
+    esi_assert(!trial.runs); /* esi_canary_end() follows each trial */
     trial.runs = true;
     trial.pids[ESI_OLD] = old;
     trial.pids[ESI_NEW] = trial.proxy = ES_NO_PID;
     esi_version_candidate = version;
     if ((error = esi_proxied_canary(trial.child, &trial.pids[ESI_NEW])) != ES_OK)
         return esi_fail_within(ES_EINVAL, "in version %s", version->name);
-    trial.proxy = esi_proxy_spawn(name, &order->command.proxy);
+    trial.proxy = esi_proxy_spawn(name, &request->command.proxy);
     if (es_pid_is_none(trial.proxy))
         return es_last_error();
-    esi_proxy_tell(trial.proxy, ESI_PROXY_SIDE, ESI_OLD, old);
-    esi_proxy_tell(trial.proxy, ESI_PROXY_SIDE, ESI_NEW, trial.pids[ESI_NEW]);
+    esi_proxy_control(trial.proxy, ESI_PROXY_SIDE, ESI_OLD, old);
+    esi_proxy_control(trial.proxy, ESI_PROXY_SIDE, ESI_NEW, trial.pids[ESI_NEW]);
     return esi_name_move(name, trial.proxy) == ES_OK ? ES_OK : es_fail(ES_ECLOSED, "the proxy has ended");
 }
 
@@ -73,37 +76,37 @@ static es_err trial_renew(enum esi_side side)
         side == ESI_OLD ? esi_proxied_pid(trial.child, &pid) : esi_proxied_canary(trial.child, &pid);
     if (error == ES_OK) {
         trial.pids[side] = pid;
-        esi_proxy_tell(trial.proxy, ESI_PROXY_SIDE, side, pid);
+        esi_proxy_control(trial.proxy, ESI_PROXY_SIDE, side, pid);
     }
     return es_process_info(trial.child.supervisor, &info) ? ES_OK
                                                           : es_fail(ES_ECLOSED, "its supervisor has ended");
 }
 
-/* Waits a moment, and sees whether the trial may go on. */
-static es_err trial_look(void)
+/* Waits a moment, and checks whether the trial may go on. */
+static es_err trial_poll(void)
 {
-    char why[ESI_WHY_BYTES];
+    char reason[ESI_REFUSAL_BYTES];
     es_info info;
-    es_sleep(LOOK_MS);
+    es_sleep(POLL_MS);
     const struct esi_figures new = figures_of(ESI_NEW), old = figures_of(ESI_OLD);
-    if (esi_release.trouble == ESI_TROUBLE_ASKED)
+    if (esi_release.alarm == ESI_ALARM_ASKED)
         return es_fail(ES_EPROTO, "it was rolled back by command");
-    if (esi_release.trouble != ESI_TROUBLE_NONE && esi_release.trouble != ESI_TROUBLE_STUCK)
+    if (esi_release.alarm != ESI_ALARM_NONE && esi_release.alarm != ESI_ALARM_STUCK)
         return es_fail(ES_ECLOSED, "the node goes back to its known good version");
-    if (esi_trial_is_worse(&new, &old, why, sizeof why))
-        return es_fail(ES_EPROTO, "%s", why);
+    if (esi_verdict_is_worse(&new, &old, reason, sizeof reason))
+        return es_fail(ES_EPROTO, "%s", reason);
     if (!es_process_info(trial.proxy, &info))
         return es_fail(ES_ECLOSED, "the proxy has ended");
     es_err error = trial_renew(ESI_OLD);
     return error == ES_OK ? trial_renew(ESI_NEW) : error;
 }
 
-static void trial_say_side(enum esi_side side, const struct esi_version *version)
+static void trial_list_side(enum esi_side side, const struct esi_version *version)
 {
     const struct esi_figures f = figures_of(side);
-    esi_release_say("  version %s: %lld calls, %lld errors, %lld crashes, 9 of 10 in %.3f ms", version->name,
-                    (long long)f.calls, (long long)f.errors, (long long)f.crashes.count,
-                    (double)f.latency_ns / NS_PER_MS);
+    esi_release_reply("  version %s: %lld calls, %lld errors, %lld crashes, 9 of 10 in %.3f ms",
+                      version->name, (long long)f.calls, (long long)f.errors, (long long)f.crashes.count,
+                      (double)f.latency_ns / ESI_NS_PER_MS);
 }
 
 /* Callers without a time limit wait for ever, so they cause too few timeouts for a comparison. */
@@ -113,28 +116,29 @@ static bool trial_seems_to_hang(void)
     return counts.timeouts > 0 && counts.unanswered > 0;
 }
 
-static es_err trial_step(const es_release_proxy *how, int share, int64_t limit_ms)
+static es_err trial_step(const es_release_proxy *options, int share, int64_t limit_ms)
 {
     const int64_t begun_ns = es_now_ns(),
-                  calls = counts_of(ESI_NEW).calls + (share > 0 ? how->step_calls : 0);
+                  calls = counts_of(ESI_NEW).calls + (share > 0 ? options->step_calls : 0);
     es_err error = ES_OK;
     esi_conversations_set_share(share);
-    esi_release_tell("proxy: %d %% of the new conversations go to version %s", share,
-                     esi_version_candidate->name);
+    esi_release_log("proxy: %d %% of the new conversations go to version %s", share,
+                    esi_version_candidate->name);
     for (int64_t passed_ms = 0;
-         error == ES_OK && (passed_ms < how->step_ms || counts_of(ESI_NEW).calls < calls);) {
-        if (passed_ms >= how->step_ms + limit_ms && trial_seems_to_hang() && counts_of(ESI_OLD).timeouts == 0)
+         error == ES_OK && (passed_ms < options->step_ms || counts_of(ESI_NEW).calls < calls);) {
+        if (passed_ms >= options->step_ms + limit_ms && trial_seems_to_hang() &&
+            counts_of(ESI_OLD).timeouts == 0)
             return es_fail(ES_EPROTO, "it has not answered %lld calls",
                            (long long)counts_of(ESI_NEW).unanswered);
-        if (passed_ms >= how->step_ms + limit_ms)
+        if (passed_ms >= options->step_ms + limit_ms)
             return es_fail(ES_ETIMEOUT,
                            "the new version has had too few calls for a comparison: lower --step-calls");
-        error = trial_look();
-        passed_ms = (es_now_ns() - begun_ns) / NS_PER_MS;
+        error = trial_poll();
+        passed_ms = (es_now_ns() - begun_ns) / (int64_t)ESI_NS_PER_MS;
     }
     if (error == ES_OK) {
-        trial_say_side(ESI_OLD, esi_version_current);
-        trial_say_side(ESI_NEW, esi_version_candidate);
+        trial_list_side(ESI_OLD, esi_version_current);
+        trial_list_side(ESI_NEW, esi_version_candidate);
     }
     return error;
 }
@@ -142,11 +146,11 @@ static es_err trial_step(const es_release_proxy *how, int share, int64_t limit_m
 /* Proxies of earlier trials may still stand for the service. */
 static int64_t trial_proxies(void)
 {
-    es_pid earlier[PROXIES_MOST];
-    es_info own, other;
-    int64_t count = es_members(esi_proxy_group(), earlier, PROXIES_MOST), same = 1;
-    for (int64_t i = 0; i < count && i < PROXIES_MOST && es_process_info(trial.proxy, &own); i++)
-        same += es_process_info(earlier[i], &other) && strcmp(own.label, other.label) == 0;
+    es_pid earlier[PROXIES_MAX];
+    es_info current, other;
+    int64_t count = es_members(esi_proxy_group(), earlier, PROXIES_MAX), same = 1;
+    for (int64_t i = 0; i < count && i < PROXIES_MAX && es_process_info(trial.proxy, &current); i++)
+        same += es_process_info(earlier[i], &other) && strcmp(current.label, other.label) == 0;
     return same;
 }
 
@@ -161,42 +165,42 @@ static int64_t trial_old_conversations(void)
 
 static es_err trial_drain(int64_t limit_ms)
 {
-    const int64_t deadline_ns = es_now_ns() + limit_ms * NS_PER_MS;
+    const int64_t deadline_ns = es_now_ns() + limit_ms * (int64_t)ESI_NS_PER_MS;
     es_err error = ES_OK;
     if (trial_old_conversations() > 0)
-        esi_release_tell("proxy: %lld old conversations finish", (long long)trial_old_conversations());
+        esi_release_log("proxy: %lld old conversations finish", (long long)trial_old_conversations());
     while (error == ES_OK && trial_old_conversations() > 0 && es_now_ns() < deadline_ns)
-        error = trial_look();
+        error = trial_poll();
     if (error == ES_OK && trial_old_conversations() > 0)
-        esi_release_tell("proxy: the time is over: %lld old conversations go on with the new version",
-                         (long long)trial_old_conversations());
+        esi_release_log("proxy: the time is over: %lld old conversations go on with the new version",
+                        (long long)trial_old_conversations());
     return error;
 }
 
-es_err esi_proxy_trial_run(const struct esi_order *order, struct esi_version *version)
+es_err esi_canary_run(const struct esi_release_request *request, struct esi_version *version)
 {
-    const int64_t limit_ms = order->command.timeout_ms ? order->command.timeout_ms : DRAIN_MS;
-    const es_release_proxy *how = &order->command.proxy;
-    es_err error = trial_open(order, version);
+    const int64_t limit_ms = request->command.timeout_ms ? request->command.timeout_ms : DRAIN_MS;
+    const es_release_proxy *options = &request->command.proxy;
+    es_err error = trial_open(request, version);
     if (error != ES_OK)
-        return esi_fail_within(error, "no proxy for %s", order->service);
-    error = trial_step(how, 0, limit_ms); /* the proxy gets to know the conversations that go on */
-    for (const int *share = order->steps; error == ES_OK && *share; share++)
-        error = trial_step(how, *share, limit_ms);
+        return esi_fail_within(error, "no proxy for %s", request->service);
+    error = trial_step(options, 0, limit_ms); /* the proxy learns which conversations exist */
+    for (const int *share = request->steps; error == ES_OK && *share; share++)
+        error = trial_step(options, *share, limit_ms);
     return error == ES_OK ? trial_drain(limit_ms) : error;
 }
 
 /* ---- the end ---- */
 
-void esi_proxy_trial_end(bool takes_new)
+void esi_canary_end(bool takes_new)
 {
     const enum esi_side side = takes_new ? ESI_NEW : ESI_OLD, other = takes_new ? ESI_OLD : ESI_NEW;
-    const int64_t deadline_ns = es_now_ns() + ANSWERS_MS * (int64_t)NS_PER_MS;
+    const int64_t deadline_ns = es_now_ns() + ANSWERS_MS * (int64_t)ESI_NS_PER_MS;
     const bool has_proxy = !es_pid_is_none(trial.proxy);
     if (!trial.runs)
         return;
     if (has_proxy)
-        esi_proxy_tell(trial.proxy, ESI_PROXY_ONLY, side, ES_NO_PID);
+        esi_proxy_control(trial.proxy, ESI_PROXY_ONLY, side, ES_NO_PID);
     while (has_proxy && counts_of(other).unanswered > 0 && es_now_ns() < deadline_ns)
         es_sleep(1);
     const bool hangs = !takes_new && trial_seems_to_hang();
@@ -205,9 +209,9 @@ void esi_proxy_trial_end(bool takes_new)
     if ((es_pid_is_none(pid) || hangs) && !es_pid_is_none(trial.pids[ESI_NEW]))
         es_send_exit(trial.pids[ESI_NEW], es_am_kill);
     if (has_proxy)
-        esi_proxy_tell(trial.proxy, ESI_PROXY_LAST, side, pid);
+        esi_proxy_control(trial.proxy, ESI_PROXY_LAST, side, pid);
     esi_version_candidate = NULL;
     trial.runs = false;
-    if (esi_release.trouble == ESI_TROUBLE_ASKED)
-        esi_release.trouble = ESI_TROUBLE_NONE;
+    if (esi_release.alarm == ESI_ALARM_ASKED)
+        esi_release_end_alarm(ESI_ALARM_NONE);
 }

@@ -1,54 +1,63 @@
-/* upgrade/command/commands.h - what the release handler does, by command or by itself. After an error es_last_detail() gives
- * the cause. */
+/* upgrade/command/commands.h - the commands and the periodic work of the release handler. After an error
+ * es_last_detail() gives the cause. */
 #ifndef UPGRADE_COMMAND_COMMANDS_H
 #define UPGRADE_COMMAND_COMMANDS_H
 
 #include "upgrade/command/request.h"
 #include "upgrade/release/state.h"
 
+/* ---- commands.c ---- */
+
+/* Returns the name of a command in a request. NULL: there is no such command. Any thread. */
+const char *esi_command_name(es_release_verb verb);
+/* Finds a command by its name. False: there is none. Any thread. */
+bool esi_command_find(const char *name, es_release_verb *out);
+/* Runs the command of a request that esi_release_request_read() has accepted. */
+es_err esi_command_run(const struct esi_release_request *request);
+
 /* ---- upgrade.c ---- */
 
-es_err esi_command_load(const struct esi_order *order);
-es_err esi_command_upgrade(const struct esi_order *order);
-es_err esi_command_promote(const struct esi_order *order);
-es_err esi_command_rollback(const struct esi_order *order);
+es_err esi_command_load(const struct esi_release_request *request);
+es_err esi_command_upgrade(const struct esi_release_request *request);
+es_err esi_command_promote(const struct esi_release_request *request);
+es_err esi_command_rollback(const struct esi_release_request *request);
 
-/* Goes back to the known good version for esi_release.trouble. */
-void esi_upgrade_go_back(void);
+/* Returns to the known good version, because esi_release.alarm is raised. */
+void esi_upgrade_fall_back(void);
 
-/* Checks the version on trial, and promotes it if it has passed. Returns the time until the next look. */
-int64_t esi_upgrade_see_to_trial(void);
+/* Checks the version on trial, and promotes it if it has passed. Returns the time until the next check. */
+int64_t esi_upgrade_check_trial(void);
 
 /* ---- purge.c ---- */
 
-es_err esi_command_purge(const struct esi_order *order);
+es_err esi_command_purge(const struct esi_release_request *request);
 
-/* Retires or unloads the versions that are spent and that nothing holds. False: one is left. */
-bool esi_purge_spent(void);
+/* Retires or unloads the versions that have `may_retire` and that nothing holds. False: one is left. */
+bool esi_purge_unused(void);
 
 /* ---- status.c ---- */
 
-es_err esi_command_status(const struct esi_order *order);
+es_err esi_command_status(const struct esi_release_request *request);
 
 /* ---- restart/restart.c ---- */
 
-/* Call it when the options are set. It replaces their .node by the name of ENGSET_NODE. */
+/* Replaces .node of the options by the name in ENGSET_NODE. Call it after the options are set. */
 void esi_restart_init(void);
 
-/* The upgrade with `restart`. */
-es_err esi_restart(const struct esi_order *order);
+/* Runs an upgrade that has the option `restart`. */
+es_err esi_restart(const struct esi_release_request *request);
 
-/* True: this OS process only drains, and is ended here when that is done. A successor that has died is
- * replaced here, which waits for the start of the replacement. */
+/* Returns true if this OS process only drains, and ends it when it has drained. Replaces a successor that has
+ * died, and waits until the replacement has started. */
 bool esi_restart_drains(void);
 
 /* ---- canary/steps.c ---- */
 
 /* Lets a proxy try `version` until all conversations of the service are with it. After ES_OK
- * esi_proxy_trial_end() must follow. ES_EPROTO: the version is worse. */
-es_err esi_proxy_trial_run(const struct esi_order *order, struct esi_version *version);
+ * esi_canary_end() must follow. ES_EPROTO: the version is worse. */
+es_err esi_canary_run(const struct esi_release_request *request, struct esi_version *version);
 
 /* Gives the name to the new process, or back to the old one. Does nothing if no trial runs. */
-void esi_proxy_trial_end(bool takes_new);
+void esi_canary_end(bool takes_new);
 
 #endif

@@ -1,5 +1,7 @@
-/* handler.c - the release handler. See handler.h. */
+/* handler.c - the release handler: runs one command at a time. Between commands it checks the trial, falls
+ * back from a bad version, and retires old ones. */
 #include "upgrade/command/handler.h"
+#include "platform/clock.h"
 
 #include <engset/logger.h>
 #include <engset/receive.h>
@@ -15,9 +17,9 @@
 #include "proc/process/process.h"
 #include "supervise/application.h"
 
-ES_ATOMS(order);
+ES_ATOMS(execute);
 
-enum { NS_PER_MS = 1000000, SOON_MS = 10, PURGE_FIRST_MS = 500, PURGE_MOST_MS = 60000, IDLE_MS = 10000 };
+enum { SOON_MS = 10, PURGE_FIRST_MS = 500, PURGE_MAX_MS = 60000, IDLE_MS = 10000 };
 
 /* ---- commands ---- */
 
@@ -28,55 +30,51 @@ static void handler_free_slots(void)
     for (int i = 0; i < ESI_VERSIONS; i++)
         loaded += esi_versions[i].end != 0;
     if (loaded > ESI_VERSIONS / 2)
-        (void)esi_purge_spent();
+        (void)esi_purge_unused();
 }
 
-static es_err handler_carry_out(es_term map)
+static es_err handler_execute(es_term map)
 {
-    static es_err (*const commands[])(const struct esi_order *) = {
-        [ES_RELEASE_STATUS] = esi_command_status,     [ES_RELEASE_LOAD] = esi_command_load,
-        [ES_RELEASE_UPGRADE] = esi_command_upgrade,   [ES_RELEASE_PROMOTE] = esi_command_promote,
-        [ES_RELEASE_ROLLBACK] = esi_command_rollback, [ES_RELEASE_PURGE] = esi_command_purge};
-    struct esi_order given;
-    es_err error = esi_order_read(map, &given);
+    struct esi_release_request request;
+    es_err error = esi_release_request_read(map, &request);
     if (error != ES_OK)
         return error;
-    if (given.command.verb != ES_RELEASE_STATUS && esi_restart_drains())
+    if (request.command.verb != ES_RELEASE_STATUS && esi_restart_drains())
         return es_fail(ES_EBUSY, "this OS process only drains: give the command to %s",
                        esi_release.options.node);
-    if (given.command.verb == ES_RELEASE_LOAD || given.command.verb == ES_RELEASE_UPGRADE)
+    if (request.command.verb == ES_RELEASE_LOAD || request.command.verb == ES_RELEASE_UPGRADE)
         handler_free_slots();
-    if (given.command.verb != ES_RELEASE_STATUS)
+    if (request.command.verb != ES_RELEASE_STATUS)
         esi_release_follow_link();
-    return commands[given.command.verb](&given);
+    return esi_command_run(&request);
 }
 
-static void handler_answer(es_term from, es_term map)
+static void handler_reply(es_term from, es_term map)
 {
-    char why[ESI_DETAIL_BYTES];
-    const es_err error = handler_carry_out(map);
-    snprintf(why, sizeof why, "%s", error == ES_OK ? "" : es_last_detail());
+    char reason[ESI_DETAIL_BYTES];
+    const es_err error = handler_execute(map);
+    snprintf(reason, sizeof reason, "%s", error == ES_OK ? "" : es_last_detail());
     esi_release.client = ES_NO_PID;
-    ESI_RETRY(es_reply_to(from, ES_TUPLE((int)error, why)));
+    ESI_RETRY(es_reply_to(from, ES_TUPLE((int)error, reason)));
 }
 
-es_err esi_release_handler_ask(es_pid client, es_ref tag, es_term map)
+es_err esi_release_handler_call(es_pid client, es_ref tag, es_term map)
 {
     es_term answer = es_none();
-    es_bin why;
+    es_bin reason;
     int code = ES_ECLOSED;
-    es_err error = es_try_call(((es_pid){.id = esi_release.handler}), ES_TUPLE(order, client, tag, map),
+    es_err error = es_try_call(((es_pid){.id = esi_release.handler}), ES_TUPLE(execute, client, tag, map),
                                ES_INFINITY, &answer);
-    if (error == ES_OK && es_match(answer, ES_TUPLE(&code, &why)) && code != ES_OK)
-        error = es_fail((es_err)code, "%.*s", (int)why.size, (const char *)why.data);
+    if (error == ES_OK && es_match(answer, ES_TUPLE(&code, &reason)) && code != ES_OK)
+        error = es_fail((es_err)code, "%.*s", (int)reason.size, (const char *)reason.data);
     es_drop(answer);
     return error;
 }
 
-/* ---- what it does by itself ---- */
+/* ---- periodic work ---- */
 
 struct times {
-    int64_t trial_ns, purge_ns; /* of the next look; INT64_MAX: none */
+    int64_t trial_ns, purge_ns; /* of the next check; INT64_MAX: none */
     int64_t purge_ms;
 };
 
@@ -84,7 +82,7 @@ static int64_t time_in(int64_t time_ms)
 {
     return time_ms == ES_INFINITY
                ? INT64_MAX
-               : es_now_ns() + (time_ms < PURGE_MOST_MS ? time_ms : PURGE_MOST_MS) * NS_PER_MS;
+               : es_now_ns() + (time_ms < PURGE_MAX_MS ? time_ms : PURGE_MAX_MS) * (int64_t)ESI_NS_PER_MS;
 }
 
 static void times_reset(struct times *t)
@@ -93,7 +91,7 @@ static void times_reset(struct times *t)
 }
 
 /* The first version is recorded as good when its application has started. */
-static bool handler_sees_start(void)
+static bool handler_check_started(void)
 {
     if (esi_release.was_up || !es_application_runs(esi_version_current->application->name))
         return esi_release.was_up;
@@ -106,55 +104,56 @@ static bool handler_sees_start(void)
     if (!esi_release.is_recorded && esi_release_save() != ES_OK)
         es_log(ES_LOG_WARNING, "release: %s/record cannot be written: no upgrade is possible",
                esi_release.folder);
-    esi_successor_tell(NULL);
+    esi_successor_notify(NULL);
     esi_release.was_up = true;
     return true;
 }
 
-static bool has_trouble(void)
+static bool handler_has_alarm(void)
 {
-    return esi_release.trouble != ESI_TROUBLE_NONE && esi_release.trouble != ESI_TROUBLE_STUCK;
+    return esi_release.alarm != ESI_ALARM_NONE && esi_release.alarm != ESI_ALARM_STUCK;
 }
 
 /* Returns the time until something is due. */
-static int64_t handler_see_to_all(struct times *t)
+static int64_t handler_run_due_work(struct times *t)
 {
     if (esi_restart_drains())
         return SOON_MS;
-    if (has_trouble()) {
-        esi_upgrade_go_back();
+    if (handler_has_alarm()) {
+        esi_upgrade_fall_back();
         times_reset(t);
     }
     if (es_now_ns() >= t->trial_ns) {
         const bool was_on_trial = esi_release.is_on_trial;
-        t->trial_ns = time_in(esi_upgrade_see_to_trial());
+        t->trial_ns = time_in(esi_upgrade_check_trial());
         if (was_on_trial && !esi_release.is_on_trial)
             times_reset(t);
     }
     if (es_now_ns() >= t->purge_ns) {
-        t->purge_ms = t->purge_ms < PURGE_MOST_MS ? 2 * t->purge_ms : t->purge_ms;
-        t->purge_ns = time_in(esi_purge_spent() ? ES_INFINITY : t->purge_ms);
+        t->purge_ms = t->purge_ms < PURGE_MAX_MS ? 2 * t->purge_ms : t->purge_ms;
+        t->purge_ns = time_in(esi_purge_unused() ? ES_INFINITY : t->purge_ms);
     }
     const int64_t next_ns = t->trial_ns < t->purge_ns ? t->trial_ns : t->purge_ns;
-    const int64_t running_ms = esi_release_crashes_of(esi_version_current).time_ns / NS_PER_MS;
-    int64_t wait_ms = next_ns == INT64_MAX ? ES_INFINITY : (next_ns - es_now_ns()) / NS_PER_MS + 1;
+    const int64_t running_ms = esi_release_crashes_of(esi_version_current).time_ns / (int64_t)ESI_NS_PER_MS;
+    int64_t wait_ms =
+        next_ns == INT64_MAX ? ES_INFINITY : (next_ns - es_now_ns()) / (int64_t)ESI_NS_PER_MS + 1;
     if (esi_release.is_on_trial && wait_ms == ES_INFINITY)
         wait_ms = IDLE_MS;
-    if (has_trouble())
+    if (handler_has_alarm())
         return SOON_MS;
-    if (!handler_sees_start() && (wait_ms == ES_INFINITY || wait_ms > 1 + running_ms / 4))
+    if (!handler_check_started() && (wait_ms == ES_INFINITY || wait_ms > 1 + running_ms / 4))
         return 1 + running_ms / 4;
     return wait_ms < 0 && next_ns != INT64_MAX ? 0 : wait_ms;
 }
 
-/* The handler before this one may have ended anywhere in a command. */
-static void handler_take_over(void)
+/* The previous handler may have ended at any point of a command. */
+static void handler_recover(void)
 {
     if (esi_restart_drains())
         return;
     esi_changeover_abandon();
     esi_promotion_reset();
-    esi_proxy_trial_end(esi_version_candidate == esi_version_current);
+    esi_canary_end(esi_version_candidate == esi_version_current);
     esi_release.is_on_trial = strcmp(esi_version_current->name, esi_release_good()) != 0;
     if (esi_release.was_up)
         esi_applications_renew();
@@ -168,12 +167,12 @@ void esi_release_handler_main(void)
     es_pid caller;
     es_label("release handler");
     esi_release.client = ES_NO_PID;
-    handler_take_over();
+    handler_recover();
     for (times_reset(&t);;)
         es_receive {
-            es_case_call(from, ES_TUPLE(order, &esi_release.client, &esi_release.tag, &map)) {
+            es_case_call(from, ES_TUPLE(execute, &esi_release.client, &esi_release.tag, &map)) {
                 if (es_match(from, ES_TUPLE(&caller, ES_ANY)) && !caller.node)
-                    handler_answer(from, map);
+                    handler_reply(from, map);
                 esi_release.client = ES_NO_PID;
                 times_reset(&t);
             }
@@ -181,7 +180,7 @@ void esi_release_handler_main(void)
                 esi_health_on_down(monitor, reason);
             es_case(ES_ANY) {
             }
-            es_after(handler_see_to_all(&t)) {
+            es_after(handler_run_due_work(&t)) {
             }
         }
 }

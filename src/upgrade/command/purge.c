@@ -1,13 +1,13 @@
 /* purge.c - retires and unloads versions that nothing holds. */
 #include <engset/link.h>
 #include <string.h>
-#include "upgrade/switch/changeover.h"
+#include "proc/call/call.h"
 #include "upgrade/command/commands.h"
 #include "upgrade/load/holders.h"
-#include "proc/call/call.h"
+#include "upgrade/switch/changeover.h"
 
-enum { LISTED_MOST = 20, ROUNDS = 5, ROUND_MS = 20, ANSWER_MS = 1000 };
-enum { UNASKED_MS = 100 }; /* the handler may have to go back meanwhile */
+enum { LISTED_MAX = 20, ROUNDS = 5, ROUND_MS = 20, ANSWER_MS = 1000 };
+enum { AUTOMATIC_ANSWER_MS = 100 }; /* short: a fall-back may become due meanwhile */
 
 static const char *const hold_texts[] = {
     [ESI_HOLD_RUNS] = "runs its code",
@@ -24,24 +24,24 @@ static bool purge_is_in_use(const struct esi_version *version)
     return version == esi_version_current || strcmp(version->name, esi_release_good()) == 0;
 }
 
-static void purge_log_unloaded(const char *name, const char *stays)
+static void purge_log_unloaded(const char *name, const char *obstacle)
 {
-    if (stays)
-        esi_release_tell("version %s is no longer used, but stays in memory: %s", name, stays);
+    if (obstacle)
+        esi_release_log("version %s is no longer used, but stays in memory: %s", name, obstacle);
     else
-        esi_release_tell("version %s is unloaded", name);
+        esi_release_log("version %s is unloaded", name);
 }
 
 static es_err purge_unload(struct esi_version *version, bool may_unmap)
 {
-    const char *stays;
+    const char *obstacle;
     version->may_unmap = may_unmap;
-    es_err error = esi_version_unload(version, &stays);
+    es_err error = esi_version_unload(version, &obstacle);
     if (error == ES_OK && may_unmap)
-        purge_log_unloaded(version->name, stays);
+        purge_log_unloaded(version->name, obstacle);
     else if (error == ES_OK)
-        esi_release_tell("version %s is retired: its code and variables stay in memory until a purge",
-                         version->name);
+        esi_release_log("version %s is retired: its code and variables stay in memory until a purge",
+                        version->name);
     return error;
 }
 
@@ -54,21 +54,22 @@ struct purge {
 
 static bool is_supervisor(es_pid pid)
 {
-    /* relaxed: it has set the flag before it has answered the search. */
+    /* relaxed: the process set the flag before it answered the search. */
     return atomic_load_explicit(&esi_process_slot(pid.id)->flags, memory_order_relaxed) & ESI_FLAG_DECIDES;
 }
 
 static bool purge_found(es_pid pid, enum esi_hold hold, void *context)
 {
     struct purge *p = context;
-    char whom[96] = "something";
-    /* A supervisor that only has a child's spec from there would take all its children along. */
+    char process[96] = "something";
+    /* A supervisor that only has a child specification of the version is spared: its children would end with
+     * it. */
     const bool kills = p->kills && !es_pid_is_none(pid) && hold != ESI_HOLD_UNKNOWN &&
                        (hold == ESI_HOLD_RUNS || !is_supervisor(pid));
     if (!es_pid_is_none(pid))
-        esi_print_whom(whom, sizeof whom, es_lend(pid));
-    if ((kills || p->lists) && ++p->count <= LISTED_MOST)
-        esi_release_say("  %s %s%s", whom, hold_texts[hold], kills ? ": killed" : "");
+        esi_print_whom(process, sizeof process, es_lend(pid));
+    if ((kills || p->lists) && ++p->count <= LISTED_MAX)
+        esi_release_reply("  %s %s%s", process, hold_texts[hold], kills ? ": killed" : "");
     if (kills)
         esi_release_kill(pid);
     p->unknown += hold == ESI_HOLD_UNKNOWN;
@@ -82,12 +83,13 @@ static es_err purge_check_stranded(const char *name, struct esi_span span)
     if (es_pid_is_none(pid))
         return ES_OK;
     esi_print_whom(process, sizeof process, es_lend(pid));
-    esi_release_say("  %s could not be ended (E0121), and its thread may still run its code", process);
+    esi_release_reply("  %s could not be ended (E0121), and its thread may still run its code", process);
     return es_fail(ES_EBUSY, "version %s stays loaded until this OS process ends, as by upgrade --restart",
                    name);
 }
 
-/* Processes that are new or that end need a moment, so there are several rounds. The last one lists. */
+/* A process that is starting or ending needs a moment, so there are several rounds. The last round lists the
+ * holders. */
 static es_err purge_check_holders(const char *name, struct esi_span span, bool kills)
 {
     struct purge p = {.kills = kills};
@@ -100,8 +102,8 @@ static es_err purge_check_holders(const char *name, struct esi_span span, bool k
         if (!p.lists && (kills || holders == p.unknown))
             es_sleep(ROUND_MS);
     }
-    if (p.count > LISTED_MOST)
-        esi_release_say("  and %lld more", (long long)(p.count - LISTED_MOST));
+    if (p.count > LISTED_MAX)
+        esi_release_reply("  and %lld more", (long long)(p.count - LISTED_MAX));
     if (holders == 0)
         return purge_check_stranded(name, span);
     return es_fail(ES_EBUSY, "version %s stays loaded: it has %lld holders%s", name, (long long)holders,
@@ -114,32 +116,33 @@ static es_err purge_loaded(struct esi_version *version, bool kills)
     return error == ES_OK ? purge_unload(version, true) : error;
 }
 
-/* A thread or a callback may have brought processes into its code again. */
+/* A thread or a callback may have brought processes into the code of a retired version again. */
 static es_err purge_retired(struct esi_retired *retired, bool kills)
 {
     char name[ESI_VERSION_BYTES];
-    const char *stays;
+    const char *obstacle;
     memcpy(name, retired->name, sizeof name);
     es_err error = purge_check_holders(name, retired->objects.span, kills);
-    if (error == ES_OK && (error = esi_version_unload_retired(retired, &stays)) == ES_OK)
-        purge_log_unloaded(name, stays);
+    if (error == ES_OK && (error = esi_version_unload_retired(retired, &obstacle)) == ES_OK)
+        purge_log_unloaded(name, obstacle);
     return error;
 }
 
-/* Is the command meant for that version? Counts those for which it is, and warns before the first. */
-static bool purge_selects(const struct esi_order *order, const char *name, int *count)
+/* Returns true if the request applies to the version `name`. Counts such versions, and warns before the
+ * first. */
+static bool purge_selects(const struct esi_release_request *request, const char *name, int *count)
 {
-    if (order->command.version && strcmp(order->version, name) != 0)
+    if (request->command.version && strcmp(request->version, name) != 0)
         return false;
     if (++*count == 1)
-        esi_release_say("you vouch that no thread, signal handler, library or memory of malloc() refers to "
-                        "what is purged");
+        esi_release_reply("you vouch that no thread, signal handler, library or memory of malloc() refers to "
+                          "what is purged");
     return true;
 }
 
-es_err esi_command_purge(const struct esi_order *order)
+es_err esi_command_purge(const struct esi_release_request *request)
 {
-    const struct esi_version *named = esi_version_named(order->version);
+    const struct esi_version *named = esi_version_named(request->version);
     es_err error = esi_changeover_settle(ANSWER_MS);
     int count = 0;
     if (error != ES_OK)
@@ -150,33 +153,34 @@ es_err esi_command_purge(const struct esi_order *order)
     if (named && named->is_builtin)
         return es_fail(ES_EINVAL, "version %s is in the executable, which cannot be unloaded", named->name);
     for (struct esi_version *v = esi_versions; v < esi_versions + ESI_VERSIONS; v++) {
-        if (!v->end || v->is_builtin || purge_is_in_use(v) || !purge_selects(order, v->name, &count))
+        if (!v->end || v->is_builtin || purge_is_in_use(v) || !purge_selects(request, v->name, &count))
             continue;
-        es_err result = purge_loaded(v, order->command.kill);
+        es_err result = purge_loaded(v, request->command.kill);
         error = result == ES_OK ? error : result;
     }
     for (struct esi_retired *r = esi_retired_newest(), *older; r; r = older) {
         older = r->older;
-        es_err result = purge_selects(order, r->name, &count) ? purge_retired(r, order->command.kill) : ES_OK;
+        es_err result =
+            purge_selects(request, r->name, &count) ? purge_retired(r, request->command.kill) : ES_OK;
         error = result == ES_OK ? error : result;
     }
-    if (count == 0 && order->command.version)
-        return es_fail(ES_ENOTFOUND, "version %s is not loaded", order->version);
+    if (count == 0 && request->command.version)
+        return es_fail(ES_ENOTFOUND, "version %s is not loaded", request->version);
     if (count == 0)
-        esi_release_say("no old version is loaded");
+        esi_release_reply("no old version is loaded");
     return error;
 }
 
-/* ---- by itself ---- */
+/* ---- automatic retirement ---- */
 
-static bool first_is_enough(es_pid pid, enum esi_hold hold, void *context)
+static bool purge_stop_at_first(es_pid pid, enum esi_hold hold, void *context)
 {
     (void)pid, (void)hold, (void)context;
     return false;
 }
 
-/* The way back may lead over the versions in between. */
-static bool purge_is_on_the_way(const struct esi_version *version)
+/* A rollback may need the conversions of the versions in between. */
+static bool purge_is_needed_for_rollback(const struct esi_version *version)
 {
     return version->is_on_a_route && esi_release.is_on_trial;
 }
@@ -187,14 +191,16 @@ static bool purge_may_unmap(const struct esi_version *version)
            es_pid_is_none(esi_holders_find_stranded(esi_version_span(version)));
 }
 
-bool esi_purge_spent(void)
+bool esi_purge_unused(void)
 {
     bool is_done = true;
     if (esi_changeover_settle(0) != ES_OK)
         return false;
     for (struct esi_version *v = esi_versions; v < esi_versions + ESI_VERSIONS; v++)
-        if (v->end && v->is_spent && !v->is_builtin && !purge_is_in_use(v) && !purge_is_on_the_way(v))
-            is_done &= esi_holders_find(esi_version_span(v), UNASKED_MS, first_is_enough, NULL) == 0 &&
-                       purge_unload(v, purge_may_unmap(v)) == ES_OK;
+        if (v->end && v->may_retire && !v->is_builtin && !purge_is_in_use(v) &&
+            !purge_is_needed_for_rollback(v))
+            is_done &=
+                esi_holders_find(esi_version_span(v), AUTOMATIC_ANSWER_MS, purge_stop_at_first, NULL) == 0 &&
+                purge_unload(v, purge_may_unmap(v)) == ES_OK;
     return is_done;
 }

@@ -1,49 +1,42 @@
-/* request.c - see request.h. */
+/* request.c - encodes a command as a map, and decodes and validates such a map. */
 #include "upgrade/command/request.h"
 
 #include <engset/build.h>
 #include <string.h>
+#include "upgrade/command/commands.h"
 #include "upgrade/load/version.h"
 
 ES_ATOMS(verb, version, extra, dry_run, again, kill_, restart, timeout_ms, service, steps, step_ms,
          step_calls, key, at_random, idle_ms, skip_busy, unchecked);
 
-enum { STEP_MS = 10000, STEP_CALLS = 20, IDLE_MS = 30000, WHOLE = 100 };
+enum { STEP_MS = 10000, STEP_CALLS = 20, IDLE_MS = 30000, PERCENT_MAX = 100 };
 /* Ten years: a sum of such times in nanoseconds still fits. */
-#define TIME_MOST_MS (INT64_C(10) * 365 * 24 * 3600 * 1000)
+#define TIME_MAX_MS (INT64_C(10) * 365 * 24 * 3600 * 1000)
 
-static const char *const verb_names[] = {"status", "load", "upgrade", "promote", "rollback", "purge"};
-enum { VERBS = sizeof verb_names / sizeof *verb_names };
-
-const char *esi_order_verb_name(es_release_verb which)
+static es_err request_bad_steps(void)
 {
-    return verb_names[which];
+    return es_fail(ES_EINVAL, "the steps are at most %d rising numbers from 1 to 100", ESI_STEPS_MAX);
 }
 
-static es_err order_bad_steps(void)
-{
-    return es_fail(ES_EINVAL, "the steps are at most %d rising numbers from 1 to 100", ESI_STEPS_MOST);
-}
-
-/* One literal cannot have all keys. */
-static void order_add_pairs(es_builder *map, es_term pairs)
+/* Adds the keys and values in the tuple `pairs`. The map has too many for one literal. */
+static void request_add_pairs(es_builder *map, es_term pairs)
 {
     for (size_t i = 0; i < es_tuple_size(pairs); i++)
         es_build(map, es_tuple_get(pairs, i));
 }
 
-es_err esi_order_write(const es_release_command *c, es_term *out)
+es_err esi_release_request_write(const es_release_command *c, es_term *out)
 {
     es_term more = es_nil();
-    uint8_t shares[ESI_STEPS_MOST];
+    uint8_t shares[ESI_STEPS_MAX];
     size_t count = 0;
     es_atom name;
-    if ((unsigned)c->verb >= VERBS ||
-        es_atom_make(verb_names[c->verb], strlen(verb_names[c->verb]), &name) != ES_OK)
-        return es_fail(ES_EINVAL, "there is no such verb");
+    const char *text = esi_command_name(c->verb);
+    if (!text || es_atom_make(text, strlen(text), &name) != ES_OK)
+        return es_fail(ES_EINVAL, "there is no such command");
     for (const int *step = c->proxy.steps; step && *step; step++) {
-        if (count == ESI_STEPS_MOST || *step < 0 || *step > WHOLE)
-            return order_bad_steps();
+        if (count == ESI_STEPS_MAX || *step < 0 || *step > PERCENT_MAX)
+            return request_bad_steps();
         shares[count++] = (uint8_t)*step;
     }
     es_err error = c->extra ? es_parse_term(c->extra, &more) : ES_OK;
@@ -51,14 +44,14 @@ es_err esi_order_write(const es_release_command *c, es_term *out)
         return esi_fail_within(error, "extra");
     es_builder *map = es_builder_new();
     es_build_map(map);
-    order_add_pairs(
+    request_add_pairs(
         map, es_lend(ES_TUPLE(verb, name, version, c->version ? c->version : "", extra, more, dry_run,
                               c->dry_run, again, c->again, kill_, c->kill, restart, c->restart, timeout_ms,
                               c->timeout_ms, skip_busy, c->skip_busy, unchecked, c->unchecked)));
-    order_add_pairs(map, es_lend(ES_TUPLE(service, c->proxy.service ? c->proxy.service : "", steps,
-                                          es_bytes(shares, count), step_ms, c->proxy.step_ms, step_calls,
-                                          c->proxy.step_calls, key, c->proxy.key, at_random,
-                                          c->proxy.at_random, idle_ms, c->proxy.idle_ms)));
+    request_add_pairs(map, es_lend(ES_TUPLE(service, c->proxy.service ? c->proxy.service : "", steps,
+                                            es_bytes(shares, count), step_ms, c->proxy.step_ms, step_calls,
+                                            c->proxy.step_calls, key, c->proxy.key, at_random,
+                                            c->proxy.at_random, idle_ms, c->proxy.idle_ms)));
     es_build_end(map);
     *out = es_builder_finish(map);
     es_drop(more);
@@ -67,11 +60,11 @@ es_err esi_order_write(const es_release_command *c, es_term *out)
 
 /* ---- reading. A key that is missing has its default; false: its value is wrong ---- */
 
-static bool read_text(es_term map, es_atom which, char *text, size_t room, const char **out)
+static bool read_text(es_term map, es_atom which, char *text, size_t capacity, const char **out)
 {
     es_term value = es_map_get(map, es_from_atom(which));
     es_bin bytes = {0};
-    if (!es_is_none(value) && (!es_get_bin(value, &bytes) || bytes.size >= room))
+    if (!es_is_none(value) && (!es_get_bin(value, &bytes) || bytes.size >= capacity))
         return false;
     if (bytes.size > 0)
         memcpy(text, bytes.data, bytes.size);
@@ -79,12 +72,12 @@ static bool read_text(es_term map, es_atom which, char *text, size_t room, const
     return strlen(text) == bytes.size;
 }
 
-static bool read_number(es_term map, es_atom which, int64_t otherwise, int64_t *out)
+static bool read_number(es_term map, es_atom which, int64_t default_value, int64_t *out)
 {
     es_term value = es_map_get(map, es_from_atom(which));
     if (!es_is_none(value) && (!es_get_int64(value, out) || *out < ES_INFINITY))
         return false;
-    *out = *out == 0 ? otherwise : *out == ES_INFINITY || *out > TIME_MOST_MS ? TIME_MOST_MS : *out;
+    *out = *out == 0 ? default_value : *out == ES_INFINITY || *out > TIME_MAX_MS ? TIME_MAX_MS : *out;
     return true;
 }
 
@@ -95,45 +88,42 @@ static bool is_on(es_term map, es_atom which)
 
 static bool read_steps(es_term map, int *out)
 {
-    static const uint8_t usual[] = {10, 50};
+    static const uint8_t defaults[] = {10, 50};
     es_term value = es_map_get(map, es_from_atom(steps));
     es_bin shares = {0};
     int last = 0;
-    if (!es_is_none(value) && (!es_get_bin(value, &shares) || shares.size > ESI_STEPS_MOST))
+    if (!es_is_none(value) && (!es_get_bin(value, &shares) || shares.size > ESI_STEPS_MAX))
         return false;
     if (shares.size == 0)
-        shares = es_bytes(usual, sizeof usual);
+        shares = es_bytes(defaults, sizeof defaults);
     for (size_t i = 0; i < shares.size; i++) {
         int share = ((const uint8_t *)shares.data)[i];
-        if (share <= last || share > WHOLE)
+        if (share <= last || share > PERCENT_MAX)
             return false;
         *out++ = last = share;
     }
-    *out = last < WHOLE ? WHOLE : 0;
+    *out = last < PERCENT_MAX ? PERCENT_MAX : 0;
     return true;
 }
 
 static bool read_verb(es_term map, es_release_verb *out)
 {
     es_atom name;
-    for (int i = 0; i < VERBS && es_get_atom(es_map_get(map, es_from_atom(verb)), &name); i++)
-        if (strcmp(es_atom_text(name), verb_names[i]) == 0) {
-            *out = (es_release_verb)i;
-            return true;
-        }
-    return false;
+    return es_get_atom(es_map_get(map, es_from_atom(verb)), &name) &&
+           esi_command_find(es_atom_text(name), out);
 }
 
-es_err esi_order_read(es_term map, struct esi_order *out)
+es_err esi_release_request_read(es_term map, struct esi_release_request *out)
 {
     es_release_command *c = &out->command;
     int64_t element = 0;
-    *out = (struct esi_order){.extra = es_nil()};
+    *out = (struct esi_release_request){.extra = es_nil()};
     if (!es_is_map(map) || !read_verb(map, &c->verb))
         return es_fail(ES_EINVAL, "this node does not know the command");
     if (!read_text(map, version, out->version, sizeof out->version, &c->version) ||
         !read_text(map, service, out->service, sizeof out->service, &c->proxy.service))
-        return es_fail(ES_EINVAL, "the name of the version or of the service is too long, or no text");
+        return es_fail(ES_EINVAL,
+                       "the name of the version or of the service is too long, or is not a string");
     if (!read_number(map, timeout_ms, 0, &c->timeout_ms) ||
         !read_number(map, step_ms, STEP_MS, &c->proxy.step_ms) ||
         !read_number(map, step_calls, STEP_CALLS, &c->proxy.step_calls) ||
@@ -141,7 +131,7 @@ es_err esi_order_read(es_term map, struct esi_order *out)
         element > INT16_MAX)
         return es_fail(ES_EINVAL, "a time, a count or the key is out of range");
     if (!read_steps(map, out->steps))
-        return order_bad_steps();
+        return request_bad_steps();
     if (!es_is_none(es_map_get(map, es_from_atom(extra))))
         out->extra = es_map_get(map, es_from_atom(extra));
     c->proxy.steps = out->steps;

@@ -1,25 +1,27 @@
-/* server.c - takes commands, and decides who may give them. See handler.h. */
+/* server.c - the process engset_release: starts a session for each command, which authorises the client and
+ * calls the release handler. */
 #include <engset/link.h>
 #include <engset/logger.h>
 #include <engset/receive.h>
 #include <stdio.h>
 #include <string.h>
 #include "behaviour/retry.h"
-#include "upgrade/command/handler.h"
-#include "upgrade/command/request.h"
-#include "upgrade/release/state.h"
 #include "cluster/node/identity.h"
 #include "proc/node/hooks.h"
 #include "proc/process/process.h"
 #include "proc/process/table.h"
 #include "proc/schedule/schedule.h"
 #include "term/atom.h"
+#include "upgrade/command/commands.h"
+#include "upgrade/command/handler.h"
+#include "upgrade/command/request.h"
+#include "upgrade/release/state.h"
 
 ES_ATOMS(command, confirm, line, done, engset_release_command);
 
-enum { CONFIRM_MS = 5000, AGAIN_MS = 10, LINE_BYTES = 600 };
+enum { CONFIRM_MS = 5000, RETRY_MS = 10, LINE_BYTES = 600 };
 
-/* ---- who may ---- */
+/* ---- authorisation ---- */
 
 static const char *node_of(es_pid client)
 {
@@ -72,35 +74,36 @@ static es_err client_check(es_pid client, es_ref tag)
 
 /* ---- one command ---- */
 
-static void session_say(es_pid client, es_ref tag, const char *text)
+static void session_reply(es_pid client, es_ref tag, const char *text)
 {
     es_send(client, ES_TUPLE(tag, ES_TUPLE(line, text)));
 }
 
-/* Another command runs. */
-static es_err session_meanwhile(es_pid client, es_ref tag, const struct esi_order *order)
+/* Handles a request while another command runs. Only the status, and the rollback of a canary, are
+ * possible. */
+static es_err session_run_while_busy(es_pid client, es_ref tag, const struct esi_release_request *request)
 {
-    const es_release_verb verb = order->command.verb;
+    const es_release_verb verb = request->command.verb;
     const struct esi_version *candidate = esi_version_candidate;
     char last[LINE_BYTES / 2], text[LINE_BYTES];
     esi_release_last_line(last, sizeof last);
     if (verb == ES_RELEASE_STATUS) {
         snprintf(text, sizeof text, "version %s runs, and a command is under way: %s",
                  es_atom_text(es_release_version()), last);
-        session_say(client, tag, text);
+        session_reply(client, tag, text);
         return ES_OK;
     }
     if (verb != ES_RELEASE_ROLLBACK || !candidate ||
-        strcmp(order->version, es_atom_text(es_release_version())) == 0)
+        strcmp(request->version, es_atom_text(es_release_version())) == 0)
         return es_fail(ES_EBUSY, "another command is under way: wait for its end");
-    if (*order->version && strcmp(order->version, es_atom_text(candidate->atom)) != 0) {
-        snprintf(text, sizeof text, "version %s does not run: the proxy goes on", order->version);
-        session_say(client, tag, text);
+    if (*request->version && strcmp(request->version, es_atom_text(candidate->atom)) != 0) {
+        snprintf(text, sizeof text, "version %s does not run: the proxy goes on", request->version);
+        session_reply(client, tag, text);
         return ES_OK;
     }
     const es_atom before = es_release_version();
     esi_enter();
-    esi_release_alarm(ESI_TROUBLE_ASKED);
+    esi_release_raise_alarm(ESI_ALARM_ASKED);
     esi_leave();
     es_ref other = es_monitor(engset_release_command);
     es_receive
@@ -108,54 +111,55 @@ static es_err session_meanwhile(es_pid client, es_ref tag, const struct esi_orde
         }
     if (!es_atom_equal(before, es_release_version()))
         return es_fail(ES_EBUSY, "the upgrade has just ended: give the command again");
-    session_say(client, tag, "the proxy has gone back");
+    session_reply(client, tag, "the proxy has gone back");
     return ES_OK;
 }
 
-static void session_log(es_pid client, const struct esi_order *order)
+static void session_log(es_pid client, const struct esi_release_request *request)
 {
-    const es_release_command *c = &order->command;
+    const es_release_command *c = &request->command;
     es_log(ES_LOG_NOTICE, "release: %s asks for: %s%s%s%s%s%s%s%s%s%s%s", node_of(client),
-           esi_order_verb_name(c->verb), *order->version ? " " : "", order->version,
+           esi_command_name(c->verb), *request->version ? " " : "", request->version,
            c->dry_run ? " --dry-run" : "", c->again ? " --again" : "", c->restart ? " --restart" : "",
            c->kill ? " --kill" : "", c->skip_busy ? " --skip-busy" : "", c->unchecked ? " --unchecked" : "",
-           *order->service ? " --proxy " : "", order->service);
+           *request->service ? " --proxy " : "", request->service);
 }
 
 /* The name engset_release_command is the lock. */
 static es_err session_run(es_pid client, es_ref tag, es_term map, bool *has_restarted)
 {
-    struct esi_order order;
+    struct esi_release_request request;
     es_err error = client_check(client, tag);
-    if (error != ES_OK || (error = esi_order_read(map, &order)) != ES_OK)
+    if (error != ES_OK || (error = esi_release_request_read(map, &request)) != ES_OK)
         return error;
-    const es_release_verb verb = order.command.verb;
+    const es_release_verb verb = request.command.verb;
     if (verb == ES_RELEASE_STATUS)
-        return es_pid_is_none(es_whereis(engset_release_command)) ? esi_release_handler_ask(client, tag, map)
-                                                                  : session_meanwhile(client, tag, &order);
-    session_log(client, &order);
+        return es_pid_is_none(es_whereis(engset_release_command))
+                   ? esi_release_handler_call(client, tag, map)
+                   : session_run_while_busy(client, tag, &request);
+    session_log(client, &request);
     if ((error = es_register(engset_release_command, es_self())) != ES_OK)
-        return error == ES_ETAKEN ? session_meanwhile(client, tag, &order)
+        return error == ES_ETAKEN ? session_run_while_busy(client, tag, &request)
                                   : es_fail(error, "there is no memory");
-    error = esi_release_handler_ask(client, tag, map);
+    error = esi_release_handler_call(client, tag, map);
     (void)!es_unregister(engset_release_command);
-    *has_restarted = error == ES_OK && order.command.restart;
+    *has_restarted = error == ES_OK && request.command.restart;
     return error;
 }
 
 static void session_main(es_term message)
 {
-    char why[ESI_DETAIL_BYTES];
+    char reason[ESI_DETAIL_BYTES];
     es_pid client = ES_NO_PID;
     es_ref tag = {0};
     es_term map = es_none();
     (void)!es_match(message, ES_TUPLE(command, &client, &tag, &map));
     bool has_restarted = false;
     const es_err error = session_run(client, tag, map, &has_restarted);
-    snprintf(why, sizeof why, "%s", error == ES_OK ? "" : es_last_detail());
+    snprintf(reason, sizeof reason, "%s", error == ES_OK ? "" : es_last_detail());
     if (error != ES_OK)
-        es_log(ES_LOG_WARNING, "release: a command of %s has failed: %s", node_of(client), why);
-    ESI_RETRY(es_send(client, ES_TUPLE(tag, ES_TUPLE(done, (int)error, why))));
+        es_log(ES_LOG_WARNING, "release: a command of %s has failed: %s", node_of(client), reason);
+    ESI_RETRY(es_send(client, ES_TUPLE(tag, ES_TUPLE(done, (int)error, reason))));
     if (has_restarted)
         (void)esi_release_reaches(client); /* this OS process ends no sooner than this process */
 }
@@ -167,7 +171,7 @@ static es_ref server_start_handler(void)
     es_ref monitor;
     es_pid handler;
     while (es_pid_is_none(handler = es_spawn_monitor(&monitor, esi_release_handler_main)))
-        es_sleep(AGAIN_MS);
+        es_sleep(RETRY_MS);
     esi_release.handler = handler.id;
     return monitor;
 }

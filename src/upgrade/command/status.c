@@ -1,32 +1,33 @@
-/* status.c - says which versions the node has, and what they do. */
+/* status.c - the command `status`: lists the node's versions and proxies. */
 #include <engset/link.h>
 #include <string.h>
-#include "upgrade/command/commands.h"
+#include "platform/clock.h"
 #include "upgrade/canary/proxy.h"
+#include "upgrade/command/commands.h"
 
-enum { PROXIES_MOST = 64, RETIRED_LISTED_MAX = 10 };
+enum { PROXIES_MAX = 64, RETIRED_LISTED_MAX = 10 };
 
 static const char *status_role(const struct esi_version *version)
 {
     const bool is_good = strcmp(version->name, esi_release_good()) == 0;
     if (version == esi_version_current)
         return is_good ? "current, known good" : "current, on trial";
-    return is_good ? "known good" : version->is_spent ? "old" : "loaded";
+    return is_good ? "known good" : version->may_retire ? "old" : "loaded";
 }
 
-static void status_say_version(const struct esi_version *version)
+static void status_list_version(const struct esi_version *version)
 {
     const struct esi_files *files = &version->loaded.files;
     int64_t processes;
     (void)esi_release_reductions(version, &processes);
-    esi_release_say("  %-12s %-20s %7lld processes %5lld crashes  %s%.16s", version->name,
-                    status_role(version), (long long)processes, (long long)version->crashes,
-                    version->is_builtin ? "in the executable" : "sha256 ",
-                    version->is_builtin ? "" : files->all[files->count - 1].hash);
+    esi_release_reply("  %-12s %-20s %7lld processes %5lld crashes  %s%.16s", version->name,
+                      status_role(version), (long long)processes, (long long)version->crashes,
+                      version->is_builtin ? "in the executable" : "sha256 ",
+                      version->is_builtin ? "" : files->all[files->count - 1].hash);
 }
 
 /* Lists the versions in their order. */
-static void status_say_versions(void)
+static void status_list_versions(void)
 {
     for (const struct esi_version *last = NULL, *next;; last = next) {
         next = NULL;
@@ -36,53 +37,54 @@ static void status_say_versions(void)
                 next = v;
         if (!next)
             return;
-        status_say_version(next);
+        status_list_version(next);
     }
 }
 
-/* Lists the last ones, and adds up the others. */
+/* Lists the most recently retired versions, and sums up the others. */
 static void status_list_retired(void)
 {
     long long count = 0, rest_kib = 0;
     for (const struct esi_retired *retired = esi_retired_newest(); retired; retired = retired->older) {
         const long long size_kib = (retired->objects.size_bytes + 1023) / 1024;
         if (++count <= RETIRED_LISTED_MAX)
-            esi_release_say("  %-12s %-20s %7lld KiB", retired->name, "retired", size_kib);
+            esi_release_reply("  %-12s %-20s %7lld KiB", retired->name, "retired", size_kib);
         else
             rest_kib += size_kib;
     }
     if (count > RETIRED_LISTED_MAX)
-        esi_release_say("  and %lld more retired, with %lld KiB", count - RETIRED_LISTED_MAX, rest_kib);
+        esi_release_reply("  and %lld more retired, with %lld KiB", count - RETIRED_LISTED_MAX, rest_kib);
 }
 
-static void status_say_proxies(void)
+static void status_list_proxies(void)
 {
-    es_pid proxies[PROXIES_MOST];
-    const int64_t count = es_members(esi_proxy_group(), proxies, PROXIES_MOST);
-    for (int64_t i = 0; i < count && i < PROXIES_MOST; i++) {
+    es_pid proxies[PROXIES_MAX];
+    const int64_t count = es_members(esi_proxy_group(), proxies, PROXIES_MAX);
+    for (int64_t i = 0; i < count && i < PROXIES_MAX; i++) {
         es_info info;
         if (es_process_info(proxies[i], &info)) /* it monitors its callers, and the service */
-            esi_release_say("  %s: callers %lld, links %lld, monitors %lld", info.label,
-                            (long long)info.monitors - 1, (long long)info.links,
-                            (long long)info.monitored_by);
+            esi_release_reply("  %s: callers %lld, links %lld, monitors %lld", info.label,
+                              (long long)info.monitors - 1, (long long)info.links,
+                              (long long)info.monitored_by);
     }
 }
 
-es_err esi_command_status(const struct esi_order *order)
+es_err esi_command_status(const struct esi_release_request *request)
 {
     const struct esi_version *current = esi_version_current;
     const struct esi_record *record = &esi_release.record;
-    (void)order;
-    esi_release_say("%s runs version %s since %lld s; the known good version is %s",
-                    current->application->name, current->name,
-                    (long long)(esi_release_crashes_of(current).time_ns / 1000000000), esi_release_good());
-    status_say_versions();
+    (void)request;
+    esi_release_reply("%s runs version %s since %lld s; the known good version is %s",
+                      current->application->name, current->name,
+                      (long long)(esi_release_crashes_of(current).time_ns / (int64_t)ESI_NS_PER_S),
+                      esi_release_good());
+    status_list_versions();
     for (int i = 0; i < record->refused_count; i++)
-        esi_release_say("  %-12s refused: %s", record->refused[i].version, record->refused[i].why);
+        esi_release_reply("  %-12s refused: %s", record->refused[i].version, record->refused[i].reason);
     status_list_retired();
-    status_say_proxies();
+    status_list_proxies();
     if (es_release_predecessor().w)
-        esi_release_say("  the OS process before this one drains as %s",
-                        es_atom_text(es_release_predecessor()));
+        esi_release_reply("  the OS process before this one drains as %s",
+                          es_atom_text(es_release_predecessor()));
     return ES_OK;
 }

@@ -1,6 +1,7 @@
-/* upgrade/convert/catalog.h - lists the conversions of all versions, without loading any. Only the release handler.
+/* upgrade/convert/catalog.h - lists the conversions of all versions, without loading any. Only the release
+ * handler.
  *
- * The files of a version that is not loaded are not checked. So an entry only says which version is worth
+ * The files of a version that is not loaded are not checked. So an entry only suggests which version is worth
  * loading. */
 #ifndef UPGRADE_CONVERT_CATALOG_H
 #define UPGRADE_CONVERT_CATALOG_H
@@ -17,16 +18,16 @@ struct esi_catalog {
     size_t count;
 };
 
-/* Lists the loaded versions, and then the others in `folder`, unless that is NULL. It passes over what it
+/* Lists the loaded versions, and then the others in `folder`, unless that is NULL. It skips what it
  * cannot read. ES_ENOMEM. In each case the caller frees `all` by esi_free(). */
 es_err esi_catalog_read(const char *folder, struct esi_catalog *out);
 
 /* Adds the conversions in the module file `fd`, which may have any contents. ES_ENOMEM. Any thread. */
 es_err esi_catalog_add_file(struct esi_catalog *catalog, const char *version, int fd);
 
-/* Gives each entry the length of the shortest chain of conversions that begins with it and ends at the version
- * `oldest`; 0: there is none. A chain has only conversions of `behaviour` and `kind`, or any if `behaviour` is
- * NULL. */
+/* Gives each entry the length of the shortest chain of conversions that begins with it and ends at the
+ * version `oldest`; 0: there is none. A chain has only conversions of `behaviour` and `kind`, or any if
+ * `behaviour` is NULL. */
 void esi_catalog_measure(struct esi_catalog *catalog, const char *behaviour, int kind, const char *oldest);
 
 /* Returns the entry of `version` with the least distance above 0. NULL: there is none. */

@@ -13,7 +13,7 @@
 #include "upgrade/convert/layout_check.h"
 #include "term/struct.h"
 
-/* A result of the functions here: this way leads nowhere, but another one may. */
+/* A result of the functions here: this branch of the search has failed, but another one may succeed. */
 #define DEAD_END ES_EIGNORE
 
 static const struct esi_part *chain_part_in(const struct esi_chain *c, const struct esi_version *version)
@@ -26,7 +26,8 @@ static bool chain_may_use(const struct esi_chain *c, const struct esi_part *conv
     return conversion->kind == kind && strcmp(conversion->name, c->part->name) == 0;
 }
 
-/* Finds the conversion of `version` that names `older`. A function goes before ES_CONVERT_FIELDS(). */
+/* Finds the conversion of `version` that names `older`. A function takes precedence over
+ * ES_CONVERT_FIELDS(). */
 static const struct esi_part *chain_conversion(const struct esi_chain *c, const struct esi_version *version,
                                                int kind, const char *older)
 {
@@ -57,7 +58,7 @@ static es_err chain_load(const struct esi_chain *c, const char *name, struct esi
     const es_err error = esi_version_load(c->release, name, false, out);
     if (error != ES_OK)
         return esi_fail_within(error, "%s is converted by way of another version", c->part->name);
-    (*out)->is_spent |= !was_loaded;
+    (*out)->may_retire |= !was_loaded;
     return chain_part_in(c, *out) ? ES_OK : DEAD_END;
 }
 
@@ -73,22 +74,22 @@ static es_err chain_load_if_valid(const struct esi_chain *c, const char *name, s
 /* DEAD_END: the debug information shows a difference, which is in `text`. */
 static es_err chain_compare_key(const struct esi_chain *c, const struct esi_version *older,
                                 const struct esi_version *newer, const char *key,
-                                char text[static ESI_TYPES_TEXT_BYTES])
+                                char text[static ESI_LAYOUT_TEXT_BYTES])
 {
     const char *report = "";
-    const es_err error = c->compares_layout && key ? esi_types_get(older, newer, &report) : ES_OK;
+    const es_err error = c->compares_layout && key ? esi_layout_report(older, newer, &report) : ES_OK;
     *text = '\0';
-    if (error != ES_OK && (c->refuses_doubt || error == ES_ENOMEM))
+    if (error != ES_OK && (c->refuses_ambiguity || error == ES_ENOMEM))
         return error;
-    return key && esi_types_find(report, key, "differs", text) ? DEAD_END : ES_OK;
+    return key && esi_layout_find(report, key, "differs", text) ? DEAD_END : ES_OK;
 }
 
-/* DEAD_END: the state needs a conversion, and es_last_detail() says so. */
+/* DEAD_END: the state needs a conversion, and es_last_detail() names it. */
 static es_err chain_compare(const struct esi_chain *c, const struct esi_version *older,
                             const struct esi_version *newer)
 {
     const struct esi_part *a = chain_part_in(c, older), *b = chain_part_in(c, newer);
-    char key[ESI_TYPES_TEXT_BYTES], text[ESI_TYPES_TEXT_BYTES];
+    char key[ESI_LAYOUT_TEXT_BYTES], text[ESI_LAYOUT_TEXT_BYTES];
     snprintf(key, sizeof key, "state_%s", a->name);
     es_err error = chain_compare_key(c, older, newer, key, text);
     if (error == ES_OK && strcmp(a->state_name, b->state_name) != 0)
@@ -101,7 +102,7 @@ static es_err chain_compare(const struct esi_chain *c, const struct esi_version 
         return error;
     snprintf(key, sizeof key, "copyable_%s", a->name);
     const bool is_copyable =
-        chain_compare_key(c, older, newer, key, (char[ESI_TYPES_TEXT_BYTES]){0}) == ES_OK;
+        chain_compare_key(c, older, newer, key, (char[ESI_LAYOUT_TEXT_BYTES]){0}) == ES_OK;
     return es_fail(DEAD_END,
                    "the state of %s has another type in version %s than in %s (%s): version %s needs %s(%s, "
                    "\"%s\", ...)%s",
@@ -112,10 +113,10 @@ static es_err chain_compare(const struct esi_chain *c, const struct esi_version 
 /* ---- conversions that change only the meaning of a state, as from euros to cents ---- */
 
 /* Refuses a conversion of `version` that `other` lacks, and that would fit the state of `other`. */
-static es_err chain_doubt_own(const struct esi_chain *c, const struct esi_version *version, int kind,
-                              const struct esi_version *other)
+static es_err chain_check_ambiguous(const struct esi_chain *c, const struct esi_version *version, int kind,
+                                    const struct esi_version *other)
 {
-    char text[ESI_TYPES_TEXT_BYTES];
+    char text[ESI_LAYOUT_TEXT_BYTES];
     for (size_t i = 0; i < version->part_count; i++) {
         const struct esi_part *part = version->parts[i];
         if (!chain_may_use(c, part, kind) || part->state_bytes != chain_part_in(c, other)->state_bytes ||
@@ -136,8 +137,8 @@ static es_err chain_doubt_own(const struct esi_chain *c, const struct esi_versio
 }
 
 /* Refuses if a third version converts the state of `older`, keeps its type, and may lie before `newer`. */
-static es_err chain_doubt_others(const struct esi_chain *c, const struct esi_version *older,
-                                 const struct esi_version *newer)
+static es_err chain_check_third_versions(const struct esi_chain *c, const struct esi_version *older,
+                                         const struct esi_version *newer)
 {
     for (size_t i = 0; i < c->catalog->count; i++) {
         const char *name = c->catalog->all[i].version;
@@ -174,19 +175,19 @@ static es_err chain_check_unconverted(const struct esi_chain *c, const struct es
     const struct esi_part *reverse = chain_conversion(c, older, ESI_PART_FROM, newer->name);
     if (reverse && reverse->convert) /* `older` is in fact the newer one */
         return DEAD_END;
-    if (!c->refuses_doubt || (error = chain_doubt_own(c, newer, c->kind, older)) != ES_OK)
+    if (!c->refuses_ambiguity || (error = chain_check_ambiguous(c, newer, c->kind, older)) != ES_OK)
         return error;
-    /* Perhaps only its name says that the goal is the older one. */
+    /* The target may count as the older version only because of its name. */
     if (c->kind == ESI_PART_BACK && c->count == 0 && older == c->oldest && !c->has_run(older->name))
-        error = chain_doubt_own(c, older, ESI_PART_FROM, newer);
-    return error == ES_OK ? chain_doubt_others(c, older, newer) : error;
+        error = chain_check_ambiguous(c, older, ESI_PART_FROM, newer);
+    return error == ES_OK ? chain_check_third_versions(c, older, newer) : error;
 }
 
 /* ---- the search ---- */
 
 static es_err chain_search(struct esi_chain *c, struct esi_version *at);
 
-static es_err chain_go(struct esi_chain *c, struct esi_chain_link link)
+static es_err chain_follow(struct esi_chain *c, struct esi_chain_link link)
 {
     esi_assert(c->count < ESI_VERSIONS); /* each version is loaded, and comes once */
     c->links[c->count++] = link;
@@ -200,10 +201,10 @@ static es_err chain_convert(struct esi_chain *c, struct esi_version *at, const c
     struct esi_chain_link link = {.newer = at, .conversion = chain_conversion(c, at, c->kind, older)};
     const es_err error =
         !link.conversion || chain_has(c, at, older) ? DEAD_END : chain_load(c, older, &link.older);
-    return error == ES_OK ? chain_go(c, link) : error;
+    return error == ES_OK ? chain_follow(c, link) : error;
 }
 
-/* Step 1. An ES_CONVERT_FIELDS() that was left in the source must not pass over a later function. */
+/* Step 1. An ES_CONVERT_FIELDS() that was left in the source must not bypass a later function. */
 static const char *chain_next_version(const struct esi_chain *c, const struct esi_version *at,
                                       const struct esi_conversion *nearest)
 {
@@ -220,7 +221,7 @@ static const char *chain_next_version(const struct esi_chain *c, const struct es
     return nearest->older;
 }
 
-/* Step 3. A conversion that the oldest version has, too, lies behind it. */
+/* Step 3. A conversion that the oldest version has, too, has been applied already. */
 static es_err chain_try_conversions(struct esi_chain *c, struct esi_version *at, bool *is_unavailable)
 {
     for (size_t i = 0; i < at->part_count; i++) {
@@ -255,7 +256,7 @@ static es_err chain_try_others(struct esi_chain *c, struct esi_version *at)
                 continue;
             es_err error = chain_load_if_valid(c, entry->version, &link.older);
             if (error == ES_OK && (error = chain_check_unconverted(c, link.older, at)) == ES_OK)
-                error = chain_go(c, link);
+                error = chain_follow(c, link);
             if (error != DEAD_END && error != ES_ENOTFOUND)
                 return error;
         }
@@ -265,13 +266,14 @@ static es_err chain_try_others(struct esi_chain *c, struct esi_version *at)
 static es_err chain_search(struct esi_chain *c, struct esi_version *at)
 {
     const struct esi_catalog_entry *nearest = esi_catalog_nearest(c->catalog, at->name);
-    char missing[ESI_TYPES_TEXT_BYTES];
+    char missing[ESI_LAYOUT_TEXT_BYTES];
     bool is_unavailable = false;
     if (nearest)
         return chain_convert(c, at, chain_next_version(c, at, &nearest->conversion));
     es_err error = chain_check_unconverted(c, c->oldest, at);
     if (error == ES_OK)
-        return chain_go(c, (struct esi_chain_link){.newer = at, .older = esi_version_named(c->oldest->name)});
+        return chain_follow(
+            c, (struct esi_chain_link){.newer = at, .older = esi_version_named(c->oldest->name)});
     if (error == DEAD_END)
         error = chain_try_conversions(c, at, &is_unavailable);
     snprintf(missing, sizeof missing, "%s", es_last_detail());

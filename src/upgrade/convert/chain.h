@@ -1,7 +1,8 @@
-/* upgrade/convert/chain.h - finds the versions and conversions over which one state goes. Only the release handler.
+/* upgrade/convert/chain.h - finds the versions and conversions through which one state passes. Only the
+ * release handler.
  *
- * The newer of two versions declares both directions, so a chain leads from the newer one to the older one. The
- * declarations and the types decide, never the order of the names. */
+ * The newer of two versions declares both directions, so a chain leads from the newer one to the older one.
+ * The declarations and the types decide, never the order of the names. */
 #ifndef UPGRADE_CONVERT_CHAIN_H
 #define UPGRADE_CONVERT_CHAIN_H
 
@@ -13,9 +14,9 @@ struct esi_chain {
     struct esi_catalog *catalog;
     const struct esi_part *part; /* the behaviour or event handler, in any version */
     const struct esi_version *oldest;
-    int kind;             /* ESI_PART_FROM or ESI_PART_BACK */
-    bool compares_layout; /* by the debug information */
-    bool refuses_doubt;   /* about a conversion that keeps the type, and so may or may not be needed */
+    int kind;               /* ESI_PART_FROM or ESI_PART_BACK */
+    bool compares_layout;   /* by the debug information */
+    bool refuses_ambiguity; /* a conversion that keeps the type may or may not be needed */
     bool (*has_run)(const char *version);
 
     /* The result, from the newest version on. */
@@ -26,8 +27,8 @@ struct esi_chain {
     } links[ESI_VERSIONS];
 };
 
-/* Loads the versions that it needs. ES_EINVAL: a conversion is missing or in doubt, and es_last_detail() names
- * it. The errors of esi_version_load() and esi_types_get(). */
+/* Loads the versions that it needs. ES_EINVAL: a conversion is missing or ambiguous, and es_last_detail()
+ * names it. The errors of esi_version_load() and esi_layout_report(). */
 es_err esi_chain_find(struct esi_chain *chain, const struct esi_version *newest);
 
 #endif

@@ -1,5 +1,5 @@
-/* deferred_free.c - replaces free() and realloc() in the global offset table of a module. The program keeps its
- * allocator, and a module needs no flag for it. */
+/* deferred_free.c - replaces free() and realloc() in the global offset table of a module. The program keeps
+ * its allocator, and a module needs no flag for it. */
 #include "upgrade/convert/deferred_free.h"
 
 #include <dlfcn.h>

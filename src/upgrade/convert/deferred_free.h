@@ -1,4 +1,5 @@
-/* upgrade/convert/deferred_free.h - lets a conversion call free() and realloc() on what the old state points to. */
+/* upgrade/convert/deferred_free.h - lets a conversion call free() and realloc() on what the old state points
+ * to. */
 #ifndef UPGRADE_CONVERT_DEFERRED_FREE_H
 #define UPGRADE_CONVERT_DEFERRED_FREE_H
 

@@ -41,10 +41,10 @@ static es_err plan_add(const struct plan *plan, size_t old_at, size_t new_at, si
 
 static es_err plan_by_report(const struct plan *plan, const char *report)
 {
-    char text[ESI_TYPES_TEXT_BYTES];
+    char text[ESI_LAYOUT_TEXT_BYTES];
     size_t old_at, new_at, bits;
     es_err error = ES_OK;
-    while (error == ES_OK && esi_types_next(&report, plan->link->conversion->state_name, "copy", text) &&
+    while (error == ES_OK && esi_layout_next(&report, plan->link->conversion->state_name, "copy", text) &&
            sscanf(text, "%zu %zu %zu", &old_at, &new_at, &bits) == 3)
         error = plan_add(plan, old_at, new_at, bits);
     return error;
@@ -76,12 +76,12 @@ es_err esi_fields_plan(const struct esi_chain_link *link, const struct esi_part 
 {
     const struct plan plan = {link, 8 * older->state_bytes, 8 * newer->state_bytes, step};
     const char *report, *key = link->conversion->state_name;
-    char text[ESI_TYPES_TEXT_BYTES] = "that needs -g or .state in both versions";
-    const es_err error = esi_types_get(link->older, link->newer, &report);
-    if (esi_types_find(report, key, "same", text))
+    char text[ESI_LAYOUT_TEXT_BYTES] = "that needs -g or .state in both versions";
+    const es_err error = esi_layout_report(link->older, link->newer, &report);
+    if (esi_layout_find(report, key, "same", text))
         return plan_by_report(&plan, report);
-    if (!esi_types_find(report, key, "differs", text) && *older->layout && *newer->layout)
+    if (!esi_layout_find(report, key, "differs", text) && *older->layout && *newer->layout)
         return plan_by_descriptors(&plan, *older->layout, 0, *newer->layout, 0);
-    (void)esi_types_find(report, "both", "absent", text);
+    (void)esi_layout_find(report, "both", "absent", text);
     return error == ES_OK ? plan_refuse(&plan, "", text) : error;
 }

@@ -5,8 +5,8 @@
 #include "behaviour/move.h"
 #include "upgrade/convert/chain.h"
 
-/* Sets the copies of `step`, which the caller frees by esi_free(). `older` and `newer` are the behaviour in the
- * versions of `link`. ES_EINVAL: a field has another type, or nothing describes the fields. ES_ENOMEM. */
+/* Sets the copies of `step`, which the caller frees by esi_free(). `older` and `newer` are the behaviour in
+ * the versions of `link`. ES_EINVAL: a field has another type, or nothing describes the fields. ES_ENOMEM. */
 es_err esi_fields_plan(const struct esi_chain_link *link, const struct esi_part *older,
                        const struct esi_part *newer, struct esi_route_step *step);
 

@@ -1,5 +1,6 @@
 /* layout_check.c - runs engset-types, and keeps its reports. */
 #include "upgrade/convert/layout_check.h"
+#include "platform/clock.h"
 
 #include <dlfcn.h>
 #include <engset/child.h>
@@ -24,7 +25,7 @@ static struct report {
 } reports[REPORTS];
 
 /* The program is below the folder of libengset.so, when that is installed and in a build. */
-static bool types_find_program(char path[static PROGRAM_BYTES])
+static bool layout_find_program(char path[static PROGRAM_BYTES])
 {
     static const char *const folders[] = {"engset", "cli"};
     char origin[PATH_MAX];
@@ -42,7 +43,7 @@ static bool types_find_program(char path[static PROGRAM_BYTES])
 }
 
 /* The path leads to the copy that is loaded, whatever the release folder has now. */
-static const char *types_path(const struct esi_version *version, char path[static FILE_BYTES])
+static const char *layout_path(const struct esi_version *version, char path[static FILE_BYTES])
 {
     const struct esi_files *files = &version->loaded.files;
     if (!esi_program_path(path))
@@ -72,12 +73,12 @@ static es_err report_read(struct report *report, int fd, int64_t deadline_ns)
     }
 }
 
-static es_err types_run(const char *program, const struct esi_version *older, const struct esi_version *newer,
-                        struct report *report)
+static es_err layout_run(const char *program, const struct esi_version *older,
+                         const struct esi_version *newer, struct report *report)
 {
     char paths[2][FILE_BYTES];
-    const char *const arguments[] = {types_path(older, paths[0]), types_path(newer, paths[1]), NULL};
-    const int64_t deadline_ns = es_now_ns() + RUN_S * INT64_C(1000000000);
+    const char *const arguments[] = {layout_path(older, paths[0]), layout_path(newer, paths[1]), NULL};
+    const int64_t deadline_ns = es_now_ns() + RUN_S * (int64_t)ESI_NS_PER_S;
     es_child child;
     int status = 0;
     es_err error = es_child_start(&(es_child_options){.program = program,
@@ -112,7 +113,7 @@ static void reports_choose(const char *hashes)
     reports[0] = chosen;
 }
 
-es_err esi_types_get(const struct esi_version *older, const struct esi_version *newer, const char **out)
+es_err esi_layout_report(const struct esi_version *older, const struct esi_version *newer, const char **out)
 {
     char hashes[sizeof reports->hashes], program[PROGRAM_BYTES];
     *out = "both absent a simulated world reads no debug information\n";
@@ -122,14 +123,14 @@ es_err esi_types_get(const struct esi_version *older, const struct esi_version *
     reports_choose(hashes);
     if (strcmp(reports->hashes, hashes) != 0) {
         *out = "both absent engset-types is missing: install Engset with libdw\n";
-        if (!types_find_program(program))
+        if (!layout_find_program(program))
             return ES_OK;
         *out = "";
         *reports->hashes = '\0';
-        const es_err error = types_run(program, older, newer, reports);
+        const es_err error = layout_run(program, older, newer, reports);
         if (error != ES_OK)
             return esi_fail_within(error,
-                                   "the types of %s and %s cannot be compared (--unchecked does without)",
+                                   "the types of %s and %s cannot be compared (--unchecked skips this)",
                                    older->name, newer->name);
         memcpy(reports->hashes, hashes, sizeof hashes);
     }
@@ -137,8 +138,8 @@ es_err esi_types_get(const struct esi_version *older, const struct esi_version *
     return ES_OK;
 }
 
-bool esi_types_next(const char **report, const char *key, const char *kind,
-                    char text[static ESI_TYPES_TEXT_BYTES])
+bool esi_layout_next(const char **report, const char *key, const char *kind,
+                     char text[static ESI_LAYOUT_TEXT_BYTES])
 {
     const size_t key_length = strcspn(key, "*"), kind_length = strlen(kind);
     for (const char *line, *end; (end = strchr(line = *report, '\n'));) {
@@ -151,7 +152,7 @@ bool esi_types_next(const char **report, const char *key, const char *kind,
         if (*line != ' ' || strncmp(line + 1, kind, kind_length) != 0 || line[kind_length + 1] != ' ')
             continue;
         line += kind_length + 2;
-        snprintf(text, ESI_TYPES_TEXT_BYTES, "%.*s%s%.*s", rest_length, rest, rest_length ? ": " : "",
+        snprintf(text, ESI_LAYOUT_TEXT_BYTES, "%.*s%s%.*s", rest_length, rest, rest_length ? ": " : "",
                  (int)(end - line), line);
         return true;
     }

@@ -1,4 +1,5 @@
-/* upgrade/convert/layout_check.h - what the debug information of two versions says about their types. Only the release handler.
+/* upgrade/convert/layout_check.h - compares the types of two versions by their debug information. Only the
+ * release handler.
  *
  * The library's macros define a pointer esi_type_KEY for each type that an upgrade must compare. The program
  * engset-types (cli/types/) finds these, and prints a report with lines "KEY KIND TEXT":
@@ -11,30 +12,31 @@
  *   older, newer              the hash of the type of persistent memory in that version
  *   copy                      the offset of a field in the older and the newer version, and its size; in bits
  *
- * A key without `same` or `differs` is not checked. Other lines: "both static NAME" for a variable, and
- * "both absent CAUSE" if the program cannot run here. The key copyable_NAME says whether ES_CONVERT_FIELDS()
- * would do for a state. */
+ * A key without `same` or `differs` is not checked. Other lines: "both static NAME" for a variable, and "both
+ * absent CAUSE" if the program cannot run here. The key copyable_NAME shows whether ES_CONVERT_FIELDS() could
+ * convert a state. */
 #ifndef UPGRADE_CONVERT_LAYOUT_CHECK_H
 #define UPGRADE_CONVERT_LAYOUT_CHECK_H
 
 #include "upgrade/load/version.h"
 
-enum { ESI_TYPES_TEXT_BYTES = 256 };
+enum { ESI_LAYOUT_TEXT_BYTES = 256 };
 
 /* Gets the report on two loaded versions, which is valid until the next call. The last reports are kept, so
- * the way back seldom starts a program. After an error the report is empty. ES_EINVAL: engset-types has failed.
- * ES_ENOMEM, ES_EOS. */
-es_err esi_types_get(const struct esi_version *older, const struct esi_version *newer, const char **out);
+ * the way back seldom starts a program. After an error the report is empty. ES_EINVAL: engset-types has
+ * failed. ES_ENOMEM, ES_EOS. */
+es_err esi_layout_report(const struct esi_version *older, const struct esi_version *newer, const char **out);
 
-/* Finds the next line of `kind` for `key`, copies its text, and moves `*report` behind it. A key that ends with
- * '*' stands for all that begin so; the text then begins with the rest of the key. False: there is none. */
-bool esi_types_next(const char **report, const char *key, const char *kind,
-                    char text[static ESI_TYPES_TEXT_BYTES]);
+/* Finds the next line of `kind` for `key`, copies its text, and moves `*report` past it. A key that ends with
+ * '*' stands for all keys with that prefix; the text then begins with the rest of the key. False: there is
+ * none. */
+bool esi_layout_next(const char **report, const char *key, const char *kind,
+                     char text[static ESI_LAYOUT_TEXT_BYTES]);
 
-static inline bool esi_types_find(const char *report, const char *key, const char *kind,
-                                  char text[static ESI_TYPES_TEXT_BYTES])
+static inline bool esi_layout_find(const char *report, const char *key, const char *kind,
+                                   char text[static ESI_LAYOUT_TEXT_BYTES])
 {
-    return esi_types_next(&report, key, kind, text);
+    return esi_layout_next(&report, key, kind, text);
 }
 
 #endif

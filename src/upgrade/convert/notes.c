@@ -18,62 +18,63 @@ static void notes_print_key(const char *report, const char *key, const char *wha
     /* After `differs` the change goes on only by --unchecked. */
     static const char *const kinds[][2] = {
         {"differs", "warning"}, {"warning", "warning"}, {"unchecked", "not checked"}, {"old", "stays old"}};
-    char text[ESI_TYPES_TEXT_BYTES];
+    char text[ESI_LAYOUT_TEXT_BYTES];
     for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
         int count = 0;
-        for (const char *rest = report; esi_types_next(&rest, key, kinds[i][0], text);)
+        for (const char *rest = report; esi_layout_next(&rest, key, kinds[i][0], text);)
             if (++count <= LINES_MAX)
-                esi_release_say("  %s: %s %s: %s", kinds[i][1], what, name, text);
+                esi_release_reply("  %s: %s %s: %s", kinds[i][1], what, name, text);
         if (count > LINES_MAX)
-            esi_release_say("  %s: %s %s: %d more members", kinds[i][1], what, name, count - LINES_MAX);
+            esi_release_reply("  %s: %s %s: %d more members", kinds[i][1], what, name, count - LINES_MAX);
     }
 }
 
 static bool report_has_verdict(const char *report, const char *key)
 {
-    char text[ESI_TYPES_TEXT_BYTES];
-    return esi_types_find(report, key, "same", text) || esi_types_find(report, key, "differs", text);
+    char text[ESI_LAYOUT_TEXT_BYTES];
+    return esi_layout_find(report, key, "same", text) || esi_layout_find(report, key, "differs", text);
 }
 
 void esi_notes_on_state(const char *name, const struct esi_chain_link *link)
 {
-    char state[ESI_TYPES_TEXT_BYTES], text[ESI_TYPES_TEXT_BYTES];
+    char state[ESI_LAYOUT_TEXT_BYTES], text[ESI_LAYOUT_TEXT_BYTES];
     const char *report, *key = link->conversion ? link->conversion->state_name : state;
     snprintf(state, sizeof state, "state_%s", name);
-    if (esi_types_get(link->older, link->newer, &report) != ES_OK ||
-        esi_types_find(report, "both", "absent", text))
+    if (esi_layout_report(link->older, link->newer, &report) != ES_OK ||
+        esi_layout_find(report, "both", "absent", text))
         return; /* esi_notes_on_data() has one line for all */
     notes_print_key(report, key, "the state of", name);
     if (!report_has_verdict(report, key))
-        esi_release_say(
+        esi_release_reply(
             "  not checked: the state of %s: it has no debug information in version %s: compile it with -g, "
             "and do not strip it",
-            name, esi_types_find(report, state, "described", text) ? link->older->name : link->newer->name);
+            name, esi_layout_find(report, state, "described", text) ? link->older->name : link->newer->name);
 }
 
 static void notes_on_persistent(const char *name, uint64_t *type_hash, void *report)
 {
-    char key[ESI_TYPES_TEXT_BYTES], text[ESI_TYPES_TEXT_BYTES];
+    char key[ESI_LAYOUT_TEXT_BYTES], text[ESI_LAYOUT_TEXT_BYTES];
     snprintf(key, sizeof key, "persistent_%s", name);
     if (!strchr(name, '*') && report_has_verdict(report, key))
         notes_print_key(report, key, "the persistent memory", name);
-    else if (!*type_hash || !esi_types_find(report, key, "newer", text)) /* else the hash was compared */
-        esi_release_say("  not checked: the persistent memory %s: that needs es_persistent_typed() and -g in "
-                        "both versions",
-                        name);
+    else if (!*type_hash || !esi_layout_find(report, key, "newer", text)) /* else the hash was compared */
+        esi_release_reply(
+            "  not checked: the persistent memory %s: that needs es_persistent_typed() and -g in "
+            "both versions",
+            name);
 }
 
 void esi_notes_on_data(const struct esi_version *older, const struct esi_version *newer)
 {
-    char text[ESI_TYPES_TEXT_BYTES], names[NAMES_BYTES] = "";
+    char text[ESI_LAYOUT_TEXT_BYTES], names[NAMES_BYTES] = "";
     const char *report;
     int omitted = 0;
-    if (esi_types_get(older, newer, &report) != ES_OK)
-        esi_release_say("  not checked: %s", es_last_detail());
-    if (esi_types_find(report, "both", "absent", text))
-        esi_release_say("  not checked: the members of the states: %s", text);
+    if (esi_layout_report(older, newer, &report) != ES_OK)
+        esi_release_reply("  not checked: %s", es_last_detail());
+    if (esi_layout_find(report, "both", "absent", text))
+        esi_release_reply("  not checked: the members of the states: %s", text);
     esi_persistent_each(notes_on_persistent, (void *)(uintptr_t)report);
-    for (size_t length = 0; esi_types_next(&report, "both", "static", text);)
+    for (size_t length = 0; esi_layout_next(&report, "both", "static", text);)
         if (length + strlen(text) + 2 < sizeof names)
             length +=
                 (size_t)snprintf(names + length, sizeof names - length, "%s%s", length ? ", " : "", text);
@@ -81,13 +82,13 @@ void esi_notes_on_data(const struct esi_version *older, const struct esi_version
             omitted++;
     snprintf(text, sizeof text, " and %d more", omitted);
     if (*names)
-        esi_release_say("  begins anew: each version has its own static variables: %s%s", names,
-                        omitted ? text : "");
+        esi_release_reply("  begins anew: each version has its own static variables: %s%s", names,
+                          omitted ? text : "");
 }
 
 /* ---- processes ---- */
 
-/* Those that were started with one function. */
+/* The processes that were started with one function. */
 struct group {
     const void *function;
     es_pid first;
@@ -117,15 +118,15 @@ static void notes_on_group(const struct group *group, const struct esi_version *
 {
     const struct esi_version *version = esi_version_at((uintptr_t)group->function);
     const struct esi_part *part = part_of_function(version, group->function);
-    char whom[200], more[48] = "", cause[200] = "it is no behaviour, and has not called es_become()";
-    esi_process_describe(group->first, whom, sizeof whom);
+    char process[200], more[48] = "", cause[200] = "it is not a behaviour, and has not called es_become()";
+    esi_process_describe(group->first, process, sizeof process);
     if (group->count > 1)
         snprintf(more, sizeof more, ", like %lld more,", (long long)group->count - 1);
     if (part && esi_version_part(to, part->kind, part->name))
         snprintf(cause, sizeof cause, "an earlier change has left it there");
     else if (part)
         snprintf(cause, sizeof cause, "version %s has no behaviour with the C name %s", to->name, part->name);
-    esi_release_say("  stays old: %s%s still runs version %s: %s", whom, more, version->name, cause);
+    esi_release_reply("  stays old: %s%s still runs version %s: %s", process, more, version->name, cause);
 }
 
 void esi_notes_on_processes(const struct esi_version *from, const struct esi_version *to)
@@ -147,10 +148,10 @@ void esi_notes_on_processes(const struct esi_version *from, const struct esi_ver
     for (int i = 0; i < LINES_MAX && groups[i].count > 0; i++)
         notes_on_group(&groups[i], to);
     if (groups[LINES_MAX].count > 0)
-        esi_release_say("  stays old: %lld more processes", (long long)groups[LINES_MAX].count);
+        esi_release_reply("  stays old: %lld more processes", (long long)groups[LINES_MAX].count);
     for (size_t i = 0; i < from->part_count; i++)
         if (from->parts[i]->kind == ESI_PART_HANDLER &&
             !esi_version_part(to, ESI_PART_HANDLER, from->parts[i]->name))
-            esi_release_say("  stays old: each event handler %s: version %s has none with that C name",
-                            from->parts[i]->name, to->name);
+            esi_release_reply("  stays old: each event handler %s: version %s has none with that C name",
+                              from->parts[i]->name, to->name);
 }

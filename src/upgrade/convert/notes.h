@@ -1,17 +1,17 @@
-/* upgrade/convert/notes.h - shows the operator what a change of version has not checked, and what it leaves old. Only the
- * release handler. */
+/* upgrade/convert/notes.h - shows the operator what a change of version has not checked, and what it leaves
+ * old. Only the release handler. */
 #ifndef UPGRADE_CONVERT_NOTES_H
 #define UPGRADE_CONVERT_NOTES_H
 
 #include "upgrade/convert/chain.h"
 
-/* About the state of the behaviour `name` on one link of its chain. */
+/* Prints the notes on the state of the behaviour `name` on one link of its chain. */
 void esi_notes_on_state(const char *name, const struct esi_chain_link *link);
 
-/* About debug information, persistent memory and static variables. */
+/* Prints the notes on debug information, persistent memory and static variables. */
 void esi_notes_on_data(const struct esi_version *older, const struct esi_version *newer);
 
-/* About the processes and event handlers that do not change over. */
+/* Prints the notes on the processes and event handlers that do not change over. */
 void esi_notes_on_processes(const struct esi_version *from, const struct esi_version *to);
 
 #endif

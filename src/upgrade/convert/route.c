@@ -1,5 +1,6 @@
 /* route.c - checks the chain of each state, and makes the steps that its processes will run. */
 #include "upgrade/convert/route.h"
+#include "base/assert.h"
 
 #include <engset/statem.h>
 #include <stdio.h>
@@ -58,12 +59,12 @@ struct search {
 
 static struct esi_catalog catalog; /* static: the handler may end during a search */
 
-/* The conversion's own description of the old state must be true. */
+/* The conversion's own description of the old state must match the older version. */
 static es_err route_check_old_type(const struct search *s, const struct esi_chain_link *link,
                                    const struct esi_part *older)
 {
     const struct esi_part *conversion = link->conversion;
-    char text[ESI_TYPES_TEXT_BYTES];
+    char text[ESI_LAYOUT_TEXT_BYTES];
     const char *report;
     if (conversion->state_bytes != older->state_bytes)
         return es_fail(ES_EINVAL,
@@ -71,8 +72,8 @@ static es_err route_check_old_type(const struct search *s, const struct esi_chai
                        older->name, conversion->state_bytes, conversion->version, older->state_bytes);
     if (s->options.is_unchecked || s->options.is_fall_back || !conversion->state_name)
         return ES_OK;
-    const es_err error = esi_types_get(link->older, link->newer, &report);
-    if (!esi_types_find(report, conversion->state_name, "differs", text))
+    const es_err error = esi_layout_report(link->older, link->newer, &report);
+    if (!esi_layout_find(report, conversion->state_name, "differs", text))
         return error;
     return es_fail(ES_EINVAL,
                    "a conversion of %s expects another type than version %s has (%s): copy its types from "
@@ -88,6 +89,7 @@ static es_err route_add_link(const struct search *s, struct esi_route *route,
     link->older->is_on_a_route |= link->older != s->older;
     if (!link->conversion)
         return ES_OK;
+    esi_assert(route->step_count < ESI_ROUTE_STEPS);
     struct esi_route_step *step = &route->steps[route->step_count++];
     step->convert = link->conversion->convert;
     step->to_bytes = route->is_down ? older->state_bytes : newer->state_bytes;
@@ -109,12 +111,12 @@ static es_err route_find(const struct search *s, struct esi_route *route)
                               .oldest = s->older,
                               .kind = route->is_down ? ESI_PART_BACK : ESI_PART_FROM,
                               .compares_layout = true,
-                              .refuses_doubt = !s->options.is_unchecked && !s->options.is_fall_back,
-                              .has_run = esi_age_has_run};
+                              .refuses_ambiguity = !s->options.is_unchecked && !s->options.is_fall_back,
+                              .has_run = esi_version_has_run};
     if (route->from->kind == ESI_PART_STATEM && !states_of(route->from)->w != !states_of(route->to)->w)
         return es_fail(ES_EINVAL, "%s cannot change between .states and .handle_event", route->from->name);
     es_err error = esi_chain_find(&chain, s->newer);
-    if (error != ES_OK && error != ES_ENOMEM && !chain.refuses_doubt) {
+    if (error != ES_OK && error != ES_ENOMEM && !chain.refuses_ambiguity) {
         chain.compares_layout = false;
         error = esi_chain_find(&chain, s->newer);
         if (error == ES_OK && !s->options.is_unchecked) {
@@ -149,22 +151,22 @@ struct blocks {
 static void blocks_compare(const char *name, uint64_t *type_hash, void *context)
 {
     struct blocks *b = context;
-    char key[ESI_TYPES_TEXT_BYTES], text[ESI_TYPES_TEXT_BYTES];
+    char key[ESI_LAYOUT_TEXT_BYTES], text[ESI_LAYOUT_TEXT_BYTES];
     snprintf(key, sizeof key, "persistent_%s", name);
-    if (esi_types_find(b->report, key, b->from, text))
+    if (esi_layout_find(b->report, key, b->from, text))
         *type_hash = b->runs_from ? strtoull(text, NULL, 16) : *type_hash;
-    else if (*type_hash && esi_types_find(b->report, key, b->to, text) &&
+    else if (*type_hash && esi_layout_find(b->report, key, b->to, text) &&
              strtoull(text, NULL, 16) != *type_hash)
         b->changed = name;
 }
 
 static es_err routes_check_persistent(const struct search *s, const struct esi_version *from)
 {
-    char text[ESI_TYPES_TEXT_BYTES];
+    char text[ESI_LAYOUT_TEXT_BYTES];
     struct blocks b = {.from = from == s->older ? "older" : "newer",
                        .to = from == s->older ? "newer" : "older",
                        .runs_from = from == esi_version_current};
-    const es_err error = esi_types_get(s->older, s->newer, &b.report);
+    const es_err error = esi_layout_report(s->older, s->newer, &b.report);
     esi_persistent_each(blocks_compare, &b);
     if (s->options.is_unchecked || s->options.is_fall_back)
         return ES_OK;
@@ -173,7 +175,7 @@ static es_err routes_check_persistent(const struct search *s, const struct esi_v
                        "an earlier version has left the persistent memory %s with another type: give the new "
                        "type a new name, or use --restart",
                        b.changed);
-    if (!esi_types_find(b.report, "persistent_*", "differs", text))
+    if (!esi_layout_find(b.report, "persistent_*", "differs", text))
         return error;
     return es_fail(ES_EINVAL,
                    "persistent memory has another type in version %s than in %s (%s): give the new type a "
@@ -191,7 +193,7 @@ es_err esi_routes_open(const es_release_options *release, const struct esi_versi
     catalog = (struct esi_catalog){0};
     if (error == ES_OK)
         error = esi_catalog_read(options.is_loaded ? NULL : release->folder, &catalog);
-    const bool is_down = esi_age_is_older(&catalog, to->name, from->name);
+    const bool is_down = esi_version_is_older(&catalog, to->name, from->name);
     const struct search s = {options, release, is_down ? to : from, is_down ? from : to};
     for (size_t i = 0; error == ES_OK && i < from->part_count; i++) {
         const struct esi_part *part = from->parts[i], *same = esi_version_part(to, part->kind, part->name);

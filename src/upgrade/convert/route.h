@@ -1,4 +1,5 @@
-/* upgrade/convert/route.h - finds the conversions that lead from one version to another. Only the release handler. */
+/* upgrade/convert/route.h - finds the conversions that lead from one version to another. Only the release
+ * handler. */
 #ifndef UPGRADE_CONVERT_ROUTE_H
 #define UPGRADE_CONVERT_ROUTE_H
 
@@ -8,15 +9,16 @@
 struct esi_route_options {
     es_term extra;     /* is copied */
     bool is_unchecked; /* the operator vouches that the states fit */
-    /* The check refuses nothing. Unless `is_unchecked`, a state that does not fit gets a conversion that fails. */
+    /* The check refuses nothing. Unless `is_unchecked`, a state that does not fit gets a conversion that
+     * fails. */
     bool is_fall_back;
     bool is_loaded;   /* an earlier search has loaded the versions in between: the folder is not read */
     bool shows_notes; /* upgrade/convert/notes.h */
 };
 
-/* Finds a route for each behaviour and event handler that both versions have. Loads the versions in between that
- * it needs. ES_EINVAL: a conversion is missing, and es_last_detail() names it. ES_ENOMEM, and the errors of
- * esi_version_load(). */
+/* Finds a route for each behaviour and event handler that both versions have. Loads the versions in between
+ * that it needs. ES_EINVAL: a conversion is missing, and es_last_detail() names it. ES_ENOMEM, and the errors
+ * of esi_version_load(). */
 es_err esi_routes_open(const es_release_options *release, const struct esi_version *from,
                        const struct esi_version *to, struct esi_route_options options,
                        struct esi_routes *out);

@@ -1,4 +1,5 @@
-/* struct_message.c - see struct_message.h. Both machines are little-endian. */
+/* struct_message.c - copies a struct message field by field into the layout of another version. Both
+ * supported architectures are little-endian. */
 #include "upgrade/convert/struct_message.h"
 
 #include <stdatomic.h>
@@ -61,13 +62,13 @@ static bool field_convert(const struct es_struct_field *to_field, uint8_t *to,
     return true;
 }
 
-static void layout_say_refused(const struct es_struct_descriptor *to_type,
+static void struct_log_refused(const struct es_struct_descriptor *to_type,
                                const struct es_struct_descriptor *from_type, const char *field)
 {
     /* A message that stays in a mailbox is tried at each receive. relaxed: at worst the line is repeated. */
-    static _Atomic uintptr_t said;
+    static _Atomic uintptr_t logged;
     uintptr_t both = (uintptr_t)to_type * 3 + (uintptr_t)from_type;
-    if (atomic_exchange_explicit(&said, both, memory_order_relaxed) != both)
+    if (atomic_exchange_explicit(&logged, both, memory_order_relaxed) != both)
         esi_log(ESI_LOG_ERROR,
                 "a message %s of another version does not match: its field %s has another type, or a value "
                 "that does "
@@ -94,6 +95,6 @@ bool esi_layout_convert(const struct es_struct_descriptor *to_type, void *to,
 {
     const char *refused = struct_convert(to_type, to, from_type, from);
     if (refused)
-        layout_say_refused(to_type, from_type, refused);
+        struct_log_refused(to_type, from_type, refused);
     return !refused;
 }

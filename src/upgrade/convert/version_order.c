@@ -1,5 +1,5 @@
-/* version_order.c - a version that converts from another one is the newer. Without a conversion between them, numbers
- * such as 1.9 and 1.10 are compared. Of other names, the version that has run first is the older. */
+/* version_order.c - a version that converts from another one is the newer. Without a conversion between them,
+ * numbers such as 1.9 and 1.10 are compared. Of other names, the version that has run first is the older. */
 #include "upgrade/convert/version_order.h"
 
 #include <stdio.h>
@@ -7,6 +7,7 @@
 #include "upgrade/release/state.h"
 
 enum { HISTORY_MAX = 64, SHORT_HASH_DIGITS = 7 };
+_Static_assert(HISTORY_MAX > (int)ESI_GOOD_MAX, "a full history has a version that may be dropped");
 
 static char history[HISTORY_MAX][ESI_VERSION_BYTES]; /* in the order of their first runs */
 static int history_count;
@@ -19,7 +20,7 @@ static int history_find(const char *version)
     return i;
 }
 
-bool esi_age_has_run(const char *version)
+bool esi_version_has_run(const char *version)
 {
     return history_find(version) < history_count;
 }
@@ -34,7 +35,7 @@ static bool version_is_good(const char *version)
 
 static void history_add(const char *version)
 {
-    if (esi_age_has_run(version))
+    if (esi_version_has_run(version))
         return;
     if (history_count == HISTORY_MAX) {
         int dropped = 0;
@@ -59,7 +60,7 @@ static bool version_converts_from(struct esi_catalog *catalog, const char *newer
     return esi_catalog_nearest(catalog, newer);
 }
 
-bool esi_age_is_older(struct esi_catalog *catalog, const char *to, const char *from)
+bool esi_version_is_older(struct esi_catalog *catalog, const char *to, const char *from)
 {
     for (int i = 0; i < esi_release.record.good_count; i++)
         history_add(esi_release.record.good[i]);

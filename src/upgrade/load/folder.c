@@ -1,4 +1,5 @@
-/* folder.c - see folder.h. */
+/* folder.c - parses SHA256SUMS, checks the owner, mode and hash of a version's files, and copies them into
+ * sealed memory. */
 #include "upgrade/load/folder.h"
 
 #include <ctype.h>
@@ -16,14 +17,14 @@
 
 #define ALPHANUMERIC "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
 
-enum { SUMS_MOST_BYTES = 8192, FILE_MOST_BYTES = 1 << 30 };
+enum { SUMS_MAX_BYTES = 8192, FILE_MAX_BYTES = 1 << 30 };
 
 static const char sums_name[] = "SHA256SUMS";
 
-static bool is_plain_name(const char *name, size_t room)
+static bool is_plain_name(const char *name, size_t capacity)
 {
     size_t length = strspn(name, ALPHANUMERIC "._+-");
-    return strspn(name, ALPHANUMERIC) > 0 && !name[length] && length < room;
+    return strspn(name, ALPHANUMERIC) > 0 && !name[length] && length < capacity;
 }
 
 bool esi_version_name_is_valid(const char *name)
@@ -54,7 +55,7 @@ static bool files_parse_line(const char *line, size_t length, struct esi_copy *o
 
 static void files_hash_all(struct esi_files *files)
 {
-    char all[ESI_FILES_MOST][ESI_HASH_DIGITS];
+    char all[ESI_FILES_MAX][ESI_HASH_DIGITS];
     for (int i = 0; i < files->count; i++)
         memcpy(all[i], files->all[i].hash, ESI_HASH_DIGITS);
     esi_sha256(all, (size_t)files->count * ESI_HASH_DIGITS, files->hash);
@@ -73,8 +74,8 @@ es_err esi_files_parse(const char *text, size_t size, struct esi_files *out)
             length--;
         if (length == 0 || *line == '#')
             continue;
-        if (out->count == ESI_FILES_MOST)
-            return es_fail(ES_ELIMIT, "%s names more than %d files", sums_name, ESI_FILES_MOST);
+        if (out->count == ESI_FILES_MAX)
+            return es_fail(ES_ELIMIT, "%s names more than %d files", sums_name, ESI_FILES_MAX);
         if (!files_parse_line(line, length, &out->all[out->count]))
             return es_fail(
                 ES_ESYNTAX,
@@ -93,67 +94,68 @@ es_err esi_files_parse(const char *text, size_t size, struct esi_files *out)
 /* ---- the files ---- */
 
 /* A file or a folder that is open. */
-struct place {
+struct file {
     int fd;
-    struct stat about;
+    struct stat status;
     char path[PATH_MAX]; /* for messages */
 };
 
-static es_err place_failed(const char *path)
+static es_err file_failed(const char *path)
 {
-    char why[96];
+    char reason[96];
     int cause = errno;
     return es_fail(cause == ENOENT || cause == ENOTDIR ? ES_ENOTFOUND : ES_EOS, "%s: %s", path,
-                   strerror_r(cause, why, sizeof why));
+                   strerror_r(cause, reason, sizeof reason));
 }
 
-static es_err place_judge(const struct place *place, bool is_folder, bool is_insecure)
+static es_err file_check(const struct file *file, bool is_folder, bool is_insecure)
 {
-    if (!is_folder && !S_ISREG(place->about.st_mode))
-        return es_fail(ES_ENOTFOUND, "%s is not a regular file", place->path);
-    if (!is_insecure && place->about.st_uid != 0 && place->about.st_uid != geteuid())
+    if (!is_folder && !S_ISREG(file->status.st_mode))
+        return es_fail(ES_ENOTFOUND, "%s is not a regular file", file->path);
+    if (!is_insecure && file->status.st_uid != 0 && file->status.st_uid != geteuid())
         return es_fail(ES_EAUTH, "%s belongs to another user (%u): give it to root or to the node's user",
-                       place->path, (unsigned)place->about.st_uid);
-    if (!is_insecure && (place->about.st_mode & S_IWOTH))
-        return es_fail(ES_EAUTH, "%s is writable by everyone: run chmod o-w on it", place->path);
+                       file->path, (unsigned)file->status.st_uid);
+    if (!is_insecure && (file->status.st_mode & S_IWOTH))
+        return es_fail(ES_EAUTH, "%s is writable by everyone: run chmod o-w on it", file->path);
     return ES_OK;
 }
 
 /* Opens `name` in the folder `in`, or in the working directory if that is NULL. */
-static es_err place_open(const struct place *in, const char *name, bool is_folder, bool is_insecure,
-                         struct place *out)
+static es_err file_open(const struct file *in, const char *name, bool is_folder, bool is_insecure,
+                        struct file *out)
 {
     snprintf(out->path, sizeof out->path, "%.3800s%s%s", in ? in->path : "", in ? "/" : "", name);
     out->fd = openat(in ? in->fd : AT_FDCWD, name,
                      O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY | (is_folder ? O_DIRECTORY : 0));
     if (out->fd < 0)
-        return place_failed(out->path);
+        return file_failed(out->path);
     es_err error =
-        fstat(out->fd, &out->about) == 0 ? place_judge(out, is_folder, is_insecure) : place_failed(out->path);
+        fstat(out->fd, &out->status) == 0 ? file_check(out, is_folder, is_insecure) : file_failed(out->path);
     if (error != ES_OK)
         close(out->fd);
     return error;
 }
 
-static es_err files_read_list(const struct place *in, bool is_insecure, struct esi_files *out)
+static es_err files_read_list(const struct file *in, bool is_insecure, struct esi_files *out)
 {
-    char text[SUMS_MOST_BYTES + 1];
-    struct place sums;
-    es_err error = place_open(in, sums_name, false, is_insecure, &sums);
+    char text[SUMS_MAX_BYTES + 1];
+    struct file sums;
+    es_err error = file_open(in, sums_name, false, is_insecure, &sums);
     if (error == ES_ENOTFOUND)
         return es_fail(error, "%s is missing: write it there by sha256sum, with the module last", sums.path);
     if (error != ES_OK)
         return error;
     ssize_t size = read(sums.fd, text, sizeof text);
-    error = size < 0 ? place_failed(sums.path)
-            : size > SUMS_MOST_BYTES
-                ? es_fail(ES_ELIMIT, "%s has more than %d bytes", sums.path, SUMS_MOST_BYTES)
+    error = size < 0 ? file_failed(sums.path)
+            : size > SUMS_MAX_BYTES
+                ? es_fail(ES_ELIMIT, "%s has more than %d bytes", sums.path, SUMS_MAX_BYTES)
                 : esi_files_parse(text, (size_t)size, out);
     close(sums.fd);
     return error;
 }
 
-/* The linker writes the table of sections last. The loader does not read it, and would map what is missing. */
+/* The linker writes the table of sections last. The loader does not read it, and would map what is
+ * missing. */
 static bool object_is_cut_off(const void *bytes, size_t size)
 {
     const ElfW(Ehdr) *head = bytes;
@@ -163,21 +165,21 @@ static bool object_is_cut_off(const void *bytes, size_t size)
 }
 
 /* The hash is that of the sealed copy: what happens to the file meanwhile does not matter. */
-static es_err copy_fill(struct esi_copy *copy, const struct place *file)
+static es_err copy_fill(struct esi_copy *copy, const struct file *file)
 {
     char hash[ESI_HASH_DIGITS + 1];
     size_t size = 0;
-    for (ssize_t got = 1; got != 0 && size<(size_t)file->about.st_size; size += got> 0 ? (size_t)got : 0)
-        if ((got = sendfile(copy->fd, file->fd, NULL, (size_t)file->about.st_size - size)) < 0 &&
+    for (ssize_t got = 1; got != 0 && size<(size_t)file->status.st_size; size += got> 0 ? (size_t)got : 0)
+        if ((got = sendfile(copy->fd, file->fd, NULL, (size_t)file->status.st_size - size)) < 0 &&
             errno != EINTR)
-            return place_failed(file->path);
+            return file_failed(file->path);
     if (size == 0)
         return es_fail(ES_EINVAL, "%s is empty", file->path);
     void *bytes = fcntl(copy->fd, F_ADD_SEALS, F_SEAL_WRITE | F_SEAL_GROW | F_SEAL_SHRINK | F_SEAL_SEAL) == 0
                       ? mmap(NULL, size, PROT_READ, MAP_PRIVATE, copy->fd, 0)
                       : MAP_FAILED;
     if (bytes == MAP_FAILED)
-        return place_failed(file->path);
+        return file_failed(file->path);
     esi_sha256(bytes, size, hash);
     const bool is_cut_off = object_is_cut_off(bytes, size);
     (void)munmap(bytes, size); /* a whole mapping: that cannot fail */
@@ -189,18 +191,18 @@ static es_err copy_fill(struct esi_copy *copy, const struct place *file)
     return ES_OK;
 }
 
-static es_err copy_open(struct esi_copy *copy, const struct place *in, const char *version, bool is_insecure)
+static es_err copy_open(struct esi_copy *copy, const struct file *in, const char *version, bool is_insecure)
 {
     char name[ESI_FILE_NAME_BYTES + ESI_VERSION_BYTES];
-    struct place file;
-    es_err error = place_open(in, copy->name, false, is_insecure, &file);
+    struct file file;
+    es_err error = file_open(in, copy->name, false, is_insecure, &file);
     if (error != ES_OK)
         return error;
     snprintf(name, sizeof name, "%s@%s", copy->name, version); /* /proc/PID/maps shows it */
-    if (file.about.st_size > FILE_MOST_BYTES)
+    if (file.status.st_size > FILE_MAX_BYTES)
         error = es_fail(ES_ELIMIT, "%s has more than 1 GiB", file.path);
     else if ((copy->fd = memfd_create(name, MFD_CLOEXEC | MFD_ALLOW_SEALING)) < 0)
-        error = place_failed(file.path);
+        error = file_failed(file.path);
     else
         error = copy_fill(copy, &file);
     close(file.fd);
@@ -209,22 +211,22 @@ static es_err copy_open(struct esi_copy *copy, const struct place *in, const cha
 
 es_err esi_files_open(const char *folder, const char *version, bool is_insecure, struct esi_files *out)
 {
-    struct place top, own;
+    struct file release_folder, version_folder;
     out->count = 0;
     if (!esi_version_name_is_valid(version))
         return es_fail(ES_ENOTFOUND,
                        "\"%.60s\" is no version: give the name of a folder in the release folder", version);
-    es_err error = place_open(NULL, folder, true, is_insecure, &top);
+    es_err error = file_open(NULL, folder, true, is_insecure, &release_folder);
     if (error != ES_OK)
         return error;
-    error = place_open(&top, version, true, is_insecure, &own);
-    close(top.fd);
+    error = file_open(&release_folder, version, true, is_insecure, &version_folder);
+    close(release_folder.fd);
     if (error != ES_OK)
         return error;
-    error = files_read_list(&own, is_insecure, out);
+    error = files_read_list(&version_folder, is_insecure, out);
     for (int i = 0; error == ES_OK && i < out->count; i++)
-        error = copy_open(&out->all[i], &own, version, is_insecure);
-    close(own.fd);
+        error = copy_open(&out->all[i], &version_folder, version, is_insecure);
+    close(version_folder.fd);
     if (error != ES_OK)
         esi_files_close(out);
     return error;
@@ -246,7 +248,7 @@ es_err esi_folder_highest(const char *folder, const char *below, char out[static
     char best[ESI_VERSION_BYTES] = "", sums[NAME_MAX + 1 + sizeof sums_name];
     DIR *list = opendir(folder);
     if (!list)
-        return place_failed(folder);
+        return file_failed(folder);
     for (const struct dirent *entry; (entry = readdir(list));) {
         const char *name = entry->d_name;
         snprintf(sums, sizeof sums, "%s/%s", name, sums_name);

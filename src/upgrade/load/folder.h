@@ -9,7 +9,7 @@
 #include <stdbool.h>
 #include "upgrade/load/sha256.h"
 
-enum { ESI_VERSION_BYTES = 48, ESI_FILE_NAME_BYTES = 96, ESI_FILES_MOST = 16 };
+enum { ESI_VERSION_BYTES = 48, ESI_FILE_NAME_BYTES = 96, ESI_FILES_MAX = 16 };
 
 /* A copy of a file in memory, which cannot be changed. esi_module_load() may replace it by a private file. */
 struct esi_copy {
@@ -21,18 +21,18 @@ struct esi_copy {
 /* The files of a version. The last one is the module. */
 struct esi_files {
     int count;
-    struct esi_copy all[ESI_FILES_MOST];
+    struct esi_copy all[ESI_FILES_MAX];
     char hash[ESI_HASH_DIGITS + 1]; /* of all their hashes */
 };
 
-/* Letters, digits and . _ + -, beginning with a letter or a digit. So it is never a path. */
+/* A valid name has letters, digits and . _ + -, beginning with a letter or a digit. So it is never a path. */
 bool esi_version_name_is_valid(const char *name);
 
 /* Parses the text of SHA256SUMS into `out`, without descriptors. ES_ESYNTAX, ES_ELIMIT. Any thread. */
 es_err esi_files_parse(const char *text, size_t size, struct esi_files *out);
 
-/* Opens each file of `version` once, checks its owner, mode and hash, and copies it. `is_insecure`: any owner and
- * mode will do. ES_ENOTFOUND, ES_EAUTH, ES_ESYNTAX, ES_ELIMIT, ES_EOS. */
+/* Opens each file of `version` once, checks its owner, mode and hash, and copies it. `is_insecure`: any owner
+ * and mode will do. ES_ENOTFOUND, ES_EAUTH, ES_ESYNTAX, ES_ELIMIT, ES_EOS. */
 es_err esi_files_open(const char *folder, const char *version, bool is_insecure, struct esi_files *out);
 void esi_files_close(struct esi_files *files);
 

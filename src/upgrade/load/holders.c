@@ -1,5 +1,7 @@
-/* holders.c - see holders.h. Each process gets a signal, and looks at itself when that arrives. */
+/* holders.c - searches processes, channels and blocking calls for references to a version. Each process gets
+ * a signal, and scans its own stack and memory when that arrives. */
 #include "upgrade/load/holders.h"
+#include "base/assert.h"
 
 #include <engset/contract.h>
 #include <string.h>
@@ -16,7 +18,7 @@
 #include "proc/schedule/hibernate.h"
 #include "proc/schedule/schedule.h"
 
-enum { LOOK_NS = 1000000, FRAMES_MOST = 1 << 16 };
+enum { POLL_NS = ESI_NS_PER_MS, FRAMES_MAX = 1 << 16 };
 
 /* ---- one process, on its behalf ---- */
 
@@ -40,7 +42,7 @@ static bool frames_run(struct esi_frame frame, uintptr_t high, struct esi_span s
     const struct esi_stack_span stack = {frame.sp & ~(uintptr_t)7, high};
     if (!words_point((const void *)stack.low, high - stack.low, span) && !esi_span_has(span, frame.pc))
         return false;
-    for (int i = 0; i < FRAMES_MOST && !esi_span_has(span, frame.pc); i++) {
+    for (int i = 0; i < FRAMES_MAX && !esi_span_has(span, frame.pc); i++) {
         const uintptr_t rest = frame.sp & ~(uintptr_t)7;
         if (!esi_unwind_step(&frame, stack))
             return rest < high && words_point((const void *)rest, high - rest, span);
@@ -55,7 +57,7 @@ static __attribute__((noinline)) bool stack_runs(struct esi_process *p, struct e
     esi_hibernate_restore(p);
     const uintptr_t low = (uintptr_t)p->fiber.stack->low, high = (uintptr_t)p->fiber.stack->high;
     bool runs;
-    if (frame.sp < low || frame.sp >= high) { /* another stack acts for it */
+    if (frame.sp < low || frame.sp >= high) { /* this code runs on another stack */
         frame = (struct esi_frame){.sp = (uintptr_t)p->fiber.sp, .is_call = true};
         if (frame.sp >= low && frame.sp < high)
             (void)esi_context_place(p->fiber.sp, &frame.pc, &frame.sp, &frame.fp);
@@ -105,7 +107,7 @@ static enum esi_hold process_holds(struct esi_process *p, struct esi_span span)
     if (esi_span_has(span, (uintptr_t)p->function) || esi_span_has(span, (uintptr_t)p->react) ||
         (p->fiber.stack && stack_runs(p, span)))
         return ESI_HOLD_RUNS;
-    if (!p->fiber.stack && !p->react) /* its argument may lead there */
+    if (!p->fiber.stack && !p->react) /* its argument may point into the version */
         return ESI_HOLD_UNKNOWN;
     enum esi_hold hold = resources_hold(p, span);
     return hold == ESI_HOLD_NONE && memory_points(p, span) ? ESI_HOLD_POINTS : hold;
@@ -126,6 +128,7 @@ struct survey {
 
 static void survey_unref(struct survey *survey)
 {
+    esi_assert(survey->users > 0);
     if (--survey->users == 0)
         esi_free(survey);
 }
@@ -134,6 +137,7 @@ static void survey_unref(struct survey *survey)
 static void survey_answer(struct esi_message *signal, struct esi_process *self)
 {
     struct survey *survey = (struct survey *)(uintptr_t)signal->words[0];
+    esi_assert(signal->words[1] < survey->count);
     survey->all[signal->words[1]].hold = self ? process_holds(self, survey->span) : ESI_HOLD_NONE;
     esi_message_free(signal);
     survey_unref(survey);
@@ -144,12 +148,12 @@ static void survey_arrive(struct esi_process *self, struct esi_message *signal)
     survey_answer(signal, self);
 }
 
-static void survey_nobody(struct esi_message *signal)
+static void survey_no_receiver(struct esi_message *signal)
 {
     survey_answer(signal, NULL);
 }
 
-static const struct esi_signal_kind survey_kind = {"holds", survey_arrive, survey_nobody, NULL};
+static const struct esi_signal_kind survey_kind = {"holds", survey_arrive, survey_no_receiver, NULL};
 
 struct search {
     struct esi_span span;
@@ -171,8 +175,8 @@ static void search_note(struct search *s, uint64_t id, enum esi_hold hold)
 /* Lists the processes to ask. Those that were started with a function of the version need no signal. */
 static struct survey *survey_new(struct search *s)
 {
-    const size_t room = (size_t)esi_table_count() * 2 + 1024;
-    struct survey *survey = esi_alloc(sizeof *survey + room * sizeof *survey->all);
+    const size_t capacity = (size_t)esi_table_count() * 2 + 1024;
+    struct survey *survey = esi_alloc(sizeof *survey + capacity * sizeof *survey->all);
     uint64_t index = 0;
     if (!survey)
         return NULL;
@@ -185,7 +189,7 @@ static struct survey *survey_new(struct search *s)
             continue;
         if (esi_span_has(s->span, (uintptr_t)info.function)) {
             search_note(s, info.pid.id, ESI_HOLD_RUNS);
-        } else if (survey->count == room) {
+        } else if (survey->count == capacity) {
             search_note(s, info.pid.id, ESI_HOLD_UNKNOWN);
         } else {
             survey->all[survey->count].id = info.pid.id;
@@ -211,7 +215,7 @@ static void survey_ask(struct survey *survey, int64_t wait_ms)
     }
     for (uint64_t deadline_ns = esi_deadline_in_ms(wait_ms);
          survey->users > 1 && esi_clock_now_ns() < deadline_ns;)
-        esi_wait(self, esi_clock_now_ns() + LOOK_NS);
+        esi_wait(self, esi_clock_now_ns() + POLL_NS);
     esi_leave();
 }
 
@@ -236,20 +240,20 @@ static void search_processes(struct search *s)
     survey_unref(survey);
 }
 
-/* ---- what is not a process ---- */
+/* ---- channels and blocking calls ---- */
 
-enum { ENDS_MOST = 64 };
+enum { ENDS_MAX = 64 };
 
 struct ends {
     struct esi_span span;
     int count;
-    uint64_t owners[ENDS_MOST];
+    uint64_t owners[ENDS_MAX];
 };
 
-static void ends_look(struct esi_chan *chan, void *context)
+static void ends_check_channel(struct esi_chan *chan, void *context)
 {
     struct ends *ends = context;
-    if (esi_span_has(ends->span, (uintptr_t)chan->payload.contract) && ends->count < ENDS_MOST)
+    if (esi_span_has(ends->span, (uintptr_t)chan->payload.contract) && ends->count < ENDS_MAX)
         ends->owners[ends->count++] = esi_chan_owner(chan, ESI_CHAN_IN);
 }
 
@@ -257,7 +261,7 @@ static void search_others(struct search *s)
 {
     struct ends ends = {.span = s->span};
     esi_enter();
-    esi_chan_each(ends_look, &ends);
+    esi_chan_each(ends_check_channel, &ends);
     const bool is_blocking = esi_blocking_runs_within(s->span.start, s->span.end);
     esi_leave();
     for (int i = 0; i < ends.count; i++)
@@ -265,8 +269,8 @@ static void search_others(struct search *s)
     search_note(s, 0, is_blocking ? ESI_HOLD_BLOCKING : ESI_HOLD_NONE);
 }
 
-/* A holder may pass its hold to a process that was asked before, and end. The second round finds that one. The
- * count of spawns finds processes that do so all the time. */
+/* A holder may pass its hold to a process that was asked before, and end. The second round finds that one.
+ * The count of spawns finds processes that do so all the time. */
 int64_t esi_holders_find(struct esi_span span, int64_t wait_ms, esi_holder_found *found, void *context)
 {
     struct search s = {span, wait_ms, found, context, 0, false};

@@ -1,8 +1,10 @@
-/* upgrade/load/holders.h - finds what refers to the code or the static data of a version. Only the release handler.
+/* upgrade/load/holders.h - finds what refers to the code or the static data of a version. Only the release
+ * handler.
  *
- * Timers and messages hold only terms, and the runtime copies types of struct messages and texts for the log. So
- * the holders are processes, conversations and threads of es_blocking(). The search does not find a pointer in
- * memory of malloc() or es_persistent(), in a local variable of other code, or in a thread of the program. */
+ * Timers and messages hold only terms, and the runtime copies types of struct messages and texts for the log.
+ * So the holders are processes, conversations and threads of es_blocking(). The search does not find a
+ * pointer in memory of malloc() or es_persistent(), in a local variable of other code, or in a thread of the
+ * program. */
 #ifndef UPGRADE_LOAD_HOLDERS_H
 #define UPGRADE_LOAD_HOLDERS_H
 
@@ -15,19 +17,19 @@ enum esi_hold {
     ESI_HOLD_DESTRUCTOR, /* es_own() */
     ESI_HOLD_LOG,        /* it is a log handler */
     ESI_HOLD_POINTS,     /* its state or memory points there: an event handler, a child's spec, a text */
-    ESI_HOLD_CONTRACT,   /* it has an end of a conversation; ES_NO_PID: the end is on its way */
+    ESI_HOLD_CONTRACT,   /* it has an end of a conversation; ES_NO_PID: the end is in transit */
     ESI_HOLD_BLOCKING,   /* ES_NO_PID */
     ESI_HOLD_UNKNOWN, /* it has not answered, or was just spawned; ES_NO_PID: others may have been missed */
 };
 
-/* Gets each holder. False: the search may end. */
+/* Is called for each holder. False: the search may end. */
 typedef bool esi_holder_found(es_pid pid, enum esi_hold hold, void *context);
 
 /* Returns how many holders it has found. It asks all processes, and waits up to `wait_ms` for them. */
 int64_t esi_holders_find(struct esi_span span, int64_t wait_ms, esi_holder_found *found, void *context);
 
-/* Returns a stranded process whose thread may still run code of `span`. ES_NO_PID: there is none. Such a version
- * may be retired, but not unloaded. */
+/* Returns a stranded process whose thread may still run code of `span`. ES_NO_PID: there is none. Such a
+ * version may be retired, but not unloaded. */
 es_pid esi_holders_find_stranded(struct esi_span span);
 
 #endif

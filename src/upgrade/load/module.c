@@ -12,14 +12,14 @@
 #include "backtrace/origin.h"
 #include "base/assert.h"
 
-enum { LIBRARIES_MOST = 128 };
+enum { LIBRARIES_MAX = 128 };
 
 struct search {
     const struct esi_origin *origin; /* NULL: the first object */
     struct esi_span span;
 };
 
-static int module_look(struct dl_phdr_info *info, size_t size, void *argument)
+static int module_match(struct dl_phdr_info *info, size_t size, void *argument)
 {
     struct search *search = argument;
     (void)size;
@@ -41,7 +41,7 @@ static int module_look(struct dl_phdr_info *info, size_t size, void *argument)
 static struct esi_span module_span_of(const struct esi_origin *origin)
 {
     struct search search = {.origin = origin};
-    dl_iterate_phdr(module_look, &search);
+    dl_iterate_phdr(module_match, &search);
     return search.span;
 }
 
@@ -91,11 +91,11 @@ static void module_keep_loaded(const char *name)
 
 /* ---- libraries ---- */
 
-/* The libraries that versions have brought along. One thread at a time is in this file. */
+/* The libraries that are bundled with versions. One thread at a time is in this file. */
 static struct library {
     struct esi_copy copy; /* its descriptor belongs to a version */
     struct esi_origin *origin;
-} libraries[LIBRARIES_MOST];
+} libraries[LIBRARIES_MAX];
 static int library_count;
 
 static void libraries_forget_unloaded(void)
@@ -129,13 +129,14 @@ static es_err module_explain(const char *name, const char *path)
     const char *cause = dlerror();
     if (strncmp(cause, path, strlen(path)) == 0)
         cause += strlen(path) + strspn(cause + strlen(path), ": ");
-    /* The loader takes back the space for static thread-locals only from the object that it has loaded last. */
-    const char *way_out =
+    /* The loader takes back the space for static thread-locals only from the object that it has loaded
+     * last. */
+    const char *advice =
         strstr(cause, "static TLS")
             ? "; purge old versions or use --restart, and compile versions without -ftls-model=initial-exec"
         : strstr(cause, " map ") || strstr(cause, " memory") ? "; purge old versions"
                                                              : "";
-    return es_fail(ES_EINVAL, "%s cannot be loaded: %s%s", name, cause, way_out);
+    return es_fail(ES_EINVAL, "%s cannot be loaded: %s%s", name, cause, advice);
 }
 
 struct source {
@@ -147,9 +148,10 @@ struct source {
 static es_err module_open(struct esi_loaded *loaded, const struct source *source)
 {
     struct esi_objects *objects = &loaded->objects;
+    esi_assert(objects->count < loaded->files.count);
     struct esi_copy *copy = &loaded->files.all[objects->count];
     char name[ESI_FILE_NAME_BYTES + ESI_VERSION_BYTES], file[PATH_MAX + sizeof name];
-    struct stat about;
+    struct stat status;
     snprintf(name, sizeof name, "%s@%s", copy->name, source->version);
     snprintf(file, sizeof file, "%s/%s/%s", source->folder, source->version, copy->name);
     struct esi_origin *origin = esi_origin_new(&copy->fd, file, name, source->wants_named_copies);
@@ -167,7 +169,7 @@ static es_err module_open(struct esi_loaded *loaded, const struct source *source
     esi_origin_set_loaded(origin, module_map(handle), span.start, span.end);
     libraries_keep_system(handle);
     objects->handles[objects->count++] = handle;
-    objects->size_bytes += fstat(copy->fd, &about) == 0 ? about.st_size : 0;
+    objects->size_bytes += fstat(copy->fd, &status) == 0 ? status.st_size : 0;
     return ES_OK;
 }
 
@@ -190,8 +192,8 @@ static es_err library_load(struct esi_loaded *loaded, const struct source *sourc
             "another library %s is loaded: %sgive this one a new soname, or upgrade with --restart",
             copy->name, same ? "purge the versions that have it, " : "");
     }
-    if (library_count == LIBRARIES_MOST)
-        return es_fail(ES_EINVAL, "%d libraries are loaded: purge a version first", LIBRARIES_MOST);
+    if (library_count == LIBRARIES_MAX)
+        return es_fail(ES_EINVAL, "%d libraries are loaded: purge a version first", LIBRARIES_MAX);
     es_err error = module_open(loaded, source);
     if (error != ES_OK)
         return error;
@@ -207,10 +209,10 @@ static es_err library_load(struct esi_loaded *loaded, const struct source *sourc
 /* `sha256sum *` lists the files in the order of their names. */
 static void library_explain(const struct esi_copy *copy, es_err error)
 {
-    char why[256];
-    snprintf(why, sizeof why, "%s", es_last_detail());
+    char reason[256];
+    snprintf(reason, sizeof reason, "%s", es_last_detail());
     (void)es_fail(error, "%s counts as a library, since it is not the last in SHA256SUMS: %s", copy->name,
-                  why);
+                  reason);
 }
 
 /* ---- the module ---- */
@@ -252,7 +254,7 @@ void esi_module_retire(struct esi_loaded *loaded)
     esi_files_close(&loaded->files);
 }
 
-/* What would keep the module in memory. */
+/* Returns what would keep the module in memory. */
 static const char *module_obstacle(void *handle)
 {
     static const char registers_destructor[] = "__cxa_thread_atexit";

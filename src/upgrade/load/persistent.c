@@ -44,7 +44,7 @@ void *es_persistent(const char *name, size_t size_bytes)
     return p && p->size_bytes == size_bytes ? p->bytes : NULL;
 }
 
-/* An entry never goes, and new ones come in front. */
+/* The walk needs no lock: no entry is ever removed, and new ones are added at the head. */
 void esi_persistent_each(void (*found)(const char *name, uint64_t *type_hash, void *context), void *context)
 {
     uint32_t before = esi_uninterrupted_lock(&lock);

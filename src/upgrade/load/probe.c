@@ -1,6 +1,7 @@
-/* probe.c - see probe.h. The variable ES_PROBE, "HASH/VERSION/FOLDER", tells the new OS process what to do. That
- * writes the cause of a failure to its standard output, behind a mark. */
+/* probe.c - test-loads a version in a child OS process. The variable ES_PROBE, "HASH/VERSION/FOLDER", names
+ * the version. The child writes the cause of a failure to its standard output, after a marker. */
 #include "upgrade/load/probe.h"
+#include "platform/clock.h"
 
 #include <engset/child.h>
 #include <engset/stream.h>
@@ -17,7 +18,7 @@
 #include "platform/program.h"
 #include "supervise/application.h"
 
-enum { PROBE_MS = 5000, NS_PER_MS = 1000000, SAID_BYTES = 512 };
+enum { PROBE_MS = 5000, OUTPUT_BYTES = 512 };
 /* Not 0 and 1, with which a constructor may call exit(). */
 enum { PROBE_IS_GOOD = 93, PROBE_IS_BAD = 94 };
 
@@ -45,7 +46,7 @@ es_err esi_probe_application(const struct esi_loaded *loaded, const char *versio
 
 struct objects {
     const char *folder; /* of the release, without links */
-    int known;          /* so many at the start of the loader's list are the program's own */
+    int known;          /* how many objects at the head of the loader's list belong to the program */
 };
 
 static int objects_count(struct dl_phdr_info *info, size_t size, void *argument)
@@ -75,22 +76,22 @@ static int objects_find_unchecked(struct dl_phdr_info *info, size_t size, void *
         path + length + 1);
 }
 
-/* Grows with the number of threads. */
+/* Returns a number that grows with the number of threads. */
 static nlink_t probe_count_tasks(void)
 {
-    struct stat about;
-    return stat("/proc/self/task", &about) == 0 ? about.st_nlink : 0;
+    struct stat status;
+    return stat("/proc/self/task", &status) == 0 ? status.st_nlink : 0;
 }
 
-static es_err probe_try(const char *wish)
+static es_err probe_try(const char *variable)
 {
     static struct esi_loaded loaded;
     char hash[ESI_HASH_DIGITS + 1], version[ESI_VERSION_BYTES];
     const es_application *application;
     int folder_at = 0;
-    if (sscanf(wish, "%64[^/]/%47[^/]/%n", hash, version, &folder_at) != 2 || folder_at == 0)
+    if (sscanf(variable, "%64[^/]/%47[^/]/%n", hash, version, &folder_at) != 2 || folder_at == 0)
         return es_fail(ES_EINVAL, "ES_PROBE is set: unset it");
-    struct objects objects = {.folder = wish + folder_at};
+    struct objects objects = {.folder = variable + folder_at};
     const nlink_t tasks = probe_count_tasks();
     dl_iterate_phdr(objects_count, &objects);
     es_err error = esi_files_open(objects.folder, version, true, &loaded.files);
@@ -112,11 +113,11 @@ static es_err probe_try(const char *wish)
 /* Runs after the library's other constructors. */
 __attribute__((constructor(1000))) static void probe_main(void)
 {
-    const char *wish = secure_getenv("ES_PROBE");
-    if (!wish)
+    const char *variable = secure_getenv("ES_PROBE");
+    if (!variable)
         return;
     (void)setrlimit(RLIMIT_CORE, &(struct rlimit){0, 0}); /* a core file would only be in the way */
-    if (probe_try(wish) == ES_OK)
+    if (probe_try(variable) == ES_OK)
         _exit(PROBE_IS_GOOD);
     (void)dprintf(STDOUT_FILENO, "%s%s", mark, es_last_detail()); /* the status refuses it, too */
     _exit(PROBE_IS_BAD);
@@ -125,30 +126,30 @@ __attribute__((constructor(1000))) static void probe_main(void)
 /* ---- the node ---- */
 
 /* Keeps the end of what the child writes. */
-static void probe_listen(int fd, int64_t deadline_ns, char said[static 2 * SAID_BYTES + 1])
+static void probe_read_output(int fd, int64_t deadline_ns, char output[static 2 * OUTPUT_BYTES + 1])
 {
     size_t length = 0;
     for (int64_t got;
-         (got = es_read(fd, said + length, SAID_BYTES, deadline_ns)) > 0 && es_now_ns() < deadline_ns;) {
+         (got = es_read(fd, output + length, OUTPUT_BYTES, deadline_ns)) > 0 && es_now_ns() < deadline_ns;) {
         length += (size_t)got;
-        if (length > SAID_BYTES) {
-            memmove(said, said + length - SAID_BYTES, SAID_BYTES);
-            length = SAID_BYTES;
+        if (length > OUTPUT_BYTES) {
+            memmove(output, output + length - OUTPUT_BYTES, OUTPUT_BYTES);
+            length = OUTPUT_BYTES;
         }
     }
-    said[length] = '\0';
+    output[length] = '\0';
     for (size_t i = 0; i < length; i++)
-        if (!said[i])
-            said[i] = ' ';
+        if (!output[i])
+            output[i] = ' ';
 }
 
-static es_err probe_judge(int status, const char *said)
+static es_err probe_check_status(int status, const char *output)
 {
-    const char *why = strstr(said, mark);
+    const char *reason = strstr(output, mark);
     if (status == PROBE_IS_GOOD)
         return ES_OK;
-    if (status == PROBE_IS_BAD && why)
-        return es_fail(ES_EINVAL, "%s", why + strlen(mark));
+    if (status == PROBE_IS_BAD && reason)
+        return es_fail(ES_EINVAL, "%s", reason + strlen(mark));
     if (status >= ES_CHILD_SIGNALED(0))
         return es_fail(ES_EINVAL, "a constructor or destructor crashes (signal %d, %s)",
                        status - ES_CHILD_SIGNALED(0), strsignal(status - ES_CHILD_SIGNALED(0)));
@@ -157,16 +158,16 @@ static es_err probe_judge(int status, const char *said)
 
 es_err esi_probe(const es_release_options *release, const char *version, const char *hash)
 {
-    char program[ESI_PROGRAM_PATH_BYTES], wish[PATH_MAX + 160], said[2 * SAID_BYTES + 1];
+    char program[ESI_PROGRAM_PATH_BYTES], variable[PATH_MAX + 160], output[2 * OUTPUT_BYTES + 1];
     const int64_t limit_ms = release->probe_ms > 0 ? release->probe_ms : PROBE_MS;
     es_child child;
     int status = 0;
     if (!esi_program_path(program))
         return es_fail(ES_EOS, "/proc/self cannot be read: mount /proc");
-    snprintf(wish, sizeof wish, "ES_PROBE=%s/%s/%s", hash, version, release->folder);
+    snprintf(variable, sizeof variable, "ES_PROBE=%s/%s/%s", hash, version, release->folder);
     es_err error = es_child_start(&(es_child_options){.program = program,
                                                       .name = "engset-probe",
-                                                      .environment = (const char *const[]){wish, NULL},
+                                                      .environment = (const char *const[]){variable, NULL},
                                                       .input = ES_CHILD_NULL,
                                                       .output = ES_CHILD_PIPE,
                                                       .error = ES_CHILD_AS_OUTPUT,
@@ -175,11 +176,11 @@ es_err esi_probe(const es_release_options *release, const char *version, const c
                                   &child);
     if (error != ES_OK)
         return error;
-    const int64_t deadline_ns = es_now_ns() + limit_ms * NS_PER_MS;
-    probe_listen(child.output, deadline_ns, said);
+    const int64_t deadline_ns = es_now_ns() + limit_ms * (int64_t)ESI_NS_PER_MS;
+    probe_read_output(child.output, deadline_ns, output);
     es_close(child.output);
     if (es_child_wait(child, deadline_ns, &status) == ES_OK)
-        return probe_judge(status, said);
+        return probe_check_status(status, output);
     es_child_stop(child);
     (void)!es_child_wait(child, ES_INFINITY, NULL);
     return es_fail(ES_ETIMEOUT, "a constructor or destructor has not returned within %lld ms",

@@ -10,7 +10,8 @@
  * ES_EINVAL, ES_ETIMEOUT, and the errors of es_child_start(). Process only. */
 es_err esi_probe(const es_release_options *release, const char *version, const char *hash);
 
-/* Finds the application of a module that is loaded, and checks that it is `version`. ES_EINVAL. Any thread. */
+/* Finds the application of a module that is loaded, and checks that it is `version`. ES_EINVAL. Any
+ * thread. */
 es_err esi_probe_application(const struct esi_loaded *loaded, const char *version,
                              const es_application **out);
 

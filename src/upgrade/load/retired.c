@@ -1,5 +1,6 @@
 /* retired.c - the versions that the runtime no longer uses, and whose code stays in memory. */
 #include "upgrade/load/retired.h"
+#include "base/assert.h"
 
 #include <pthread.h>
 #include "backtrace/origin.h"
@@ -7,7 +8,8 @@
 #include "base/uninterrupted.h"
 #include "behaviour/part.h"
 
-/* `lock` guards the list against other threads than the handler's. No other lock is taken while it is held. */
+/* `lock` guards the list against other threads than the handler's. No other lock is taken while it is
+ * held. */
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct esi_retired *newest;
 
@@ -32,14 +34,14 @@ const char *esi_retired_unload(struct esi_retired *retired)
 {
     uint32_t before = esi_uninterrupted_lock(&lock);
     struct esi_retired **link = &newest;
-    while (*link != retired)
-        link = &(*link)->older;
+    for (; *link != retired; link = &(*link)->older)
+        esi_assert(*link);
     *link = retired->older;
     esi_uninterrupted_unlock(&lock, before);
-    const char *stays = esi_module_unload(&retired->objects);
+    const char *obstacle = esi_module_unload(&retired->objects);
     esi_free((void *)retired->parts);
     esi_free(retired);
-    return stays;
+    return obstacle;
 }
 
 bool esi_retired_has(const void *address)

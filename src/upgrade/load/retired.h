@@ -19,7 +19,8 @@ struct esi_retired {
 /* NULL: no version is retired. */
 struct esi_retired *esi_retired_newest(void);
 
-/* Takes a record and its `parts`, both of esi_alloc(). The runtime's lists lose what the module has declared. */
+/* Takes a record and its `parts`, both of esi_alloc(). The runtime's lists lose what the module has
+ * declared. */
 void esi_retired_add(struct esi_retired *retired);
 
 /* Unloads the version, and frees its record. Returns as esi_module_unload(). */

@@ -1,4 +1,4 @@
-/* sha256.c - see sha256.h. */
+/* sha256.c - computes the digest SHA-256 of FIPS 180-4. */
 #include "upgrade/load/sha256.h"
 
 #include <stdint.h>
@@ -32,7 +32,8 @@ static void sha256_expand(const uint8_t *block, uint32_t w[ROUNDS])
                (rotate(w[i - 2], 17) ^ rotate(w[i - 2], 19) ^ w[i - 2] >> 10);
 }
 
-/* The working variables have the names of FIPS 180-4. They are no array, so that they stay in registers. */
+/* The working variables have the names of FIPS 180-4. They are not an array, so that they stay in
+ * registers. */
 static void sha256_block(uint32_t state[WORDS], const uint8_t *block)
 {
     uint32_t w[ROUNDS];
@@ -59,7 +60,7 @@ static void sha256_block(uint32_t state[WORDS], const uint8_t *block)
 
 void esi_sha256(const void *data, size_t size, char out[static ESI_HASH_DIGITS + 1])
 {
-    /* The same of their square roots. */
+    /* The first 32 bits of the fractions of the square roots of the first primes. */
     uint32_t state[WORDS] = {0x6a09e667, 0xbb67ae85, 0x3c6ef372, 0xa54ff53a,
                              0x510e527f, 0x9b05688c, 0x1f83d9ab, 0x5be0cd19};
     uint8_t last[2 * BLOCK] = {0};

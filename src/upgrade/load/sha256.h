@@ -1,4 +1,5 @@
-/* upgrade/load/sha256.h - the digest SHA-256, as sha256sum writes it. The library links only libc. Source: FIPS 180-4. */
+/* upgrade/load/sha256.h - the digest SHA-256, as sha256sum writes it. The library links only libc. Source:
+ * FIPS 180-4. */
 #ifndef UPGRADE_LOAD_SHA256_H
 #define UPGRADE_LOAD_SHA256_H
 

@@ -1,6 +1,7 @@
-/* version.c - see version.h. The disk and the loader are used in a thread of es_blocking(): no scheduler waits for
- * them, and a fault in a constructor ends the node. */
+/* version.c - the table of loaded versions: loads, finds and retires them. The disk and the loader are used
+ * in a thread of es_blocking(): no scheduler waits for them, and a fault in a constructor ends the node. */
 #include "upgrade/load/version.h"
+#include "base/assert.h"
 
 #include <engset/blocking.h>
 #include <engset/logger.h>
@@ -65,7 +66,8 @@ static const struct esi_part *version_part_of(const struct esi_version *version,
     return NULL;
 }
 
-/* The executable has more than the builtin version: its entries stay in the lists, behind those of modules. */
+/* The executable has more than the builtin version: its entries stay in the lists, behind those of
+ * modules. */
 bool esi_version_is_current(const void *address)
 {
     const struct esi_version *version = esi_version_at((uintptr_t)address);
@@ -108,6 +110,7 @@ static void version_point_at(const struct esi_version *version, const struct esi
 
 void esi_version_make_current(struct esi_version *version)
 {
+    esi_assert(version->end); /* it is loaded */
     version_point_at(version, version);
     for (int i = 0; i < ESI_VERSIONS; i++)
         if (esi_versions[i].end)
@@ -121,13 +124,13 @@ es_atom es_release_version(void)
     return version ? version->atom : (es_atom){0};
 }
 
-/* ---- in the other thread ---- */
+/* ---- in the thread of es_blocking() ---- */
 
 struct job {
     es_err (*run)(struct job *job);
     const es_release_options *release;
     struct esi_version *version; /* to load or to unload; otherwise NULL */
-    const char *stays;
+    const char *obstacle;
     char name[ESI_VERSION_BYTES];
     struct esi_files files;
     es_err error;
@@ -189,13 +192,14 @@ static es_err version_list_parts(struct esi_version *version)
 
 static es_err job_unload_retired(struct job *job)
 {
-    job->stays = esi_retired_unload(job->version->retired);
+    job->obstacle = esi_retired_unload(job->version->retired);
     return ES_OK;
 }
 
 static void version_retire(struct esi_version *version)
 {
     struct esi_retired *retired = version->retired;
+    esi_assert(retired); /* job_load() has allocated it */
     esi_module_retire(&version->loaded);
     *retired = (struct esi_retired){
         .objects = version->loaded.objects, .parts = version->parts, .part_count = version->part_count};
@@ -212,7 +216,7 @@ static es_err job_unload(struct job *job)
         version_retire(version);
     /* A size of 0: the load has failed before any constructor ran. */
     if (!version->is_builtin && (version->may_unmap || version->loaded.objects.size_bytes == 0))
-        job->stays = esi_retired_unload(version->retired);
+        job->obstacle = esi_retired_unload(version->retired);
     version->end = 0;
     version->part_count = 0;
     version->parts = NULL;
@@ -266,7 +270,7 @@ static es_err version_take_slot(const char *name, struct esi_version **out)
     if (version == esi_versions + ESI_VERSIONS)
         return es_fail(ES_ELIMIT, "%d versions are loaded: purge one first", ESI_VERSIONS);
     snprintf(version->name, sizeof version->name, "%s", name);
-    version->is_builtin = version->is_spent = false;
+    version->is_builtin = version->may_retire = false;
     version->is_on_a_route = version->has_way_back = version->is_unchecked = false;
     version->crashes = 0;
     version->violations = 0;
@@ -299,7 +303,7 @@ static es_err version_load_files(struct job *job)
     if (error == ES_OK && !esi_node.is_sim) /* a simulated world has no other OS process */
         error = esi_probe(job->release, job->name, job->files.hash);
     if (error == ES_OK && (error = job_do(job, job_load)) != ES_OK && job->error != ES_OK)
-        return error; /* the loader's part has closed the files */
+        return error; /* job_load() has closed the files */
     if (error != ES_OK)
         esi_files_close(&job->files);
     for (int i = 0; error == ES_OK && i < job->files.count; i++)
@@ -319,7 +323,7 @@ es_err esi_version_load(const es_release_options *release, const char *name, boo
     if (release->builtin && strcmp(release->builtin->version, name) == 0)
         return version_load_builtin(release->builtin, out);
     if (!esi_version_name_is_valid(name))
-        return esi_files_open(release->folder, name, false, &job.files); /* only says why */
+        return esi_files_open(release->folder, name, false, &job.files); /* only sets the error */
     snprintf(job.name, sizeof job.name, "%s", name);
     es_err error = job_do(&job, job_read);
     if (error == ES_OK && version) {
@@ -334,21 +338,22 @@ es_err esi_version_load(const es_release_options *release, const char *name, boo
     return error == ES_OK ? ES_OK : esi_fail_within(error, "version %s", name);
 }
 
-es_err esi_version_unload(struct esi_version *version, const char **stays)
+es_err esi_version_unload(struct esi_version *version, const char **obstacle)
 {
+    esi_assert(version != esi_version_current);
     struct job job = {.version = version};
     es_err error = job_do(&job, job_unload);
-    *stays = job.stays;
+    *obstacle = job.obstacle;
     return error;
 }
 
-es_err esi_version_unload_retired(struct esi_retired *retired, const char **stays)
+es_err esi_version_unload_retired(struct esi_retired *retired, const char **obstacle)
 {
     static struct esi_version in_loader; /* a crash in a destructor must not count for the current version */
     struct job job = {.version = &in_loader};
     memcpy(in_loader.name, retired->name, sizeof in_loader.name);
     in_loader.retired = retired;
     es_err error = job_do(&job, job_unload_retired);
-    *stays = job.stays;
+    *obstacle = job.obstacle;
     return error;
 }

@@ -1,7 +1,7 @@
 /* upgrade/load/version.h - the versions that are loaded, and which of them is the current one.
  *
- * One process at a time changes them: the release handler (command/handler.h). Any thread may call the functions that say
- * so, for an address of a version that it holds. The atomics are seq_cst. */
+ * One process at a time changes them: the release handler (command/handler.h). Any thread may call the
+ * functions that are marked so, for an address of a version that it holds. The atomics are seq_cst. */
 #ifndef UPGRADE_LOAD_VERSION_H
 #define UPGRADE_LOAD_VERSION_H
 
@@ -16,9 +16,9 @@ struct esi_version {
     char name[ESI_VERSION_BYTES];
     es_atom atom; /* of the name */
     bool is_builtin;
-    bool is_spent;      /* it was needed once: it is retired as soon as nothing holds it */
+    bool may_retire;    /* it was needed once: it is retired as soon as nothing holds it */
     bool may_unmap;     /* the operator vouches that nothing outside the runtime refers to it */
-    bool is_on_a_route; /* a route has led over it: it stays during a trial */
+    bool is_on_a_route; /* a route has used its conversions: it stays during a trial */
     bool has_way_back;  /* the versions between it and the known good one were loaded with it */
     bool is_unchecked;  /* the operator has vouched for the layouts on the way back from it */
     const es_application *application;
@@ -53,12 +53,12 @@ struct esi_version *esi_version_at(uintptr_t address);
 es_err esi_version_load(const es_release_options *release, const char *name, bool compares,
                         struct esi_version **out);
 
-/* Retires a version that nothing holds, and unloads it if it has `may_unmap`. `*stays` is NULL, or why the
- * loader keeps its module in spite of that. ES_ENOMEM. */
-es_err esi_version_unload(struct esi_version *version, const char **stays);
+/* Retires a version that nothing holds, and unloads it if it has `may_unmap`. `*obstacle` is NULL, or the
+ * reason for which the loader keeps its module in spite of that. ES_ENOMEM. */
+es_err esi_version_unload(struct esi_version *version, const char **obstacle);
 
 /* Unloads a retired version, and frees `retired`. Otherwise as esi_version_unload(). */
-es_err esi_version_unload_retired(struct esi_retired *retired, const char **stays);
+es_err esi_version_unload_retired(struct esi_retired *retired, const char **obstacle);
 
 /* From now on es_current() and the lists of the runtime give the parts of `version`. Does not wait. */
 void esi_version_make_current(struct esi_version *version);

@@ -64,12 +64,12 @@ static es_err open_choose_first(char name[static ESI_VERSION_BYTES])
 /* Takes an earlier good version if the last one cannot be loaded. */
 static es_err open_load_good(struct esi_version **out)
 {
-    char why[ESI_DETAIL_BYTES];
+    char reason[ESI_DETAIL_BYTES];
     es_err error;
     while ((error = esi_version_load(&release->options, esi_release_good(), false, out)) != ES_OK &&
            error != ES_ENOMEM && release->record.good_count > 1) {
-        snprintf(why, sizeof why, "%s", es_last_detail());
-        es_log(ES_LOG_ERROR, "release: %s; the node starts in the good version before it", why);
+        snprintf(reason, sizeof reason, "%s", es_last_detail());
+        es_log(ES_LOG_ERROR, "release: %s; the node starts in the good version before it", reason);
         esi_record_forget(&release->record, esi_release_good());
     }
     return error;
@@ -116,20 +116,20 @@ static es_err open_load_first(void)
  * A version whose start has just failed is left to the handler, as any old one. */
 static es_err open_clear(void)
 {
-    const char *stays;
+    const char *obstacle;
     es_err error = ES_OK;
     esi_changeover_clear();
     esi_version_current = NULL;
     esi_version_candidate = NULL;
     for (int i = 0; i < ESI_VERSIONS && error == ES_OK && release->failed_count == 0; i++)
-        error = esi_versions[i].end ? esi_version_unload(&esi_versions[i], &stays) : ES_OK;
+        error = esi_versions[i].end ? esi_version_unload(&esi_versions[i], &obstacle) : ES_OK;
     if (release->crashes_fd >= 0)
         close(release->crashes_fd);
     release->crashes_fd = -1;
     release->is_recorded = false;
     release->was_up = false;
     release->is_on_trial = false;
-    release->trouble = ESI_TROUBLE_NONE;
+    esi_release_end_alarm(ESI_ALARM_NONE);
     release->has_good_rates = false;
     release->good_crashes = 0;
     release->good_timeouts = 0;
@@ -141,14 +141,14 @@ static es_err open_clear(void)
 
 static es_err open_take_options(const es_release_options *o)
 {
-    char why[96], directory[PATH_MAX] = "";
+    char reason[96], directory[PATH_MAX] = "";
     if (!o->folder ||
         (o->builtin && (!o->builtin->version || !esi_version_name_is_valid(o->builtin->version))))
         return es_fail(
             ES_EINVAL,
             "a release needs a .folder, and its .builtin a .version of letters, digits and . _ + -");
     if (!realpath(o->folder, release->folder) || (*o->folder != '/' && !getcwd(directory, sizeof directory)))
-        return es_fail(ES_ENOTFOUND, "%s: %s", o->folder, strerror_r(*es_errno(), why, sizeof why));
+        return es_fail(ES_ENOTFOUND, "%s: %s", o->folder, strerror_r(*es_errno(), reason, sizeof reason));
     snprintf(release->given_folder, sizeof release->given_folder, "%s/%s", directory, o->folder);
     release->options = *o;
     release->options.folder = release->folder;
@@ -164,8 +164,8 @@ static void open_close(void)
     is_open = false;
 }
 
-/* A successor takes the name that its predecessor had before NAME_oldPID@HOST. The name in its options is
- * another one if that comes from the folder, and a link to the folder was moved. */
+/* A successor takes the name that its predecessor had before NAME_oldPID@HOST. The name in its options
+ * differs if it is derived from the folder, and a link to the folder was moved. */
 static void open_inherit_name(void)
 {
     static char name[256];
@@ -196,24 +196,24 @@ static es_err open_all(const es_release_options *options)
     return error;
 }
 
-/* Opens the release, and then is its server. So it does not matter when the caller ends. `about` is {Caller,
- * Options}. */
-static void open_main(es_term about)
+/* Opens the release, and then is its server. The caller may therefore end at any time. `arguments` is
+ * {Caller, Options}. */
+static void open_main(es_term arguments)
 {
-    char why[ESI_DETAIL_BYTES];
+    char reason[ESI_DETAIL_BYTES];
     es_release_options options;
     es_pid caller = ES_NO_PID;
     es_bin bytes;
-    if (!es_match(about, ES_TUPLE(&caller, &bytes)) || atomic_exchange(&is_open, true))
+    if (!es_match(arguments, ES_TUPLE(&caller, &bytes)) || atomic_exchange(&is_open, true))
         es_exit(ES_TUPLE(es_am_shutdown, ES_TUPLE((int)ES_EEXIST, opened_already)));
     es_set_group_leader(es_self(), es_self()); /* it does not end with an application */
     const es_err error = open_all(memcpy(&options, bytes.data, sizeof options));
     if (error != ES_OK) {
-        snprintf(why, sizeof why, "%s", es_last_detail());
-        esi_successor_tell(why);
+        snprintf(reason, sizeof reason, "%s", es_last_detail());
+        esi_successor_notify(reason);
         esi_version_current = NULL;
         open_close();
-        es_exit(ES_TUPLE(es_am_shutdown, ES_TUPLE((int)error, why)));
+        es_exit(ES_TUPLE(es_am_shutdown, ES_TUPLE((int)error, reason)));
     }
     ESI_RETRY(es_send(caller, ES_TUPLE(opened, es_self())));
     esi_release_server_main();
@@ -222,7 +222,7 @@ static void open_main(es_term about)
 es_err es_release_open(const es_release_options *options)
 {
     es_ref monitor;
-    es_bin why;
+    es_bin reason;
     int code;
     if (es_pid_is_none(es_self()))
         return es_fail(ES_ENOPROC, "release_open: only a process may ask this");
@@ -234,8 +234,8 @@ es_err es_release_open(const es_release_options *options)
         es_case(ES_TUPLE(opened, server))
             es_demonitor(monitor, ES_DEMONITOR_FLUSH);
         es_case(
-            ES_TUPLE(es_am_DOWN, monitor, ES_ANY, ES_ANY, ES_TUPLE(es_am_shutdown, ES_TUPLE(&code, &why))))
-            return es_fail((es_err)code, "%.*s", (int)why.size, (const char *)why.data);
+            ES_TUPLE(es_am_DOWN, monitor, ES_ANY, ES_ANY, ES_TUPLE(es_am_shutdown, ES_TUPLE(&code, &reason))))
+            return es_fail((es_err)code, "%.*s", (int)reason.size, (const char *)reason.data);
         es_case(ES_TUPLE(es_am_DOWN, monitor, ES_ANY, ES_ANY, ES_ANY))
             return es_fail(ES_ENOMEM,
                            "release_open: its process has ended: there is no memory, or it was killed");
@@ -261,11 +261,11 @@ static void run_main(void *argument)
     esi_program_main(&run->program);
 }
 
-/* The node has ended with an error. True: another one is to try the good version before. */
+/* The node has ended with an error. Returns true if a new node should try the previous good version. */
 static bool run_tries_older(const struct run *run)
 {
     if (!run->program.application || release->was_up || !may_try_older ||
-        release->started != esi_version_current || release->failed_count == ESI_GOOD_MOST)
+        release->started != esi_version_current || release->failed_count == ESI_GOOD_MAX)
         return false;
     struct esi_version *version = esi_version_current;
     fprintf(
@@ -273,7 +273,7 @@ static bool run_tries_older(const struct run *run)
         "engset: version %s has never started in this folder: the node tries the good version before it\n",
         version->name);
     memcpy(release->failed[release->failed_count++], version->name, ESI_VERSION_BYTES);
-    version->is_spent = true;
+    version->may_retire = true;
     return true;
 }
 
@@ -289,10 +289,10 @@ int es_release_run(const es_release_options *options, es_args args, const es_opt
     } while (status != 0 && !failure && run_tries_older(&run));
     release->failed_count = 0;
     if (failure) {
-        esi_successor_tell(failure);
+        esi_successor_notify(failure);
         return status;
     }
-    /* A good version that does not start says more of the machine than of itself. */
+    /* If a good version does not start, the machine is the likely cause. That does not count as a crash. */
     if (status != 0 && run.program.application && (release->was_up || release->is_on_trial))
         esi_release_node_crashes();
     return status;

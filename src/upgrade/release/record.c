@@ -1,12 +1,14 @@
-/* record.c - see record.h. */
+/* record.c - keeps the lists of good and refused versions, and parses the files `record`, `starts` and
+ * `crashes`. */
 #include "upgrade/release/record.h"
+#include "base/assert.h"
 
 #include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-enum { LINE_BYTES = ESI_VERSION_BYTES + ESI_WHY_BYTES + 16, LOOP_CRASHES = 3, LOOP_S = 600 };
+enum { LINE_BYTES = ESI_VERSION_BYTES + ESI_REFUSAL_BYTES + 16, LOOP_CRASHES = 3, LOOP_S = 600 };
 
 static const char first_line[] = "engset-release 1", blanks[] = " \t";
 
@@ -19,19 +21,20 @@ const char *esi_record_refusal(const struct esi_record *record, const char *vers
 {
     for (int i = 0; i < record->refused_count; i++)
         if (strcmp(record->refused[i].version, version) == 0)
-            return record->refused[i].why;
+            return record->refused[i].reason;
     return NULL;
 }
 
 static void record_remove(void *list, size_t entry_bytes, int *count, int at)
 {
+    esi_assert(at < *count);
     char *entry = (char *)list + (size_t)at * entry_bytes;
     memmove(entry, entry + entry_bytes, (size_t)(--*count - at) * entry_bytes);
 }
 
 void esi_record_forget(struct esi_record *record, const char *version)
 {
-    char name[ESI_VERSION_BYTES]; /* `version` may lie in a list */
+    char name[ESI_VERSION_BYTES]; /* `version` may point into a list */
     snprintf(name, sizeof name, "%s", version);
     for (int i = record->good_count; i-- > 0;)
         if (strcmp(record->good[i], name) == 0)
@@ -46,29 +49,29 @@ void esi_record_promote(struct esi_record *record, const char *version)
     char name[ESI_VERSION_BYTES] = "";
     snprintf(name, sizeof name, "%s", version);
     esi_record_forget(record, name);
-    if (record->good_count == ESI_GOOD_MOST)
+    if (record->good_count == ESI_GOOD_MAX)
         record_remove(record->good, sizeof *record->good, &record->good_count, 0);
     memcpy(record->good[record->good_count++], name, sizeof name);
 }
 
-void esi_record_refuse(struct esi_record *record, const char *version, const char *why)
+void esi_record_refuse(struct esi_record *record, const char *version, const char *reason)
 {
     struct esi_refusal refusal = {"", ""};
     snprintf(refusal.version, sizeof refusal.version, "%s", version);
-    snprintf(refusal.why, sizeof refusal.why, "%s", why);
-    for (char *c = refusal.why; *c; c++)
+    snprintf(refusal.reason, sizeof refusal.reason, "%s", reason);
+    for (char *c = refusal.reason; *c; c++)
         if ((unsigned char)*c < ' ')
             *c = ' ';
     esi_record_forget(record, refusal.version);
-    if (record->refused_count == ESI_REFUSED_MOST)
+    if (record->refused_count == ESI_REFUSED_MAX)
         record_remove(record->refused, sizeof *record->refused, &record->refused_count, 0);
     record->refused[record->refused_count++] = refusal;
 }
 
 /* ---- the text ---- */
 
-/* Copies the line at `*at` without the space at its end, and moves `*at` behind it. False: it is too long, or has
- * a zero byte. */
+/* Copies the line at `*at` without the space at its end, and moves `*at` past it. False: it is too long, or
+ * has a zero byte. */
 static bool record_line(const char *text, size_t size, size_t *at, char line[static LINE_BYTES])
 {
     const char *start = text + *at, *end = memchr(start, '\n', size - *at);
@@ -106,7 +109,7 @@ static bool record_take(struct esi_record *record, char *line)
     return true;
 }
 
-/* Says what is wrong with the line at `text`. An editor may not show the byte that is in the way. */
+/* Reports what is wrong with the line at `text`. An editor may not show the offending byte. */
 static es_err record_bad_line(const char *text, size_t size, int number)
 {
     for (size_t i = 0; i < size && text[i] != '\n'; i++) {
@@ -147,7 +150,8 @@ size_t esi_record_print(const struct esi_record *record, char out[static ESI_REC
         length += (size_t)snprintf(out + length, ESI_RECORD_BYTES - length, "good %s\n", record->good[i]);
     for (int i = 0; i < record->refused_count; i++)
         length += (size_t)snprintf(out + length, ESI_RECORD_BYTES - length, "refused %s %s\n",
-                                   record->refused[i].version, record->refused[i].why);
+                                   record->refused[i].version, record->refused[i].reason);
+    esi_assert(length < ESI_RECORD_BYTES);
     return length;
 }
 
@@ -182,7 +186,7 @@ static bool record_was_good(const struct esi_record *record, const char *version
     return false;
 }
 
-bool esi_record_judge_crashes(struct esi_record *record, const char *text, size_t size, int64_t now_s)
+bool esi_record_check_crashes(struct esi_record *record, const char *text, size_t size, int64_t now_s)
 {
     char line[LINE_BYTES];
     bool has_refused = false;

@@ -1,28 +1,28 @@
-/* upgrade/release/record.h - what a node remembers of its versions, and the text of that. docs/reference/release-folder.md
- * has the format. No function here uses a file. */
+/* upgrade/release/record.h - the record of a node's good and refused versions, and its text form.
+ * docs/reference/release-folder.md has the format. No function here uses a file. */
 #ifndef UPGRADE_RELEASE_RECORD_H
 #define UPGRADE_RELEASE_RECORD_H
 
 #include <stdint.h>
 #include "upgrade/load/folder.h"
 
-enum { ESI_GOOD_MOST = 8, ESI_REFUSED_MOST = 64, ESI_WHY_BYTES = 200 };
+enum { ESI_GOOD_MAX = 8, ESI_REFUSED_MAX = 64, ESI_REFUSAL_BYTES = 200 };
 enum {
-    ESI_RECORD_BYTES = 32 + (ESI_GOOD_MOST + ESI_REFUSED_MOST) * (ESI_VERSION_BYTES + ESI_WHY_BYTES + 16)
+    ESI_RECORD_BYTES = 32 + (ESI_GOOD_MAX + ESI_REFUSED_MAX) * (ESI_VERSION_BYTES + ESI_REFUSAL_BYTES + 16)
 };
 
-/* Both lists have the oldest entry first, which goes when a list is full. */
+/* Both lists have the oldest entry first, which is dropped when a list is full. */
 struct esi_record {
     int good_count, refused_count;
-    char good[ESI_GOOD_MOST][ESI_VERSION_BYTES];
+    char good[ESI_GOOD_MAX][ESI_VERSION_BYTES];
     struct esi_refusal {
-        char version[ESI_VERSION_BYTES], why[ESI_WHY_BYTES];
-    } refused[ESI_REFUSED_MOST];
+        char version[ESI_VERSION_BYTES], reason[ESI_REFUSAL_BYTES];
+    } refused[ESI_REFUSED_MAX];
 };
 
-/* ES_ESYNTAX: es_last_detail() has the line. */
+/* Parses the text of `record`. ES_ESYNTAX: es_last_detail() has the line. */
 es_err esi_record_parse(const char *text, size_t size, struct esi_record *out);
-/* Returns the length. */
+/* Writes the text of `record`, and returns its length. */
 size_t esi_record_print(const struct esi_record *record, char out[static ESI_RECORD_BYTES]);
 
 #define ESI_STARTS_FORMAT "engset-starts 1"
@@ -33,16 +33,16 @@ es_err esi_record_parse_starts(const char *text, size_t size, char *out, size_t 
 
 /* Returns the known good version for `back` 0, the one before it for 1; NULL: there is none. */
 const char *esi_record_good(const struct esi_record *record, int back);
-/* Returns why `version` is refused; NULL: it is not. */
+/* Returns the reason for which `version` is refused; NULL: it is not. */
 const char *esi_record_refusal(const struct esi_record *record, const char *version);
 
-/* `version` is neither good nor refused from now on; the known good one; refused. */
+/* These make `version` neither good nor refused, the known good one, and refused, respectively. */
 void esi_record_forget(struct esi_record *record, const char *version);
 void esi_record_promote(struct esi_record *record, const char *version);
-void esi_record_refuse(struct esi_record *record, const char *version, const char *why);
+void esi_record_refuse(struct esi_record *record, const char *version, const char *reason);
 
-/* Refuses versions for the crashes of the node in `text`: lines "VERSION SECONDS", with the time since 1970. Other
- * lines are ignored. True: it has refused one. */
-bool esi_record_judge_crashes(struct esi_record *record, const char *text, size_t size, int64_t now_s);
+/* Refuses versions for the crashes of the node in `text`: lines "VERSION SECONDS", with the time since 1970.
+ * Other lines are ignored. True: it has refused one. */
+bool esi_record_check_crashes(struct esi_record *record, const char *text, size_t size, int64_t now_s);
 
 #endif

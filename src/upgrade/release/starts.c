@@ -1,4 +1,4 @@
-/* starts.c - reads and writes the file `starts`. Behind its first line it has a line "VERSION HASH" for each
+/* starts.c - reads and writes the file `starts`. After its first line it has a line "VERSION HASH" for each
  * version, the newest first. A simulated world has no such file. */
 #include "upgrade/release/starts.h"
 

@@ -4,10 +4,11 @@
 
 #include "upgrade/load/version.h"
 
-/* False also if the file is missing, cannot be read or has another format. */
+/* Returns true if `version` has completed a start. False also if the file is missing, cannot be read or has
+ * another format. */
 bool esi_starts_has(const struct esi_version *version);
 
-/* Logs a warning if the file cannot be written. */
+/* Records a completed start. Logs a warning if the file cannot be written. */
 void esi_starts_add(const struct esi_version *version);
 
 #endif

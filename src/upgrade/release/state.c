@@ -1,5 +1,7 @@
-/* state.c - see state.h. */
+/* state.c - the state of the open release: reads and writes its files, sends output to the client, and counts
+ * crashes and timeouts by version. */
 #include "upgrade/release/state.h"
+#include "base/assert.h"
 
 #include <engset/event.h>
 #include <engset/file.h>
@@ -23,7 +25,7 @@
 #include "proc/schedule/worker.h"
 #include "term/atom.h"
 
-ES_ATOMS(line, trouble, engset_release_nobody);
+ES_ATOMS(line, wake_up, engset_release_nobody);
 
 enum { LINE_BYTES = 512, CRASHES_READ_BYTES = 8192, ANSWER_MS = 10000 };
 
@@ -55,11 +57,11 @@ struct esi_version *esi_release_version_of(const void *function)
 int64_t esi_release_reductions(const struct esi_version *version, int64_t *processes)
 {
     int64_t sum = 0;
-    struct esi_kin kin;
+    struct esi_kin process;
     *processes = 0;
-    for (uint64_t index = 0; esi_kin_next(&index, &kin);) {
+    for (uint64_t index = 0; esi_kin_next(&index, &process);) {
         es_info info;
-        if (!es_process_info(kin.pid, &info) ||
+        if (!es_process_info(process.pid, &info) ||
             !esi_span_has(esi_version_span(version), (uintptr_t)info.function))
             continue;
         sum += info.reductions;
@@ -100,11 +102,11 @@ void esi_release_follow_link(void)
     memcpy(esi_release.folder, path, strlen(path) + 1);
     esi_release.is_recorded = false;
     state_open_crashes();
-    esi_release_tell("the release folder is %s now", esi_release.folder);
+    esi_release_log("the release folder is %s now", esi_release.folder);
     const struct esi_version *good = esi_version_named(esi_release_good());
     if (!(good && good->is_builtin) && access(state_path(esi_release_good(), path), F_OK) != 0)
-        esi_release_tell("warning: the next start needs the known good version %s: copy it there",
-                         esi_release_good());
+        esi_release_log("warning: the next start needs the known good version %s: copy it there",
+                        esi_release_good());
 }
 
 es_err esi_release_save(void)
@@ -137,10 +139,10 @@ static void state_read_crashes(void)
     const ssize_t got = pread(fd, text, sizeof text, from);
     const char *first = got <= 0 ? NULL : from > 0 ? memchr(text, '\n', (size_t)got) : text;
     if (!first ||
-        !esi_record_judge_crashes(&esi_release.record, first, (size_t)(text + got - first), time(NULL)))
+        !esi_record_check_crashes(&esi_release.record, first, (size_t)(text + got - first), time(NULL)))
         return;
     const struct esi_refusal *refusal = &esi_release.record.refused[esi_release.record.refused_count - 1];
-    es_log(ES_LOG_ERROR, "release: version %s is refused: %s", refusal->version, refusal->why);
+    es_log(ES_LOG_ERROR, "release: version %s is refused: %s", refusal->version, refusal->reason);
     if (esi_release_save() == ES_OK)
         esi_release_forget_crashes();
 }
@@ -165,7 +167,7 @@ es_err esi_release_read(void)
     return ES_OK;
 }
 
-/* ---- lines ---- */
+/* ---- output ---- */
 
 static pthread_mutex_t last_lock = PTHREAD_MUTEX_INITIALIZER;
 static char last_line[LINE_BYTES];
@@ -176,7 +178,7 @@ static void state_send(const char *text)
         es_send(esi_release.client, ES_TUPLE(esi_release.tag, ES_TUPLE(line, text)));
 }
 
-void esi_release_say(const char *format, ...)
+void esi_release_reply(const char *format, ...)
 {
     char text[LINE_BYTES];
     va_list arguments;
@@ -186,7 +188,7 @@ void esi_release_say(const char *format, ...)
     state_send(text);
 }
 
-void esi_release_tell(const char *format, ...)
+void esi_release_log(const char *format, ...)
 {
     char text[LINE_BYTES] = "";
     va_list arguments;
@@ -225,26 +227,39 @@ void esi_release_last_line(char *out, size_t size)
 
 /* ---- crashes ---- */
 
-void esi_release_alarm(enum esi_trouble what)
+static bool alarm_is_raised(enum esi_alarm state)
 {
-    enum esi_trouble none = ESI_TROUBLE_NONE;
+    return state != ESI_ALARM_NONE && state != ESI_ALARM_STUCK;
+}
+
+void esi_release_end_alarm(enum esi_alarm outcome)
+{
+    const enum esi_alarm before = atomic_exchange(&esi_release.alarm, outcome);
+    esi_assert(!alarm_is_raised(outcome));
+    esi_assert(outcome == ESI_ALARM_NONE || alarm_is_raised(before));
+}
+
+void esi_release_raise_alarm(enum esi_alarm cause)
+{
+    enum esi_alarm none = ESI_ALARM_NONE;
     struct esi_message *message;
-    /* Without memory the handler finds the trouble at its next look. */
-    if (atomic_compare_exchange_strong(&esi_release.trouble, &none, what) &&
-        esi_message_copy(es_from_atom(trouble), &message) == ES_OK &&
+    esi_assert(alarm_is_raised(cause));
+    /* Without memory the handler finds the alarm at its next check. */
+    if (atomic_compare_exchange_strong(&esi_release.alarm, &none, cause) &&
+        esi_message_copy(es_from_atom(wake_up), &message) == ES_OK &&
         !esi_signal_push(esi_release.handler, message))
         esi_message_free(message);
 }
 
-/* A process that traps exits may end itself with the reason that it was told. */
+/* A process that traps exits may end itself with the reason of an exit signal. */
 static bool is_crash(es_term reason)
 {
     return !es_is(reason, es_am_normal) && !es_is(reason, es_am_shutdown) && !es_is(reason, es_am_killed) &&
            !(es_tuple_size(reason) == 2 && es_is(es_tuple_get(reason, 0), es_am_shutdown));
 }
 
-/* The innermost module of a fault need not be that of the process: an event handler and an exported function run in
- * processes of the runtime. NULL: the process has no fault, or had it outside of all modules. */
+/* The innermost module of a fault need not be that of the process: an event handler and an exported function
+ * run in processes of the runtime. NULL: the process has no fault, or had it outside of all modules. */
 static struct esi_version *version_of_fault(void)
 {
     const struct esi_worker *worker = esi_worker_self();
@@ -269,9 +284,10 @@ void esi_release_crashed(const struct esi_process *self, es_term reason)
     version->violations += es_is(reason, es_am_protocol) || es_is(es_tuple_get(reason, 0), es_am_protocol);
     version->crashes++;
     if (version == esi_version_current && esi_release.is_on_trial &&
-        esi_trial_crashes_too_often(esi_release_crashes_of(version),
-                                    (struct esi_crashes){esi_release.good_crashes, esi_release.good_time_ns}))
-        esi_release_alarm(ESI_TROUBLE_CRASHES);
+        esi_verdict_crashes_too_often(
+            esi_release_crashes_of(version),
+            (struct esi_crashes){esi_release.good_crashes, esi_release.good_time_ns}))
+        esi_release_raise_alarm(ESI_ALARM_CRASHES);
 }
 
 void esi_release_timed_out(uint64_t server, bool is_call)
@@ -287,10 +303,10 @@ void esi_release_timed_out(uint64_t server, bool is_call)
     if (version != esi_version_current || !esi_release.is_on_trial)
         return;
     esi_release.timed_out = server;
-    if (esi_trial_crashes_too_often(
+    if (esi_verdict_crashes_too_often(
             esi_release_timeouts_of(version),
             (struct esi_crashes){esi_release.good_timeouts, esi_release.good_time_ns}))
-        esi_release_alarm(ESI_TROUBLE_TIMEOUTS);
+        esi_release_raise_alarm(ESI_ALARM_TIMEOUTS);
 }
 
 void esi_release_kill(es_pid pid)
@@ -309,9 +325,9 @@ bool esi_release_goes_back(const void *address)
         version->crashes + esi_release_timeouts_of(version).count == 0)
         return false;
     esi_enter();
-    esi_release_alarm(ESI_TROUBLE_INTENSITY);
+    esi_release_raise_alarm(ESI_ALARM_INTENSITY);
     esi_leave();
-    return esi_release.trouble != ESI_TROUBLE_STUCK;
+    return esi_release.alarm != ESI_ALARM_STUCK;
 }
 
 void esi_release_node_crashes(void)

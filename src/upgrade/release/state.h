@@ -1,5 +1,5 @@
-/* upgrade/release/state.h - the release that this node has opened: its record on disk, the crashes of its versions, and the
- * client that gets the lines of progress.
+/* upgrade/release/state.h - the release that this node has opened: its record on disk, the crashes of its
+ * versions, and the client that gets the lines of progress.
  *
  * It belongs to the release handler. The atomics (seq_cst) and the options are for any thread. */
 #ifndef UPGRADE_RELEASE_STATE_H
@@ -10,16 +10,16 @@
 #include "upgrade/trial/verdict.h"
 #include "upgrade/load/version.h"
 
-/* Why the node goes back. */
-enum esi_trouble {
-    ESI_TROUBLE_NONE,
-    ESI_TROUBLE_CRASHES,
-    ESI_TROUBLE_INTENSITY,
-    ESI_TROUBLE_TIMEOUTS,
-    ESI_TROUBLE_HANG,
-    ESI_TROUBLE_HEALTH,
-    ESI_TROUBLE_ASKED, /* by command, while a proxy runs */
-    ESI_TROUBLE_STUCK  /* it cannot go back */
+/* The cause of a fall-back. */
+enum esi_alarm {
+    ESI_ALARM_NONE,
+    ESI_ALARM_CRASHES,
+    ESI_ALARM_INTENSITY,
+    ESI_ALARM_TIMEOUTS,
+    ESI_ALARM_HANG,
+    ESI_ALARM_HEALTH,
+    ESI_ALARM_ASKED, /* by command, while a proxy runs */
+    ESI_ALARM_STUCK  /* the fall-back has failed */
 };
 
 struct esi_release {
@@ -30,11 +30,11 @@ struct esi_release {
     bool is_recorded;          /* the file has a known good version */
     _Atomic(bool) was_up;      /* the application has been running */
     int64_t reductions;        /* of the current version's processes, when its trial began */
-    _Atomic int crashes_fd;    /* -1: crashes of the node are not noted */
+    _Atomic int crashes_fd;    /* -1: crashes of the node are not recorded */
     _Atomic(uint64_t) handler; /* its pid id */
     _Atomic(bool) is_on_trial;
     _Atomic(bool) has_good_rates; /* false: the trial began with this OS process */
-    _Atomic(enum esi_trouble) trouble;
+    _Atomic(enum esi_alarm) alarm;
     _Atomic int64_t good_crashes, good_timeouts,
         good_time_ns;                       /* of the known good version, before the trial */
     _Atomic int64_t timeouts[ESI_VERSIONS]; /* by slot, since the version's `since_ns` */
@@ -44,7 +44,7 @@ struct esi_release {
     es_ref tag;
     const struct esi_version *started; /* the version in which this node has started */
     /* The good versions whose starts have failed in the earlier nodes of this es_release_run(). */
-    char failed[ESI_GOOD_MOST][ESI_VERSION_BYTES];
+    char failed[ESI_GOOD_MAX][ESI_VERSION_BYTES];
     int failed_count;
 };
 extern struct esi_release esi_release;
@@ -73,12 +73,12 @@ void esi_release_follow_link(void);
 es_err esi_release_save(void);
 void esi_release_forget_crashes(void);
 
-/* Sends a line to the client. esi_release_tell() also logs it. */
-void esi_release_say(const char *format, ...) __attribute__((format(printf, 1, 2)));
-void esi_release_tell(const char *format, ...) __attribute__((format(printf, 1, 2)));
+/* Sends a line to the client. esi_release_log() also logs it. */
+void esi_release_reply(const char *format, ...) __attribute__((format(printf, 1, 2)));
+void esi_release_log(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
 /* Returns true when the node of `client` has received all that the caller has sent there since it was last
- * connected. False: no connection comes about, or it has ended. Any process. */
+ * connected. False: no connection can be made, or it has ended. Any process. */
 bool esi_release_reaches(es_pid client);
 
 /* Copies the last line that was logged. Any process. */
@@ -87,10 +87,13 @@ void esi_release_last_line(char *out, size_t size);
 /* Kills a process. For a while its supervisor does not give up. */
 void esi_release_kill(es_pid pid);
 
-/* Notes the trouble if there is none yet, and wakes the handler. In the runtime. */
-void esi_release_alarm(enum esi_trouble trouble);
+/* Sets the alarm if it is ESI_ALARM_NONE, and wakes the handler. In the runtime. */
+void esi_release_raise_alarm(enum esi_alarm cause);
+/* Sets the alarm to ESI_ALARM_NONE, or a raised one to ESI_ALARM_STUCK. Only these two functions change
+ * it. */
+void esi_release_end_alarm(enum esi_alarm outcome);
 
-/* For the hooks of these names. */
+/* The hooks of the lower modules, which open.c registers. */
 struct esi_process;
 void esi_release_crashed(const struct esi_process *self, es_term reason);
 void esi_release_timed_out(uint64_t server, bool is_call);

@@ -1,5 +1,5 @@
-/* restart.c - starts the program again as a new OS process, gives it the node's name, and drains. successor.h has
- * the protocol. */
+/* restart.c - starts the program again as a new OS process, gives it the node's name, and drains. successor.h
+ * has the protocol. */
 #include <engset/blocking.h>
 #include <engset/link.h>
 #include <engset/logger.h>
@@ -12,23 +12,24 @@
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
-#include "upgrade/command/commands.h"
-#include "upgrade/restart/successor.h"
+#include "base/assert.h"
 #include "cluster/node/readiness.h"
+#include "platform/clock.h"
 #include "platform/program.h"
 #include "proc/process/process.h"
 #include "proc/schedule/worker.h"
+#include "upgrade/command/commands.h"
+#include "upgrade/restart/successor.h"
 
 ES_ATOMS(moves, engset_release_command);
 
 enum {
-    NS_PER_MS = 1000000,
     START_MS = 30000,
     LEAVE_MS = 2000,
     REACH_MS = 10000,
     REACH_AGAIN_MS = 100,
     DRAIN_MS = 600000,
-    DRAIN_LOOK_MS = 100,
+    DRAIN_POLL_MS = 100,
     NODE_BYTES = 256
 };
 
@@ -63,7 +64,7 @@ static void start_read_arguments(void)
     close(fd);
 }
 
-/* Before main(), which may write into its arguments and change the working directory. */
+/* Runs before main(), which may write into its arguments and change the working directory. */
 __attribute__((constructor(150))) static void start_init(void)
 {
     const char *program = secure_getenv("ES_PROGRAM");
@@ -112,7 +113,7 @@ static void launch_spawn(void *block)
     struct launch *l = block;
     char variable[ESI_SUCCESSOR_VARIABLE_BYTES], program[sizeof "ES_PROGRAM=" + PATH_MAX], running[PATH_MAX];
     posix_spawn_file_actions_t actions;
-    posix_spawnattr_t how;
+    posix_spawnattr_t attributes;
     sigset_t none;
     sigemptyset(&none);
     /* A fall-back takes the file that runs, if that still exists: the new file may be the cause. */
@@ -124,12 +125,12 @@ static void launch_spawn(void *block)
     l->failure = ENOMEM;
     if (posix_spawn_file_actions_init(&actions) != 0)
         return;
-    if (posix_spawnattr_init(&how) == 0) {
-        if (posix_spawnattr_setsigmask(&how, &none) == 0 &&
-            posix_spawnattr_setflags(&how, POSIX_SPAWN_SETSIGMASK) == 0 &&
+    if (posix_spawnattr_init(&attributes) == 0) {
+        if (posix_spawnattr_setsigmask(&attributes, &none) == 0 &&
+            posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK) == 0 &&
             esi_successor_describe(l->version, l->socket, l->node, &actions, variable))
-            l->failure = posix_spawn(&l->pid, path, &actions, &how, l->arguments, l->environment);
-        (void)posix_spawnattr_destroy(&how); /* only frees */
+            l->failure = posix_spawn(&l->pid, path, &actions, &attributes, l->arguments, l->environment);
+        (void)posix_spawnattr_destroy(&attributes); /* only frees */
     }
     (void)posix_spawn_file_actions_destroy(&actions); /* only frees */
 }
@@ -156,10 +157,11 @@ static void launch_make_lists(struct launch *l)
     memcpy((void *)(l->environment + 2), (const void *)environ, variables * sizeof(char *));
 }
 
-/* Returns the socket to it, which belongs to no process: it closes when this OS process ends. */
+/* Starts the new OS process, and returns the socket to it. The socket belongs to no process: it closes when
+ * this OS process ends. */
 static int64_t launch(struct launch *l)
 {
-    char why[96];
+    char reason[96];
     int pair[2];
     if (start.size == 0)
         return es_fail(ES_EOS, "/proc/self/cmdline could not be read at the start of this node");
@@ -177,7 +179,7 @@ static int64_t launch(struct launch *l)
     es_free((void *)l->arguments);
     es_free((void *)l->environment);
     return l->failure ? es_fail(ES_EOS, "%s cannot be started: %s", start.program,
-                                strerror_r(l->failure, why, sizeof why))
+                                strerror_r(l->failure, reason, sizeof reason))
                       : pair[0];
 }
 
@@ -185,7 +187,7 @@ static es_err restart_await(int socket, char wanted)
 {
     char text[ESI_DETAIL_BYTES] = "";
     const int64_t got =
-        esi_successor_read(socket, text, sizeof text - 1, es_now_ns() + START_MS * (int64_t)NS_PER_MS);
+        esi_successor_read(socket, text, sizeof text - 1, es_now_ns() + START_MS * (int64_t)ESI_NS_PER_MS);
     const char *application = esi_version_current->application->name;
     if (got > 1 && text[0] == ESI_SUCCESSOR_LOADED &&
         strncmp(text + 1, application, ESI_SUCCESSOR_NAME_LENGTH) != 0)
@@ -213,23 +215,24 @@ static void drain_set_successor(pid_t pid)
 {
     drain.successor = pid;
     if (esi_ready_hand_over(pid) != ES_OK)
-        esi_release_tell("systemd cannot be told of the new main process");
+        esi_release_log("systemd cannot be notified of the new main process");
 }
 
-/* An application cannot take its drain back, so a third OS process takes the name. False: it has failed. */
+/* An application cannot undo its drain, so a third OS process takes the name. False: it has failed. */
 static bool drain_fall_back(void)
 {
     struct launch l = {.node = es_atom_text(es_node_name())};
+    esi_assert(!drain.has_fallen_back);
     drain.has_fallen_back = true;
     const int socket = (int)launch(&l);
     if (socket >= 0 && restart_await(socket, ESI_SUCCESSOR_LOADED) == ES_OK && restart_go(socket) == ES_OK) {
         drain_set_successor(l.pid);
         /* This call connects the two: without a port mapper the new one cannot. */
         (void)esi_successor_relay(esi_release.options.node, es_self(), esi_release.tag, "");
-        esi_release_tell("the known good version runs in the OS process %d", (int)l.pid);
+        esi_release_log("the known good version runs in the OS process %d", (int)l.pid);
         return true;
     }
-    esi_release_tell("the known good version does not start: %s", es_last_detail());
+    esi_release_log("the known good version does not start: %s", es_last_detail());
     if (socket >= 0)
         (void)!es_blocking(launch_kill, &l.pid, sizeof l.pid, ES_INFINITY);
     return false;
@@ -243,7 +246,7 @@ static void drain_check_successor(void)
         return;
     drain.successor = 0;
     if (status == 0 || (WIFSIGNALED(status) && WTERMSIG(status) == SIGTERM)) {
-        esi_release_tell("the new OS process %d has stopped; this one drains, and then ends", (int)pid);
+        esi_release_log("the new OS process %d has stopped; this one drains, and then ends", (int)pid);
         return;
     }
     es_log(ES_LOG_ERROR, "release: the new OS process %d has ended %s %d while this one drains", (int)pid,
@@ -259,7 +262,7 @@ static void drain_main(void)
 {
     bool (*is_drained)(void) = esi_version_current->application->drain;
     while (is_drained && !is_drained())
-        es_sleep(DRAIN_LOOK_MS);
+        es_sleep(DRAIN_POLL_MS);
 }
 
 bool esi_restart_drains(void)
@@ -272,8 +275,7 @@ bool esi_restart_drains(void)
         return true;
     const bool is_late = es_now_ns() >= drain.deadline_ns;
     if (is_late || (!es_pid_is_none(drain.process) && !es_process_info(drain.process, &info))) {
-        esi_release_tell("this OS process ends: %s",
-                         is_late ? "its time to drain is over" : "it has drained");
+        esi_release_log("this OS process ends: %s", is_late ? "its time to drain is over" : "it has drained");
         drain.is_over = kill(getpid(), SIGTERM) == 0;
     } else if (es_pid_is_none(drain.process)) {
         drain.process = esi_spawn_unmarked(NULL, drain_main);
@@ -283,7 +285,7 @@ bool esi_restart_drains(void)
 
 /* ---- the command ---- */
 
-static es_err restart_check(const struct esi_order *order)
+static es_err restart_check(const struct esi_release_request *request)
 {
     if (getpid() == 1)
         return es_fail(ES_EINVAL,
@@ -298,17 +300,18 @@ static es_err restart_check(const struct esi_order *order)
                        "let that program start it again");
     if (es_release_predecessor().w)
         return es_fail(ES_EBUSY, "the OS process before this one still drains");
-    return esi_version_name_is_valid(order->version)
+    return esi_version_name_is_valid(request->version)
                ? ES_OK
-               : es_fail(ES_ENOTFOUND, "\"%s\" is no version", order->version);
+               : es_fail(ES_ENOTFOUND, "\"%s\" is no version", request->version);
 }
 
-/* The connection to the client has ended with the name. The client may not be in the port mapper for a moment,
- * and a line that is sent then is lost. If the client calls the new OS process instead, that one ends the
- * command with the line `result` (NULL: there is no new one), and the session here has nothing left to do. */
+/* The connection to the client has ended with the name. The client may not be in the port mapper for a
+ * moment, and a line that is sent then is lost. If the client calls the new OS process instead, that one ends
+ * the command with the line `result` (NULL: there is no new one), and the session here has nothing left to
+ * do. */
 static void restart_await_client(const char *result)
 {
-    const int64_t give_up_ns = es_now_ns() + REACH_MS * (int64_t)NS_PER_MS;
+    const int64_t give_up_ns = es_now_ns() + REACH_MS * (int64_t)ESI_NS_PER_MS;
     while (!result ||
            !esi_successor_relay(esi_release.options.node, esi_release.client, esi_release.tag, result)) {
         if (esi_release_reaches(esi_release.client) || es_now_ns() >= give_up_ns)
@@ -322,60 +325,61 @@ static void restart_await_client(const char *result)
 /* Gives up the name, and takes it back if the new OS process does not come up. */
 static es_err restart_hand_over(int socket, struct launch *l)
 {
-    char why[ESI_DETAIL_BYTES];
-    if (!es_pid_is_none(esi_release.client)) /* it is to wait for the result, although its connection ends */
+    char reason[ESI_DETAIL_BYTES];
+    if (!es_pid_is_none(esi_release.client)) /* it must keep waiting when its connection ends */
         es_send(esi_release.client, ES_TUPLE(esi_release.tag, moves));
     (void)!es_node_leave(LEAVE_MS);
     es_err error = esi_release_join(&esi_release.options, l->node, true);
     if (error == ES_OK && (error = restart_go(socket)) == ES_OK)
         return ES_OK;
-    snprintf(why, sizeof why, "%s", es_last_detail());
+    snprintf(reason, sizeof reason, "%s", es_last_detail());
     (void)!es_blocking(launch_kill, &l->pid, sizeof l->pid, ES_INFINITY);
     l->pid = 0;
     (void)!es_node_leave(LEAVE_MS);
     for (int tries = 0;
          tries < 20 && esi_release_join(&esi_release.options, esi_release.options.node, false) != ES_OK;
          tries++)
-        es_sleep(DRAIN_LOOK_MS); /* the port mapper may still know the other one */
+        es_sleep(DRAIN_POLL_MS); /* the port mapper may still list the new OS process */
     restart_await_client(NULL);
-    return es_fail(error, "%s", why);
+    return es_fail(error, "%s", reason);
 }
 
-es_err esi_restart(const struct esi_order *order)
+es_err esi_restart(const struct esi_release_request *request)
 {
     const char *node = esi_release.options.node;
-    char old_name[NODE_BYTES], result[2 * NODE_BYTES], why[ESI_DETAIL_BYTES];
-    es_err error = restart_check(order);
+    char old_name[NODE_BYTES], result[2 * NODE_BYTES], reason[ESI_DETAIL_BYTES];
+    es_err error = restart_check(request);
     if (error != ES_OK)
         return error;
     const int at = (int)strcspn(node, "@");
     snprintf(old_name, sizeof old_name, "%.*s_old%d%s", at, node, (int)getpid(), node + at);
-    struct launch l = {.version = order->version, .node = old_name};
+    struct launch l = {.version = request->version, .node = old_name};
     const int64_t socket = launch(&l);
     if (socket < 0)
         return (es_err)socket;
     if ((error = restart_await((int)socket, ESI_SUCCESSOR_LOADED)) == ES_OK)
         error = restart_hand_over((int)socket, &l);
     if (error != ES_OK) {
-        snprintf(why, sizeof why, "%s", es_last_detail());
+        snprintf(reason, sizeof reason, "%s", es_last_detail());
         if (l.pid)
             (void)!es_blocking(launch_kill, &l.pid, sizeof l.pid, ES_INFINITY);
         if (es_own_fd((int)socket) == ES_OK)
             es_close((int)socket);
-        return es_fail(error, "%s", why);
+        return es_fail(error, "%s", reason);
     }
     esi_successor_keep_paths();
+    esi_assert(!drain.has_begun); /* an OS process that drains refuses the command */
     drain.has_begun = true;
     drain.session = es_whereis(engset_release_command);
     drain.process = esi_spawn_unmarked(NULL, drain_main);
-    drain.deadline_ns =
-        es_now_ns() + (order->command.timeout_ms ? order->command.timeout_ms : DRAIN_MS) * NS_PER_MS;
+    drain.deadline_ns = es_now_ns() + (request->command.timeout_ms ? request->command.timeout_ms : DRAIN_MS) *
+                                          (int64_t)ESI_NS_PER_MS;
     esi_release.crashes_fd = -1; /* the files are the successor's */
     esi_release.is_on_trial = false;
     drain_set_successor(l.pid);
     snprintf(result, sizeof result, "version %s runs in the OS process %d; the old one, %d, drains as %s",
-             order->version, (int)l.pid, (int)getpid(), old_name);
+             request->version, (int)l.pid, (int)getpid(), old_name);
     restart_await_client(result);
-    esi_release_tell("%s", result);
+    esi_release_log("%s", result);
     return ES_OK;
 }

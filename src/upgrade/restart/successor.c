@@ -1,5 +1,7 @@
-/* successor.c - see successor.h. */
+/* successor.c - passes descriptors and the node's name from one OS process to the next, on both sides of a
+ * restart. */
 #include "upgrade/restart/successor.h"
+#include "base/assert.h"
 
 #include <engset/call.h>
 #include <engset/link.h>
@@ -23,7 +25,7 @@
 
 ES_ATOMS(engset_successor, awaits, line, done);
 
-enum { NAME_BYTES = 32, FDS_MOST = 16, NODE_BYTES = 256, RELAY_MS = 10000 };
+enum { NAME_BYTES = 32, FDS_MAX = 16, NODE_BYTES = 256, RELAY_MS = 10000 };
 
 struct descriptors {
     int count;
@@ -31,10 +33,10 @@ struct descriptors {
         char name[NAME_BYTES];
         int fd;
         ino_t inode; /* shows that the number has been closed, or used again */
-    } all[FDS_MOST];
+    } all[FDS_MAX];
 };
 
-static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* guards these three; taken before a descriptor's */
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* guards the lists; before a descriptor's lock */
 static struct descriptors to_pass, passed;
 static struct descriptors taken; /* the last duplicates of those that stay in `passed` */
 
@@ -66,7 +68,7 @@ static int descriptors_take(struct descriptors *list, const char *name)
 
 static bool descriptors_add(struct descriptors *list, const char *name, int fd)
 {
-    if (list->count == FDS_MOST)
+    if (list->count == FDS_MAX)
         return false;
     snprintf(list->all[list->count].name, NAME_BYTES, "%s", name);
     list->all[list->count].inode = descriptor_inode(fd);
@@ -90,7 +92,7 @@ es_err es_release_pass_fd(const char *name, int fd)
     const bool fits = fd < 0 || descriptors_add(&to_pass, name, fd);
     esi_uninterrupted_unlock(&lock, before);
     return fits ? ES_OK
-                : es_fail(ES_ELIMIT, "release_pass_fd: at most %d descriptors are passed on", FDS_MOST);
+                : es_fail(ES_ELIMIT, "release_pass_fd: at most %d descriptors are passed on", FDS_MAX);
 }
 
 /* Returns -1 if there is none, or it has been closed. */
@@ -135,7 +137,7 @@ int64_t es_release_take_fd(const char *name)
     return fd;
 }
 
-/* ---- both ---- */
+/* ---- both OS processes ---- */
 
 int64_t esi_successor_read(int socket, char *out, size_t size, int64_t deadline_ns)
 {
@@ -166,6 +168,7 @@ bool esi_successor_describe(const char *to, int socket, const char *node, posix_
             continue;
         length += (size_t)snprintf(out + length, ESI_SUCCESSOR_VARIABLE_BYTES - length, " %s=%d",
                                    list.all[i].name, list.all[i].fd);
+        esi_assert(length < ESI_SUCCESSOR_VARIABLE_BYTES);
         is_done &= posix_spawn_file_actions_adddup2(actions, list.all[i].fd, list.all[i].fd) == 0;
     }
     return is_done;
@@ -183,11 +186,11 @@ void esi_successor_keep_paths(void)
 
 es_err esi_release_join(const es_release_options *options, const char *node, bool is_hidden)
 {
-    es_join_options how = options->join ? *options->join : (es_join_options){0};
-    how.hidden |= is_hidden;
-    how.port = is_hidden ? 0 : how.port;
+    es_join_options join = options->join ? *options->join : (es_join_options){0};
+    join.hidden |= is_hidden;
+    join.port = is_hidden ? 0 : join.port;
     esi_join_override_name(is_hidden ? node : NULL);
-    const es_err error = options->join_by ? options->join_by(node, &how) : es_node_join(node, &how);
+    const es_err error = options->join_by ? options->join_by(node, &join) : es_node_join(node, &join);
     esi_join_override_name(NULL);
     return error;
 }
@@ -204,7 +207,7 @@ bool esi_successor_relay(const char *node, es_pid client, es_ref tag, const char
     return is_relayed;
 }
 
-/* ---- the new one ---- */
+/* ---- the new OS process ---- */
 
 static int keep_from_children(const char *number)
 {
@@ -240,7 +243,7 @@ es_atom es_release_predecessor(void)
     return (es_atom){predecessor};
 }
 
-static void successor_say(const char *text)
+static void successor_send(const char *text)
 {
     (void)!send(old_socket, text, strlen(text), MSG_NOSIGNAL); /* a closed socket is found at the next read */
 }
@@ -296,18 +299,18 @@ es_err esi_successor_await_name(const char *application)
     if (es_atom_make(old_node, strlen(old_node), &node) != ES_OK)
         return es_fail(ES_ENOMEM, "there is no atom for %s", old_node);
     snprintf(loaded, sizeof loaded, "%c%s", ESI_SUCCESSOR_LOADED, application);
-    successor_say(loaded);
+    successor_send(loaded);
     if (esi_successor_read(old_socket, &byte, 1, ES_INFINITY) != 1 || byte != ESI_SUCCESSOR_GO)
         return es_fail(ES_ECLOSED, "the OS process before this one has given up the restart");
     predecessor = node.w;
     return es_pid_is_none(es_spawn(successor_await_end)) ? es_last_error() : ES_OK;
 }
 
-void esi_successor_tell(const char *failure)
+void esi_successor_notify(const char *failure)
 {
     char text[300];
     snprintf(text, sizeof text, "%c%s", failure ? ESI_SUCCESSOR_FAILED : ESI_SUCCESSOR_UP,
              failure ? failure : "");
     if (old_socket >= 0)
-        successor_say(text);
+        successor_send(text);
 }

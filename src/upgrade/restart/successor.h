@@ -1,7 +1,7 @@
 /* upgrade/restart/successor.h - what one OS process passes to the next at a restart.
  *
- * The variable ES_SUCCESSOR has "VERSION SOCKET NODE NAME=FD ...". NODE is the name under which the old OS process
- * drains. The two talk over SOCKET, a byte at a time:
+ * The variable ES_SUCCESSOR has "VERSION SOCKET NODE NAME=FD ...". NODE is the name under which the old OS
+ * process drains. The two communicate over SOCKET, a byte at a time:
  *
  *   new                                old
  *   loads the version   --LOADED-->
@@ -31,30 +31,30 @@ enum { ESI_SUCCESSOR_VARIABLE_BYTES = 1200, ESI_SUCCESSOR_NAME_LENGTH = 100 };
 /* Reads from the socket, which no process owns. 0: it is closed. ES_ETIMEOUT, ES_ENOMEM. Process only. */
 int64_t esi_successor_read(int socket, char *out, size_t size, int64_t deadline_ns);
 
-/* The old one: writes the variable with its name, and adds the descriptors to `actions`. False: no memory.
- * `version` NULL: the known good one, without the descriptors that the drain has closed. */
+/* In the old OS process: writes the variable with its name, and adds the descriptors to `actions`. False: no
+ * memory. `version` NULL: the known good one, without the descriptors that the drain has closed. */
 bool esi_successor_describe(const char *version, int socket, const char *node,
                             posix_spawn_file_actions_t *actions,
                             char out[static ESI_SUCCESSOR_VARIABLE_BYTES]);
 
-/* The old one: leaves the paths of its Unix listeners to the new one. Process only. */
+/* In the old OS process: leaves the paths of its Unix listeners to the new one. Process only. */
 void esi_successor_keep_paths(void);
 
-/* The old one: lets the new one, `node`, end the command of `client` with success and the line `text`. False:
- * that client has not called there. Process only. */
+/* In the old OS process: lets the new one, `node`, end the command of `client` with success and the line
+ * `text`. False: that client has not contacted `node`. Process only. */
 bool esi_successor_relay(const char *node, es_pid client, es_ref tag, const char *text);
 
-/* The new one. Returns the version to start in; NULL: the known good one. In an OS process that is no
- * successor it returns NULL, and the other functions do nothing. */
+/* In the new OS process: returns the version to start in; NULL: the known good one. In an OS process that is
+ * not a successor it returns NULL, and the other functions do nothing. */
 const char *esi_successor_version(void);
 
-/* Says LOADED, and waits for GO. ES_ECLOSED. Process only. */
+/* Sends LOADED, and waits for GO. ES_ECLOSED. Process only. */
 es_err esi_successor_await_name(const char *application);
 
 /* Sends FAILED with the text `failure`; for NULL, UP. Any thread. */
-void esi_successor_tell(const char *failure);
+void esi_successor_notify(const char *failure);
 
-/* Joins the cluster as the options say, under `node`. */
+/* Joins the cluster with these options, under the name `node`. */
 es_err esi_release_join(const es_release_options *options, const char *node, bool is_hidden);
 
 #endif

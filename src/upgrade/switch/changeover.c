@@ -1,10 +1,12 @@
-/* changeover.c - see changeover.h, and member.h for the protocol. The functions run in the runtime.
+/* changeover.c - the leader of the two-phase commit that moves processes to another version. member.h has the
+ * protocol. The functions run in the runtime.
  *
- * A member may be late because it waits for one that is held. When nothing moves, the leader sends each late member
- * a signal that follows its calls, and releases the held member at the end of them. A wait of another kind cannot
- * be followed: when the pause gets too long, the leader releases all members. In both cases it asks them again
- * when the late ones are held. */
+ * A member may be late because it waits for one that is held. When there is no progress, the leader sends
+ * each late member a signal that follows its calls, and releases the held member at the end of them. A wait
+ * of another kind cannot be followed: when the pause gets too long, the leader releases all members. In both
+ * cases it asks them again when the late ones are held. */
 #include "upgrade/switch/changeover.h"
+#include "base/assert.h"
 
 #include <engset/link.h>
 #include <stdio.h>
@@ -18,9 +20,8 @@
 #include "proc/schedule/schedule.h"
 
 enum {
-    MS_NS = 1000000,
     STALL_NS = 500000,
-    FIRST_PAUSE_NS = 8 * MS_NS, /* for the first round; it doubles with each */
+    FIRST_PAUSE_NS = 8 * ESI_NS_PER_MS, /* for the first round; it doubles with each */
     BATCH = 256,
     HOPS = 16,
     SKIP_ROUNDS = 3,
@@ -30,7 +31,7 @@ enum {
 static struct esi_change *const change = &esi_change;
 static uint64_t overdue_ns; /* from then on a conversion counts as one that does not return */
 static int64_t timeout_ms;
-static const struct esi_version *left_version; /* by the last change */
+static const struct esi_version *left_version; /* the version that the last change has left */
 
 static void lock(void)
 {
@@ -40,6 +41,19 @@ static void lock(void)
 static void unlock(void)
 {
     pthread_mutex_unlock(&change->lock);
+}
+
+/* The only function that changes `phase`. With the lock held. */
+static void changeover_set_phase(enum esi_change_phase phase)
+{
+    static const bool is_allowed[ESI_CHANGE_PHASES][ESI_CHANGE_PHASES] = {
+        [ESI_CHANGE_NONE] = {[ESI_CHANGE_TRIED] = true, [ESI_CHANGE_PREPARED] = true},
+        [ESI_CHANGE_TRIED] = {[ESI_CHANGE_UNDONE] = true},
+        [ESI_CHANGE_PREPARED] = {[ESI_CHANGE_COMMITTED] = true, [ESI_CHANGE_UNDONE] = true},
+    };
+    /* An earlier node of this OS process may have ended in any phase. */
+    esi_assert(is_allowed[change->phase][phase] || phase == ESI_CHANGE_NONE);
+    change->phase = phase;
 }
 
 static struct esi_member *member_at(struct esi_list *node)
@@ -64,7 +78,7 @@ static bool member_has_ended(const struct esi_member *member)
 /* With the lock held. */
 static void release(struct esi_member *member)
 {
-    esi_member_go(member, ESI_MEMBER_RELEASED);
+    esi_member_set_state(member, ESI_MEMBER_RELEASED);
     esi_member_wake(esi_member_id(member));
 }
 
@@ -90,15 +104,15 @@ static void follow_arrive(struct esi_process *self, struct esi_message *signal)
 
 static const struct esi_signal_kind follow_kind = {"follow_calls", follow_arrive, NULL, NULL};
 
-/* Looks at some late members: notes those that have ended, and follows the calls of the others. */
-static void look_at_late(enum esi_member_state state, bool follows)
+/* Checks a batch of late members: finishes those that have ended, and follows the calls of the others. */
+static void check_late(enum esi_member_state state, bool follows)
 {
     uint64_t ids[BATCH];
     size_t count = 0;
     lock();
     for (int64_t left = change->count[state]; left > 0 && count < BATCH; left--) {
         struct esi_member *member = first_in(state);
-        esi_list_remove(&member->in_state); /* the next look begins with others */
+        esi_list_remove(&member->in_state); /* the next check begins with others */
         esi_list_push_back(&change->in_state[state], &member->in_state);
         if (!member_has_ended(member)) {
             ids[count++] = esi_member_id(member);
@@ -106,7 +120,7 @@ static void look_at_late(enum esi_member_state state, bool follows)
         }
         if (member->is_needed && !member->is_lazy && change->phase == ESI_CHANGE_PREPARED)
             esi_member_fail(esi_member_id(member), ES_ECLOSED, "this supervisor has ended during the change");
-        esi_member_go(member, ESI_MEMBER_DONE);
+        esi_member_set_state(member, ESI_MEMBER_DONE);
     }
     unlock();
     for (size_t i = 0; follows && i < count; i++) {
@@ -124,7 +138,7 @@ static void move_all(struct esi_process *self, enum esi_member_state from, enum 
     lock();
     for (int64_t left = change->count[from]; left > 0 && first_in(from); left--) {
         struct esi_member *member = first_in(from);
-        esi_member_go(member, to);
+        esi_member_set_state(member, to);
         unlock();
         esi_member_wake(esi_member_id(member));
         esi_charge(self, 1);
@@ -148,6 +162,7 @@ static es_err changeover_begin(const struct esi_changeover *changeover, struct e
         esi_list_init(&change->in_state[i]);
         change->count[i] = 0;
     }
+    esi_assert(!change->newest);
     change->routes = *routes;
     *routes = (struct esi_routes){0};
     change->count_of_route = counts;
@@ -156,7 +171,7 @@ static es_err changeover_begin(const struct esi_changeover *changeover, struct e
     change->longest_pause_ns = 0;
     change->leader = leader;
     change->error = ES_OK;
-    change->phase = changeover->mode == ESI_CHANGEOVER_DRY ? ESI_CHANGE_TRIED : ESI_CHANGE_PREPARED;
+    changeover_set_phase(changeover->mode == ESI_CHANGEOVER_DRY ? ESI_CHANGE_TRIED : ESI_CHANGE_PREPARED);
     unlock();
     overdue_ns = esi_deadline_in_ms(changeover->timeout_ms);
     timeout_ms = changeover->timeout_ms;
@@ -190,15 +205,16 @@ static int64_t late_count(void)
 
 static struct esi_member *first_unfinished(void)
 {
-    static const enum esi_member_state order[] = {ESI_MEMBER_WORKING, ESI_MEMBER_ASKED, ESI_MEMBER_RELEASED,
-                                                  ESI_MEMBER_FREE,    ESI_MEMBER_HELD,  ESI_MEMBER_LAZY};
-    for (size_t i = 0; i < sizeof order / sizeof *order; i++)
-        if (first_in(order[i]))
-            return first_in(order[i]);
+    static const enum esi_member_state by_priority[] = {ESI_MEMBER_WORKING,  ESI_MEMBER_ASKED,
+                                                        ESI_MEMBER_RELEASED, ESI_MEMBER_FREE,
+                                                        ESI_MEMBER_HELD,     ESI_MEMBER_LAZY};
+    for (size_t i = 0; i < sizeof by_priority / sizeof *by_priority; i++)
+        if (first_in(by_priority[i]))
+            return first_in(by_priority[i]);
     return NULL;
 }
 
-static void fail_for_time(void)
+static void fail_for_timeout(void)
 {
     const struct esi_member *late = first_unfinished();
     esi_member_fail(esi_member_id(late), ES_ETIMEOUT,
@@ -213,7 +229,7 @@ static void skip_asked(void)
 {
     for (struct esi_member *member; (member = first_in(ESI_MEMBER_ASKED));) {
         member->is_lazy = true;
-        esi_member_go(member, ESI_MEMBER_LAZY);
+        esi_member_set_state(member, ESI_MEMBER_LAZY);
     }
     overdue_ns = esi_deadline_in_ms(timeout_ms);
 }
@@ -228,22 +244,22 @@ static void fail_for_ended_supervisors(void)
 /* Returns with the lock held, when all members that are not lazy are held or done, or one has failed. */
 static void prepare_all(struct esi_process *self, int skip_rounds)
 {
-    uint64_t pause_ns = FIRST_PAUSE_NS, stalled_ns = 0, steps = 0, looked_ns = esi_clock_now_ns();
+    uint64_t pause_ns = FIRST_PAUSE_NS, stalled_ns = 0, steps = 0, checked_ns = esi_clock_now_ns();
     for (;;) {
         const uint64_t now_ns = esi_clock_now_ns();
         lock();
         if (now_ns >= overdue_ns && skip_rounds-- > 0)
             skip_asked();
         const bool are_late = late_count() > 0, are_free = change->count[ESI_MEMBER_FREE] > 0;
-        const bool are_held = change->count[ESI_MEMBER_HELD] > 0, moves = steps != change->steps;
+        const bool are_held = change->count[ESI_MEMBER_HELD] > 0, has_progress = steps != change->steps;
         if (now_ns >= overdue_ns && (are_late || are_free))
-            fail_for_time();
+            fail_for_timeout();
         if (change->error != ES_OK || (!are_late && !are_free))
             return;
         steps = change->steps;
         unlock();
-        stalled_ns += moves || !are_held ? 0 : now_ns - looked_ns;
-        looked_ns = now_ns;
+        stalled_ns += has_progress || !are_held ? 0 : now_ns - checked_ns;
+        checked_ns = now_ns;
         if (!are_late) {
             move_all(self, ESI_MEMBER_FREE, ESI_MEMBER_ASKED);
             continue;
@@ -252,10 +268,10 @@ static void prepare_all(struct esi_process *self, int skip_rounds)
             move_all(self, ESI_MEMBER_HELD, ESI_MEMBER_RELEASED);
             pause_ns *= 2;
             stalled_ns = 0;
-        } else if (!moves) {
-            look_at_late(ESI_MEMBER_ASKED, are_held);
-            look_at_late(ESI_MEMBER_WORKING, are_held);
-            look_at_late(ESI_MEMBER_RELEASED, false);
+        } else if (!has_progress) {
+            check_late(ESI_MEMBER_ASKED, are_held);
+            check_late(ESI_MEMBER_WORKING, are_held);
+            check_late(ESI_MEMBER_RELEASED, false);
         }
         esi_wait(self, now_ns + STALL_NS);
     }
@@ -267,13 +283,14 @@ static void prepare_all(struct esi_process *self, int skip_rounds)
 static void finish_all_in(enum esi_member_state state)
 {
     for (struct esi_member *member; (member = first_in(state));)
-        esi_member_go(member, ESI_MEMBER_DONE);
+        esi_member_set_state(member, ESI_MEMBER_DONE);
 }
 
 /* With the lock held. `to` NULL: the change is undone. */
 static void decide(struct esi_version *to)
 {
-    change->phase = to ? ESI_CHANGE_COMMITTED : ESI_CHANGE_UNDONE;
+    esi_assert(!to || late_count() + change->count[ESI_MEMBER_FREE] == 0); /* I1 */
+    changeover_set_phase(to ? ESI_CHANGE_COMMITTED : ESI_CHANGE_UNDONE);
     if (!to) {
         finish_all_in(ESI_MEMBER_LAZY);
         finish_all_in(ESI_MEMBER_FREE);
@@ -286,7 +303,8 @@ static void decide(struct esi_version *to)
         esi_version_make_current(to);
 }
 
-/* Members that are held come first. No member is added any more. */
+/* Wakes either the lazy members or the others, which the leader wakes first. The list needs no lock, since no
+ * member is added after the decision. */
 static void wake_all(struct esi_process *self, bool wakes_lazy)
 {
     for (const struct esi_member *member = change->newest; member; member = member->older)
@@ -308,34 +326,35 @@ static int64_t unfinished_count(void)
 static void note_ended_members(void)
 {
     for (int state = 0; state < ESI_MEMBER_DONE; state++)
-        look_at_late((enum esi_member_state)state, false);
+        check_late((enum esi_member_state)state, false);
 }
 
-/* The version that was just committed is bad already. */
-static bool is_hurried(void)
+/* Returns true if the version that was just committed has already raised an alarm. */
+static bool fall_back_is_pending(void)
 {
     return change->phase == ESI_CHANGE_COMMITTED && !change->is_forced &&
-           (esi_release.trouble == ESI_TROUBLE_CRASHES || esi_release.trouble == ESI_TROUBLE_INTENSITY ||
-            esi_release.trouble == ESI_TROUBLE_TIMEOUTS || esi_release.trouble == ESI_TROUBLE_HANG);
+           (esi_release.alarm == ESI_ALARM_CRASHES || esi_release.alarm == ESI_ALARM_INTENSITY ||
+            esi_release.alarm == ESI_ALARM_TIMEOUTS || esi_release.alarm == ESI_ALARM_HANG);
 }
 
 /* Waits as long as members finish. One that is in a long callback is left behind. */
-static void await_all(struct esi_process *self, uint64_t patience_ns)
+static void await_all(struct esi_process *self, uint64_t stall_limit_ns)
 {
     uint64_t deadline_ns = 0;
-    for (int64_t before = -1, left; (left = unfinished_count()) > 0 && !is_hurried(); before = left) {
+    for (int64_t before = -1, left; (left = unfinished_count()) > 0 && !fall_back_is_pending();
+         before = left) {
         const uint64_t now_ns = esi_clock_now_ns();
         if (left != before)
-            deadline_ns = now_ns + patience_ns;
+            deadline_ns = now_ns + stall_limit_ns;
         else if (now_ns >= deadline_ns)
             return;
         else
             note_ended_members();
-        esi_wait(self, now_ns + MS_NS);
+        esi_wait(self, now_ns + ESI_NS_PER_MS);
     }
 }
 
-/* A conversion that does not return keeps its process from all else. After the commit a supervisor may wait for a
+/* A conversion that does not return blocks its process for ever. After the commit a supervisor may wait for a
  * child that it stops. */
 static void kill_working(void)
 {
@@ -344,7 +363,8 @@ static void kill_working(void)
         lock();
         const bool is_working =
             member->state == ESI_MEMBER_WORKING &&
-            (!member->is_lazy || (int64_t)(esi_clock_now_ns() - member->begun_ns) / MS_NS >= timeout_ms) &&
+            (!member->is_lazy ||
+             (int64_t)(esi_clock_now_ns() - member->begun_ns) / (int64_t)ESI_NS_PER_MS >= timeout_ms) &&
             !(member->is_supervisor && change->phase == ESI_CHANGE_COMMITTED);
         unlock();
         esi_leave();
@@ -383,13 +403,13 @@ static void late_act(enum late_action action, const char *outcome)
             continue;
         if (++count <= LISTED_MAX) {
             esi_process_describe(pid, process, sizeof process);
-            esi_release_tell("  %s is busy in version %s%s", process, left_version->name, outcome);
+            esi_release_log("  %s is busy in version %s%s", process, left_version->name, outcome);
         }
         if (action != LATE_LIST)
             esi_release_kill(pid);
     }
     if (count > LISTED_MAX)
-        esi_release_tell("  and %lld more", (long long)(count - LISTED_MAX));
+        esi_release_log("  and %lld more", (long long)(count - LISTED_MAX));
 }
 
 /* ---- for the handler ---- */
@@ -400,7 +420,7 @@ void esi_changeover_clear(void)
         return;
     lock();
     struct esi_member *member = change->newest;
-    change->phase = ESI_CHANGE_NONE;
+    changeover_set_phase(ESI_CHANGE_NONE);
     change->newest = NULL;
     esi_map_init(&change->by_pid);
     unlock();
@@ -441,7 +461,7 @@ es_err esi_changeover_settle(int64_t wait_ms)
     const uint64_t deadline_ns = esi_deadline_in_ms(wait_ms);
     es_err error;
     while ((error = changeover_try_to_settle(false)) != ES_OK && esi_clock_now_ns() < deadline_ns &&
-           !is_hurried())
+           !fall_back_is_pending())
         es_sleep(1);
     return error;
 }
@@ -454,13 +474,13 @@ void esi_changeover_kill_late(const struct esi_version *version, int64_t wait_ms
         return;
     esi_enter();
     for (int64_t left = unfinished_count(); left > 0; left -= BATCH)
-        look_at_late(ESI_MEMBER_LAZY, true);
+        check_late(ESI_MEMBER_LAZY, true);
     esi_leave();
     if (esi_changeover_settle(wait_ms - wait_ms / 2) != ES_OK)
         late_act(LATE_KILL_UNBLOCKED, ": killed");
     if (esi_changeover_settle(wait_ms) != ES_OK)
         late_act(LATE_KILL, ": killed");
-    (void)!esi_changeover_settle(wait_ms); /* otherwise later */
+    (void)!esi_changeover_settle(wait_ms); /* a later call tries again */
 }
 
 void esi_changeover_abandon(void)
@@ -477,24 +497,24 @@ void esi_changeover_abandon(void)
     esi_leave();
 }
 
-/* Runs both phases. After a failure `*failed` is the process, and `why` the cause. */
+/* Runs both phases. After a failure `*failed` is the process, and `reason` the cause. */
 static es_err changeover_lead(struct esi_process *self, struct esi_changeover *changeover, es_pid *failed,
-                              char why[ESI_DETAIL_BYTES])
+                              char reason[ESI_DETAIL_BYTES])
 {
-    enum { PATIENCE_NS = 250 * MS_NS };
+    enum { STALL_LIMIT_NS = 250 * ESI_NS_PER_MS };
     find_members(self);
     prepare_all(self, changeover->skips ? SKIP_ROUNDS : 0);
     fail_for_ended_supervisors();
     const es_err error = change->error;
     failed->id = change->failed;
-    memcpy(why, change->why, sizeof change->why);
+    memcpy(reason, change->reason, sizeof change->reason);
     decide(error == ES_OK && changeover->mode != ESI_CHANGEOVER_DRY ? changeover->to : NULL);
     const bool is_committed = change->phase == ESI_CHANGE_COMMITTED;
     unlock();
     wake_all(self, false);
     if (is_committed)
         wake_all(self, true);
-    await_all(self, PATIENCE_NS);
+    await_all(self, STALL_LIMIT_NS);
     lock();
     changeover->processes = change->total;
     changeover->late = change->total - change->count[ESI_MEMBER_DONE];
@@ -522,7 +542,7 @@ static es_err changeover_finish_last(const struct esi_changeover *next)
 
 es_err esi_changeover_run(struct esi_changeover *changeover, struct esi_routes *routes)
 {
-    char why[ESI_DETAIL_BYTES], process[ESI_DESCRIPTION_BYTES] = "";
+    char reason[ESI_DETAIL_BYTES], process[ESI_DESCRIPTION_BYTES] = "";
     es_pid failed = ES_NO_PID;
     es_err error = changeover_finish_last(changeover);
     if (error != ES_OK) {
@@ -533,17 +553,17 @@ es_err esi_changeover_run(struct esi_changeover *changeover, struct esi_routes *
     error = changeover_begin(changeover, routes, self->id);
     const bool has_begun = error == ES_OK;
     if (has_begun)
-        error = changeover_lead(self, changeover, &failed, why);
+        error = changeover_lead(self, changeover, &failed, reason);
     esi_leave();
     if (!has_begun)
         return es_fail(error, "there is no memory");
     if (error != ES_OK)
         esi_process_describe(failed, process, sizeof process);
-    for (size_t i = 0; changeover->tell && i <= change->routes.count; i++)
+    for (size_t i = 0; changeover->on_route && i <= change->routes.count; i++)
         if (change->count_of_route[i] > 0)
-            changeover->tell(i < change->routes.count ? &change->routes.all[i] : NULL,
-                             change->count_of_route[i]);
+            changeover->on_route(i < change->routes.count ? &change->routes.all[i] : NULL,
+                                 change->count_of_route[i]);
     if (esi_changeover_settle(0) != ES_OK && !changeover->kills)
         late_act(LATE_LIST, "");
-    return error == ES_OK ? ES_OK : es_fail(error, "%s: %s", process, why);
+    return error == ES_OK ? ES_OK : es_fail(error, "%s: %s", process, reason);
 }

@@ -1,5 +1,5 @@
-/* upgrade/switch/changeover.h - takes the behaviours of the current version to another one: all of them, or none.
- * Only the release handler. */
+/* upgrade/switch/changeover.h - takes the behaviours of the current version to another one: all of them, or
+ * none. Only the release handler. */
 #ifndef UPGRADE_SWITCH_CHANGEOVER_H
 #define UPGRADE_SWITCH_CHANGEOVER_H
 
@@ -13,10 +13,10 @@ struct esi_changeover {
     } mode;
     struct esi_version *to;
     int64_t timeout_ms;
-    bool skips; /* a process that has not come after `timeout_ms` becomes lazy */
+    bool skips; /* a process that reaches no safe point within `timeout_ms` becomes lazy */
     bool kills; /* ends the processes that are late from the last change, unless they run `to` */
     /* Gets the number of processes for each route; `route` NULL: of the event managers. May be NULL. */
-    void (*tell)(const struct esi_route *route, int64_t processes);
+    void (*on_route)(const struct esi_route *route, int64_t processes);
 
     /* The results. */
     int64_t processes;
@@ -24,12 +24,13 @@ struct esi_changeover {
     int64_t longest_pause_ns;
 };
 
-/* Takes over `routes`, and leaves it empty. After ES_OK `to` is the current version, unless the run was dry. After an error nothing has
- * changed: ES_EINVAL, ES_ETIMEOUT, ES_ECLOSED (a supervisor has ended), ES_ENOMEM, and ES_EBUSY as below. */
+/* Takes over `routes`, and leaves it empty. After ES_OK `to` is the current version, unless the run was dry.
+ * After an error nothing has changed: ES_EINVAL, ES_ETIMEOUT, ES_ECLOSED (a supervisor has ended), ES_ENOMEM,
+ * and ES_EBUSY as below. */
 es_err esi_changeover_run(struct esi_changeover *changeover, struct esi_routes *routes);
 
-/* Frees what is left of the last change, and kills a process whose conversion is overdue. ES_EBUSY: a process is
- * still late after `wait_ms`, and es_last_detail() names it. */
+/* Frees what is left of the last change, and kills a process whose conversion is overdue. ES_EBUSY: a process
+ * is still late after `wait_ms`, and es_last_detail() names it. */
 es_err esi_changeover_settle(int64_t wait_ms);
 
 /* Kills the processes that have not left `version` in the last change after `wait_ms`, except supervisors. */
@@ -38,7 +39,7 @@ void esi_changeover_kill_late(const struct esi_version *version, int64_t wait_ms
 /* Ends a change whose leader has ended. Does not wait. */
 void esi_changeover_abandon(void);
 
-/* Forgets the last change. No process of it exists. */
+/* Forgets the last change. None of its members may still use it. */
 void esi_changeover_clear(void);
 
 #endif

@@ -1,4 +1,4 @@
-/* member.c - see member.h. */
+/* member.c - keeps the members of a change of version, and runs a member's conversion at its safe point. */
 #include "upgrade/switch/member.h"
 
 #include <engset/event.h>
@@ -29,7 +29,7 @@ void esi_member_fail(uint64_t id, es_err error, const char *text)
         return;
     esi_change.failed = id;
     esi_change.error = error;
-    snprintf(esi_change.why, sizeof esi_change.why, "%s", text);
+    snprintf(esi_change.reason, sizeof esi_change.reason, "%s", text);
     esi_wake(esi_process_slot(esi_change.leader));
 }
 
@@ -47,6 +47,7 @@ static bool manager_is_concerned(bool *may_fail)
 
 struct esi_member *esi_member_add(uint64_t id, void (*function)(void))
 {
+    esi_assert(esi_change.phase == ESI_CHANGE_TRIED || esi_change.phase == ESI_CHANGE_PREPARED); /* I4 */
     const struct esi_route *route = esi_route_from(&esi_change.routes, (const void *)(uintptr_t)function);
     bool may_fail = route && esi_route_may_fail(route);
     if (!route &&
@@ -54,7 +55,7 @@ struct esi_member *esi_member_add(uint64_t id, void (*function)(void))
         return NULL;
     struct esi_member *member = esi_alloc_zeroed(1, sizeof *member);
     if (!member) {
-        esi_member_fail(id, ES_ENOMEM, "there is no memory to note it");
+        esi_member_fail(id, ES_ENOMEM, "there is no memory to include it in the change");
         return NULL;
     }
     if (!esi_map_insert(&esi_change.by_pid, &member->in_map, (struct esi_key){id, 0})) {
@@ -76,16 +77,20 @@ struct esi_member *esi_member_add(uint64_t id, void (*function)(void))
     return member;
 }
 
-void esi_member_go(struct esi_member *member, enum esi_member_state state)
+void esi_member_set_state(struct esi_member *member, enum esi_member_state state)
 {
-    static const bool may[ESI_MEMBER_STATES][ESI_MEMBER_STATES] = {
+    static const bool is_allowed[ESI_MEMBER_STATES][ESI_MEMBER_STATES] = {
         [ESI_MEMBER_LAZY][ESI_MEMBER_WORKING] = true,  [ESI_MEMBER_FREE][ESI_MEMBER_ASKED] = true,
         [ESI_MEMBER_ASKED][ESI_MEMBER_WORKING] = true, [ESI_MEMBER_WORKING][ESI_MEMBER_HELD] = true,
         [ESI_MEMBER_WORKING][ESI_MEMBER_FREE] = true,  [ESI_MEMBER_HELD][ESI_MEMBER_WORKING] = true,
         [ESI_MEMBER_HELD][ESI_MEMBER_RELEASED] = true, [ESI_MEMBER_RELEASED][ESI_MEMBER_WORKING] = true,
         [ESI_MEMBER_ASKED][ESI_MEMBER_LAZY] = true,
     };
-    esi_assert(may[member->state][state] || state == ESI_MEMBER_DONE); /* its process may end in any state */
+    /* Its process may end in any state. */
+    esi_assert(is_allowed[member->state][state] || state == ESI_MEMBER_DONE);
+    esi_assert(!member->is_lazy || state != ESI_MEMBER_WORKING || esi_change.phase == ESI_CHANGE_COMMITTED);
+    esi_assert(state != ESI_MEMBER_HELD || member->move);
+    esi_assert(esi_change.count[member->state] > 0);
     esi_list_remove(&member->in_state);
     esi_change.count[member->state]--;
     member->state = (uint8_t)state;
@@ -110,8 +115,8 @@ void esi_member_wake(uint64_t id)
 
 /* ---- a new process ---- */
 
-/* It sets its function and then reads the phase. The leader sets the phase and then reads all functions. With a
- * seq_cst fence in each, at least one of them sees the other (I4). */
+/* A new process sets its function and then reads the phase. The leader sets the phase and then reads all
+ * functions. With a seq_cst fence in each, at least one of them sees the other (I4). */
 const es_behaviour *esi_member_begins(struct esi_process *self, const es_behaviour *behaviour)
 {
     for (const es_behaviour *asked = NULL; behaviour != asked;) {
@@ -128,29 +133,29 @@ const es_behaviour *esi_member_begins(struct esi_process *self, const es_behavio
                                         ? esi_member_add(self->id, (void (*)(void))asked->main)
                                         : NULL;
         if (member && !member->is_lazy) {
-            esi_member_go(member, ESI_MEMBER_ASKED);
+            esi_member_set_state(member, ESI_MEMBER_ASKED);
             esi_member_flag(self->id);
         }
         pthread_mutex_unlock(&esi_change.lock);
     }
     struct esi_version *version = esi_version_at((uintptr_t)behaviour->main);
     if (version)
-        atomic_fetch_add_explicit(&version->starts, 1, memory_order_relaxed); /* a figure */
+        atomic_fetch_add_explicit(&version->starts, 1, memory_order_relaxed); /* only a counter */
     return behaviour;
 }
 
 /* ---- the safe point ---- */
 
-enum deed { NOTHING, STAY, PREPARE, TRY, CHANGE, COMMIT, UNDO, GIVE_UP };
+enum action { NOTHING, STAY, PREPARE, TRY, CHANGE, COMMIT, UNDO, GIVE_UP };
 
-static enum deed member_decide(const struct esi_member *member, enum esi_change_phase phase)
+static enum action member_decide(const struct esi_member *member, enum esi_change_phase phase)
 {
     switch (member ? member->state : ESI_MEMBER_DONE) {
     case ESI_MEMBER_LAZY:
         return phase == ESI_CHANGE_COMMITTED ? CHANGE : NOTHING;
     case ESI_MEMBER_ASKED:
         return phase == ESI_CHANGE_TRIED ? TRY : phase == ESI_CHANGE_PREPARED ? PREPARE : NOTHING;
-    case ESI_MEMBER_WORKING: /* an error has left the last safe point */
+    case ESI_MEMBER_WORKING: /* an error has aborted the last safe point */
         return member->has_crashed ? GIVE_UP : NOTHING;
     case ESI_MEMBER_HELD:
         return phase == ESI_CHANGE_COMMITTED ? COMMIT : phase == ESI_CHANGE_UNDONE ? UNDO : STAY;
@@ -161,7 +166,7 @@ static enum deed member_decide(const struct esi_member *member, enum esi_change_
     }
 }
 
-/* Outside the runtime, as the next three functions. */
+/* This function and the next three run outside the runtime. */
 static void member_note_failure(es_err error)
 {
     char text[ESI_DETAIL_BYTES];
@@ -180,7 +185,8 @@ static void member_undo(struct esi_member *member)
     member->move = NULL;
 }
 
-/* False: it has failed, and there is no move. After the commit it waits for memory. */
+/* Converts a copy of the state. After a failure it returns false, and `move` is NULL. After the commit it
+ * retries while memory is short. */
 static bool member_prepare(struct esi_member *member, bool is_committed)
 {
     for (;;) {
@@ -199,21 +205,21 @@ static bool member_prepare(struct esi_member *member, bool is_committed)
     }
 }
 
-/* Returns the next state. `*ends`: it cannot go on. */
-static enum esi_member_state member_do(struct esi_member *member, enum deed deed, bool *ends)
+/* Returns the next state. Sets `*ends` if the process must end. */
+static enum esi_member_state member_act(struct esi_member *member, enum action action, bool *ends)
 {
-    const bool is_committed = deed == CHANGE || (deed == GIVE_UP && member->is_lazy);
-    if (deed == PREPARE && member_prepare(member, false))
+    const bool is_committed = action == CHANGE || (action == GIVE_UP && member->is_lazy);
+    if (action == PREPARE && member_prepare(member, false))
         return ESI_MEMBER_HELD;
-    if (deed == TRY)
+    if (action == TRY)
         (void)member_prepare(member, false);
-    if (deed == COMMIT || (deed == CHANGE && member_prepare(member, true))) {
+    if (action == COMMIT || (action == CHANGE && member_prepare(member, true))) {
         esi_move_commit(member->move);
         return ESI_MEMBER_DONE;
     }
     member_undo(member);
     *ends = is_committed;
-    return deed == UNDO ? ESI_MEMBER_FREE : ESI_MEMBER_DONE;
+    return action == UNDO ? ESI_MEMBER_FREE : ESI_MEMBER_DONE;
 }
 
 /* With the lock held. */
@@ -223,8 +229,8 @@ static void member_finish(struct esi_member *member, enum esi_member_state state
     if (member->held_ns && now_ns - member->held_ns > esi_change.longest_pause_ns)
         esi_change.longest_pause_ns = now_ns - member->held_ns;
     member->held_ns = state == ESI_MEMBER_HELD ? now_ns : 0;
-    esi_member_go(member, state == ESI_MEMBER_FREE && esi_change.phase == ESI_CHANGE_UNDONE ? ESI_MEMBER_DONE
-                                                                                            : state);
+    esi_member_set_state(
+        member, state == ESI_MEMBER_FREE && esi_change.phase == ESI_CHANGE_UNDONE ? ESI_MEMBER_DONE : state);
     if (esi_change.count[ESI_MEMBER_ASKED] + esi_change.count[ESI_MEMBER_WORKING] == 0 &&
         (esi_change.phase < ESI_CHANGE_COMMITTED || esi_change.count[ESI_MEMBER_DONE] == esi_change.total))
         esi_wake(esi_process_slot(esi_change.leader));
@@ -234,27 +240,28 @@ bool esi_member_safe_point(struct esi_process *self)
 {
     const struct esi_gen *gen = self->react_state;
     bool ends = false;
-    if (gen->more && gen->more->again && !self->defers_frees) /* a callback was left: its work comes first */
+    if (gen->more && gen->more->again && !self->defers_frees) /* an unfinished callback comes first */
         return false;
     pthread_mutex_lock(&esi_change.lock);
     struct esi_member *member = esi_change.phase == ESI_CHANGE_NONE ? NULL : esi_member_find(self->id);
-    enum deed deed = member_decide(member, esi_change.phase);
-    if (deed != NOTHING && deed != STAY) {
-        if (deed != GIVE_UP)
-            esi_member_go(member, ESI_MEMBER_WORKING);
-        if (deed == CHANGE)
+    enum action action = member_decide(member, esi_change.phase);
+    esi_assert(action != COMMIT || self->is_held); /* I2 */
+    if (action != NOTHING && action != STAY) {
+        if (action != GIVE_UP)
+            esi_member_set_state(member, ESI_MEMBER_WORKING);
+        if (action == CHANGE)
             member->begun_ns = esi_clock_now_ns();
         self->is_held = false;
         pthread_mutex_unlock(&esi_change.lock);
         esi_leave();
-        enum esi_member_state next = member_do(member, deed, &ends);
+        enum esi_member_state next = member_act(member, action, &ends);
         self = esi_enter();
         pthread_mutex_lock(&esi_change.lock);
         member_finish(member, next);
-        deed = next == ESI_MEMBER_HELD ? STAY : NOTHING;
+        action = next == ESI_MEMBER_HELD ? STAY : NOTHING;
     }
     pthread_mutex_unlock(&esi_change.lock);
-    self->is_held = deed == STAY;
+    self->is_held = action == STAY;
     if (ends)
         esi_process_doom(self, es_from_atom(conversion_failed));
     return true;
@@ -266,7 +273,9 @@ void esi_member_conversion_failed(struct esi_process *self, es_term reason)
     int length = snprintf(text, sizeof text, "its conversion has crashed: ");
     es_print(text + length, sizeof text - (size_t)length, reason);
     pthread_mutex_lock(&esi_change.lock);
-    esi_member_find(self->id)->has_crashed = true;
+    struct esi_member *member = esi_member_find(self->id);
+    esi_assert(member); /* only a member runs a conversion */
+    member->has_crashed = true;
     esi_member_fail(self->id, ES_EINVAL, text);
     pthread_mutex_unlock(&esi_change.lock);
     esi_member_flag(self->id);

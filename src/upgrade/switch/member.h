@@ -1,20 +1,20 @@
 /* upgrade/switch/member.h - the processes that take part in a change of version, and what each of them does.
  *
- * A member acts in a *safe point*: between two messages, when ESI_FLAG_SAFE_POINT is set. changeover.c leads.
+ * A member acts at a *safe point*: between two messages, when ESI_FLAG_SAFE_POINT is set. changeover.c leads.
  *
- *   FREE --asked--> ASKED --prepares--> WORKING --> HELD --the change is committed or undone--> WORKING --> DONE
+ *   FREE --asked--> ASKED --prepares--> WORKING --> HELD --commit or undo--> WORKING --> DONE
  *    ^                                    | fails    |
  *    |                                    v          +--another member waits for it--> RELEASED
  *    |                                   DONE                                             |
  *    +------------------------------------ WORKING <-----------------undoes---------------+
  *
  * A *lazy* member is not asked before the commit. It prepares and commits in one safe point after it. The
- * leader may make a member lazy that is ASKED and does not come.
+ * leader may make a member lazy that is ASKED and reaches no safe point.
  *
  * I1  The change is committed only while all members that are not lazy are HELD.
  * I2  A member that is HELD handles no message, so its converted state is up to date.
- * I3  All members have the flag before the lock is released after the commit. So no process begins a message in
- *     the old version after another one has run the new version.
+ * I3  All members have the flag before the lock is released after the commit. So no process begins a message
+ *     in the old version after another one has run the new version.
  * I4  A process that becomes a behaviour during a change is a member, or takes the new version.
  *
  * The model is models/changeover.pml. */
@@ -30,7 +30,8 @@ enum esi_change_phase {
     ESI_CHANGE_TRIED, /* a dry run: each member prepares, and undoes that at once */
     ESI_CHANGE_PREPARED,
     ESI_CHANGE_COMMITTED,
-    ESI_CHANGE_UNDONE
+    ESI_CHANGE_UNDONE,
+    ESI_CHANGE_PHASES
 };
 
 enum esi_member_state {
@@ -53,7 +54,7 @@ struct esi_member {
     bool is_needed;              /* the change fails if it ends before the commit */
     bool is_blocked;             /* after the commit: it calls a member that is late */
     uint64_t begun_ns;           /* when it began its change as a lazy member */
-    /* The member's own. */
+    /* Only the member's process uses these. */
     bool has_crashed;
     struct esi_move *move;
     uint64_t held_ns;
@@ -76,7 +77,7 @@ struct esi_change {
     uint64_t leader; /* the pid id of the process to wake */
     es_err error;    /* of the first member that has failed */
     uint64_t failed; /* its pid id */
-    char why[ESI_DETAIL_BYTES];
+    char reason[ESI_DETAIL_BYTES];
 };
 extern struct esi_change esi_change;
 
@@ -87,25 +88,25 @@ static inline uint64_t esi_member_id(const struct esi_member *member)
 
 /* ---- with the lock held ---- */
 
-/* Makes the process `id`, which runs `function`, a member if a route concerns it. Returns the new member, FREE or
- * LAZY; NULL: it is none, or was one before. Without memory the change fails. */
+/* Makes the process `id`, which runs `function`, a member if a route concerns it. Returns the new member,
+ * FREE or LAZY; NULL: no route concerns it, or it is a member already. Without memory the change fails. */
 struct esi_member *esi_member_add(uint64_t id, void (*function)(void));
 
 struct esi_member *esi_member_find(uint64_t id);
 
 /* The only function that changes `state`. */
-void esi_member_go(struct esi_member *member, enum esi_member_state state);
+void esi_member_set_state(struct esi_member *member, enum esi_member_state state);
 
-/* Notes the first failure. */
+/* Records the first failure. */
 void esi_member_fail(uint64_t id, es_err error, const char *text);
 
 /* ---- with or without it ---- */
 
-/* Has the process come to a safe point before its next message; and wakes it for that. */
+/* Makes the process stop at a safe point before its next message. esi_member_wake() also wakes it. */
 void esi_member_flag(uint64_t id);
 void esi_member_wake(uint64_t id);
 
-/* For the hooks of these names. */
+/* The hooks of the lower modules, which release/open.c registers. */
 bool esi_member_safe_point(struct esi_process *self);
 const es_behaviour *esi_member_begins(struct esi_process *self, const es_behaviour *behaviour);
 void esi_member_conversion_failed(struct esi_process *self, es_term reason);

@@ -3,6 +3,8 @@
  * A behaviour has a stack only while it works, and it clears ESI_FLAG_SAFE_POINT between two messages. So a
  * scan sets that flag in each one with a stack. One that has both at a later scan is in the same callback. */
 #include "upgrade/trial/hang.h"
+#include "base/assert.h"
+#include "platform/clock.h"
 
 #include <stdio.h>
 #include "upgrade/switch/describe.h"
@@ -41,6 +43,7 @@ static void hang_add(es_pid pid)
     for (int i = 0; i < busy_count; i++)
         if (es_pid_equal(busy[i].pid, pid))
             return;
+    esi_assert(busy_count < BUSY_MAX);
     esi_member_flag(pid.id);
     busy[busy_count].pid = pid;
     busy[busy_count++].since_ns = es_now_ns();
@@ -74,7 +77,7 @@ static void hang_alarm(es_pid pid)
     if (!esi_release.is_on_trial || !hang_is_in_callback(pid))
         return;
     hanging = pid.id;
-    esi_release_alarm(ESI_TROUBLE_HANG);
+    esi_release_raise_alarm(ESI_ALARM_HANG);
 }
 
 static void hang_probe_arrive(struct esi_process *self, struct esi_message *signal)
@@ -103,7 +106,7 @@ static void hang_probe(const es_info *info, int64_t time_ns)
         return;
     }
     struct esi_message *signal = esi_request_new(&hang_probe_kind);
-    if (signal) /* otherwise the next time */
+    if (signal) /* without memory the next check tries again */
         (void)esi_signal_send(info->pid.id, signal);
 }
 
@@ -121,8 +124,9 @@ void esi_hang_check(int64_t limit_ns)
 
 void esi_hang_explain(char *out, size_t size)
 {
+    esi_assert(size >= ESI_REFUSAL_BYTES);
     const int length =
         snprintf(out, size, "it hangs: a call waits behind a callback that has run for %.0f s, in ",
-                 (double)hang_limit_ns / 1e9);
+                 (double)hang_limit_ns / ESI_NS_PER_S);
     esi_process_describe((es_pid){.id = hanging}, out + length, size - (size_t)length);
 }

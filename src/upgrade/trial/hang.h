@@ -1,5 +1,5 @@
-/* upgrade/trial/hang.h - finds the behaviours of the current version that stay in one callback. Only the release
- * handler. */
+/* upgrade/trial/hang.h - finds the behaviours of the current version that stay in one callback. Only the
+ * release handler. */
 #ifndef UPGRADE_TRIAL_HANG_H
 #define UPGRADE_TRIAL_HANG_H
 
@@ -14,11 +14,11 @@ void esi_hang_scan(void);
 /* Returns a process that has been in its callback from `time_ns` until the last scan. ES_NO_PID: none. */
 es_pid esi_hang_since(int64_t time_ns);
 
-/* Raises ESI_TROUBLE_HANG if a call waits behind a callback that has run for `limit_ns`. That covers the callers
- * whose timeouts this node does not see: those of other nodes, and those without a time limit. */
+/* Raises ESI_ALARM_HANG if a call waits behind a callback that has run for `limit_ns`. That covers the
+ * callers whose timeouts this node does not see: those of other nodes, and those without a time limit. */
 void esi_hang_check(int64_t limit_ns);
 
-/* Writes the cause of that alarm, with the process. `size` is at least ESI_WHY_BYTES. */
+/* Writes the cause of that alarm, with the process. `size` is at least ESI_REFUSAL_BYTES. */
 void esi_hang_explain(char *out, size_t size);
 
 #endif

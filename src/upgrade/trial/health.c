@@ -1,5 +1,6 @@
 /* health.c - runs es_application.health in a process of its own, and counts its failures. */
 #include "upgrade/trial/health.h"
+#include "platform/clock.h"
 
 #include <engset/link.h>
 #include <engset/logger.h>
@@ -9,7 +10,7 @@
 #include "proc/process/process.h"
 #include "proc/schedule/schedule.h"
 
-enum { FAILURES_MAX = 3, TIMEOUT_MS = 5000, NS_PER_MS = 1000000 };
+enum { FAILURES_MAX = 3, TIMEOUT_MS = 5000 };
 
 static struct {
     es_pid pid; /* none: no check runs */
@@ -27,7 +28,8 @@ static void health_main(void *application)
         es_exit(ES_TUPLE(es_am_shutdown, es_last_error() == error ? es_last_detail() : es_strerror(error)));
 }
 
-/* False: no check was running. The pid may be left from an earlier node of this OS process. */
+/* Kills the running check. False: there was none. The pid may be left from an earlier node of this OS
+ * process. */
 static bool health_kill(void)
 {
     es_info info;
@@ -53,14 +55,14 @@ static void health_fail(void)
     if (++health.failures < FAILURES_MAX)
         return;
     esi_enter();
-    esi_release_alarm(ESI_TROUBLE_HEALTH);
+    esi_release_raise_alarm(ESI_ALARM_HEALTH);
     esi_leave();
 }
 
 void esi_health_poll(void)
 {
     const es_application *application = esi_version_current->application;
-    if ((es_now_ns() - health.begun_ns) / NS_PER_MS >= TIMEOUT_MS && health_kill()) {
+    if ((es_now_ns() - health.begun_ns) / (int64_t)ESI_NS_PER_MS >= TIMEOUT_MS && health_kill()) {
         snprintf(health.failure, sizeof health.failure, "it has not returned within %d ms", TIMEOUT_MS);
         health_fail();
     }

@@ -1,8 +1,10 @@
 /* promotion.c - decides when a trial is passed.
  *
- * The version needs its time and its work, a health check that passes, and no recent timeout beyond the rate
- * of the known good version. Only finished work counts: the callbacks that run at that moment must return. */
+ * The version needs its trial time and its reductions, a health check that passes, and no recent timeout
+ * beyond the rate of the known good version. Only finished work counts: the callbacks that run at that moment
+ * must return. */
 #include "upgrade/trial/promotion.h"
+#include "platform/clock.h"
 
 #include <engset/logger.h>
 #include <string.h>
@@ -12,15 +14,15 @@
 #include "upgrade/release/state.h"
 #include "proc/process/process.h"
 
-enum { NS_PER_MS = 1000000, START_REDUCTIONS = 10 };
+enum { START_REDUCTIONS = 10 };
 /* A check reads all processes, so a node with many of them checks less often. */
 enum { CHECK_MIN_MS = 100, CHECK_MAX_MS = 1000, PROCESSES_PER_MS = 100 };
 enum { HANG_MIN_MS = 5000, HANG_MAX_MS = 60000 };
 
 static struct {
     int64_t next_ns;
-    int64_t timeouts, quiet_ns; /* the count at the last check, and when the last of them is not recent */
-    int64_t ready_ns;           /* since then only running callbacks are missing; 0: more is missing */
+    int64_t timeouts, quiet_ns; /* the count at the last check, and when the latest stops being recent */
+    int64_t ready_ns;           /* since when it only waits for running callbacks; 0: not yet */
     bool has_warned;
 } promotion;
 
@@ -36,8 +38,8 @@ static int64_t promotion_time_ns(int64_t min_ms, int64_t max_ms)
 {
     const int64_t trial_ms = esi_release.options.trial_ms;
     if (trial_ms == ES_INFINITY || trial_ms > max_ms)
-        return max_ms * NS_PER_MS;
-    return (trial_ms < min_ms ? min_ms : trial_ms) * NS_PER_MS;
+        return max_ms * (int64_t)ESI_NS_PER_MS;
+    return (trial_ms < min_ms ? min_ms : trial_ms) * (int64_t)ESI_NS_PER_MS;
 }
 
 static bool promotion_has_time_and_work(const struct esi_version *version)
@@ -45,7 +47,7 @@ static bool promotion_has_time_and_work(const struct esi_version *version)
     const es_release_options *options = &esi_release.options;
     int64_t processes;
     if (options->trial_ms == ES_INFINITY ||
-        esi_release_crashes_of(version).time_ns / NS_PER_MS < options->trial_ms)
+        esi_release_crashes_of(version).time_ns / (int64_t)ESI_NS_PER_MS < options->trial_ms)
         return false;
     const int64_t used = esi_release_reductions(version, &processes) - esi_release.reductions;
     return (used > 0 ? used : 0) + START_REDUCTIONS * version->starts >= options->trial_reductions;
@@ -71,8 +73,8 @@ static bool promotion_is_due(const struct esi_version *version)
     esi_health_poll();
     const struct esi_crashes timeouts = esi_release_timeouts_of(version);
     if (timeouts.count > promotion.timeouts &&
-        esi_trial_rate_is_higher(timeouts,
-                                 (struct esi_crashes){esi_release.good_timeouts, esi_release.good_time_ns}))
+        esi_verdict_rate_is_higher(timeouts,
+                                   (struct esi_crashes){esi_release.good_timeouts, esi_release.good_time_ns}))
         promotion.quiet_ns = now_ns + hang_ns;
     promotion.timeouts = timeouts.count;
     if (now_ns < promotion.quiet_ns || !esi_health_is_good() || !promotion_has_time_and_work(version)) {
@@ -84,7 +86,7 @@ static bool promotion_is_due(const struct esi_version *version)
     const es_pid busy = esi_hang_since(promotion.ready_ns);
     if (!es_pid_is_none(busy) && promotion.ready_ns < now_ns && !promotion.has_warned)
         promotion_warn(busy);
-    return es_pid_is_none(busy) && esi_release.trouble == ESI_TROUBLE_NONE;
+    return es_pid_is_none(busy) && esi_release.alarm == ESI_ALARM_NONE;
 }
 
 bool esi_promotion_check(int64_t *wait_ms)
@@ -93,7 +95,7 @@ bool esi_promotion_check(int64_t *wait_ms)
     const bool checks = now_ns >= promotion.next_ns;
     if (checks)
         promotion.next_ns = now_ns + promotion_time_ns(CHECK_MIN_MS, CHECK_MAX_MS) +
-                            esi_table_count() / PROCESSES_PER_MS * NS_PER_MS;
-    *wait_ms = (promotion.next_ns - now_ns + NS_PER_MS - 1) / NS_PER_MS;
+                            esi_table_count() / PROCESSES_PER_MS * (int64_t)ESI_NS_PER_MS;
+    *wait_ms = (promotion.next_ns - now_ns + (int64_t)ESI_NS_PER_MS - 1) / (int64_t)ESI_NS_PER_MS;
     return checks && promotion_is_due(esi_version_current);
 }

@@ -1,27 +1,28 @@
-/* verdict.c - see verdict.h. */
+/* verdict.c - compares the crashes, timeouts, errors and latency of two versions. */
 #include "upgrade/trial/verdict.h"
+#include "platform/clock.h"
 
 #include <stdio.h>
 
-enum { LEAST_CRASHES = 5, CRASH_FACTOR = 10, LEAST_ERRORS = 5, LEAST_CALLS = 20, LATENCY_FACTOR = 3 };
-enum { SECOND_NS = 1000000000, MS_NS = 1000000 };
+enum { CRASHES_MIN = 5, CRASH_FACTOR = 10, ERRORS_MIN = 5, CALLS_MIN = 20, LATENCY_FACTOR = 3 };
 
 static double crash_rate(struct esi_crashes crashes)
 {
-    return (double)crashes.count / (double)(crashes.time_ns > SECOND_NS ? crashes.time_ns : SECOND_NS);
+    return (double)crashes.count /
+           (double)(crashes.time_ns > (int64_t)ESI_NS_PER_S ? crashes.time_ns : (int64_t)ESI_NS_PER_S);
 }
 
-bool esi_trial_rate_is_higher(struct esi_crashes new, struct esi_crashes old)
+bool esi_verdict_rate_is_higher(struct esi_crashes new, struct esi_crashes old)
 {
     return crash_rate(new) >= CRASH_FACTOR * crash_rate(old);
 }
 
-bool esi_trial_crashes_too_often(struct esi_crashes new, struct esi_crashes old)
+bool esi_verdict_crashes_too_often(struct esi_crashes new, struct esi_crashes old)
 {
-    return new.count >= LEAST_CRASHES &&esi_trial_rate_is_higher(new, old);
+    return new.count >= CRASHES_MIN &&esi_verdict_rate_is_higher(new, old);
 }
 
-int esi_trial_class_of(int64_t time_ns)
+int esi_verdict_class_of(int64_t time_ns)
 {
     if (time_ns < 4)
         return 0;
@@ -29,7 +30,7 @@ int esi_trial_class_of(int64_t time_ns)
     return 4 * power + (int)(time_ns >> (power - 2) & 3);
 }
 
-int64_t esi_trial_latency_of(const int64_t times[static ESI_TIME_CLASSES])
+int64_t esi_verdict_latency_of(const int64_t times[static ESI_TIME_CLASSES])
 {
     int64_t all = 0;
     int time_class = 0;
@@ -41,7 +42,7 @@ int64_t esi_trial_latency_of(const int64_t times[static ESI_TIME_CLASSES])
     return time_class < 8 ? 0 : (int64_t)(4 + time_class % 4) << (time_class / 4 - 2);
 }
 
-static double for_each_call(int64_t sum, const struct esi_figures *figures)
+static double per_call(int64_t sum, const struct esi_figures *figures)
 {
     return figures->calls > 0 ? (double)sum / (double)figures->calls : 0;
 }
@@ -55,30 +56,31 @@ static double timeout_share(const struct esi_figures *figures)
 /* For a service that always takes about that long, the latency decides. */
 static bool times_out_too_often(const struct esi_figures *candidate, const struct esi_figures *old)
 {
-    return candidate->timeouts >= LEAST_CRASHES &&
+    return candidate->timeouts >= CRASHES_MIN &&
            timeout_share(candidate) >= CRASH_FACTOR * timeout_share(old) &&
-           old->latency_ns / MS_NS < ESI_TRIAL_TIMEOUT_MS / LATENCY_FACTOR;
+           old->latency_ns / (int64_t)ESI_NS_PER_MS < ESI_TRIAL_TIMEOUT_MS / LATENCY_FACTOR;
 }
 
-bool esi_trial_is_worse(const struct esi_figures *new, const struct esi_figures *old, char *why, size_t size)
+bool esi_verdict_is_worse(const struct esi_figures *new, const struct esi_figures *old, char *reason,
+                          size_t size)
 {
-    double errors = for_each_call(new->errors, new), old_errors = for_each_call(old->errors, old);
+    double errors = per_call(new->errors, new), old_errors = per_call(old->errors, old);
     double latency_ns = (double)new->latency_ns, old_ns = (double)old->latency_ns;
-    bool are_comparable = new->calls >= LEAST_CALLS && old->calls >= LEAST_CALLS;
+    bool are_comparable = new->calls >= CALLS_MIN && old->calls >= CALLS_MIN;
     if (new->violations > 0 && old->violations == 0) /* first: each violation is a crash, too */
-        snprintf(why, size, "it has violated a contract");
-    else if (esi_trial_crashes_too_often(new->crashes, old->crashes))
-        snprintf(why, size, "it has crashed %lld times, the old version %lld times",
+        snprintf(reason, size, "it has violated a contract");
+    else if (esi_verdict_crashes_too_often(new->crashes, old->crashes))
+        snprintf(reason, size, "it has crashed %lld times, the old version %lld times",
                  (long long)new->crashes.count, (long long)old->crashes.count);
     else if (times_out_too_often(new, old))
-        snprintf(why, size, "it has not answered %lld calls within %d ms, the old version %lld",
+        snprintf(reason, size, "it has not answered %lld calls within %d ms, the old version %lld",
                  (long long)new->timeouts, ESI_TRIAL_TIMEOUT_MS, (long long)old->timeouts);
-    else if (new->calls >= LEAST_CALLS &&new->errors >= LEAST_ERRORS && errors > 2 * old_errors + 0.01)
-        snprintf(why, size, "%.1f %% of its answers are errors, of the old version's %.1f %%", 100 * errors,
-                 100 * old_errors);
-    else if (are_comparable && latency_ns > LATENCY_FACTOR * old_ns + MS_NS)
-        snprintf(why, size, "it answers in %.2f ms, the old version in %.2f ms", latency_ns / MS_NS,
-                 old_ns / MS_NS);
+    else if (new->calls >= CALLS_MIN &&new->errors >= ERRORS_MIN && errors > 2 * old_errors + 0.01)
+        snprintf(reason, size, "%.1f %% of its answers are errors, of the old version's %.1f %%",
+                 100 * errors, 100 * old_errors);
+    else if (are_comparable && latency_ns > LATENCY_FACTOR * old_ns + ESI_NS_PER_MS)
+        snprintf(reason, size, "it answers in %.2f ms, the old version in %.2f ms",
+                 latency_ns / ESI_NS_PER_MS, old_ns / ESI_NS_PER_MS);
     else
         return false;
     return true;

@@ -1,4 +1,5 @@
-/* upgrade/trial/verdict.h - decides whether a new version is worse than the old one. No clock, no memory, no messages. */
+/* upgrade/trial/verdict.h - decides whether a new version is worse than the old one. The functions read no
+ * clock, allocate nothing and send nothing. */
 #ifndef UPGRADE_TRIAL_VERDICT_H
 #define UPGRADE_TRIAL_VERDICT_H
 
@@ -11,12 +12,12 @@ struct esi_crashes {
     int64_t count, time_ns;
 };
 
-/* True: the new version has crashed at least 5 times, and 10 times as often as the old one. A time of less than a
- * second counts as a second: a few crashes in a row say little about a rate. */
-bool esi_trial_crashes_too_often(struct esi_crashes new, struct esi_crashes old);
+/* True: the new version has crashed at least 5 times, and 10 times as often as the old one. A time of less
+ * than a second counts as a second: a few crashes in a row are too few for a rate. */
+bool esi_verdict_crashes_too_often(struct esi_crashes new, struct esi_crashes old);
 
-/* The same without the least count. */
-bool esi_trial_rate_is_higher(struct esi_crashes new, struct esi_crashes old);
+/* Compares only the rates, without the minimum count. */
+bool esi_verdict_rate_is_higher(struct esi_crashes new, struct esi_crashes old);
 
 /* A proxy counts a call as a timeout when it has had no answer for this time. */
 enum { ESI_TRIAL_TIMEOUT_MS = 5000 };
@@ -24,20 +25,21 @@ enum { ESI_TRIAL_TIMEOUT_MS = 5000 };
 /* Times are counted in classes, four for each power of two. Unlike a mean, a percentile does not change
  * when the machine stalls once. */
 enum { ESI_TIME_CLASSES = 4 * 64 };
-int esi_trial_class_of(int64_t time_ns);
+int esi_verdict_class_of(int64_t time_ns);
 
-/* Returns the time that the fastest 9 of 10 took: the least of its class. */
-int64_t esi_trial_latency_of(const int64_t times[static ESI_TIME_CLASSES]);
+/* Returns the 90th percentile, as the lower bound of its class. */
+int64_t esi_verdict_latency_of(const int64_t times[static ESI_TIME_CLASSES]);
 
 /* What a proxy has seen of one version. */
 struct esi_figures {
-    int64_t calls, errors, latency_ns; /* calls that were answered, and the time that 9 of 10 took */
+    int64_t calls, errors, latency_ns; /* calls that were answered, and their 90th percentile */
     int64_t violations;                /* its processes have ended for the violation of a contract */
     struct esi_crashes crashes;
     int64_t timeouts;
 };
 
-/* True: the new version is worse, and `why` says in what. */
-bool esi_trial_is_worse(const struct esi_figures *new, const struct esi_figures *old, char *why, size_t size);
+/* True: the new version is worse, and `reason` describes how. */
+bool esi_verdict_is_worse(const struct esi_figures *new, const struct esi_figures *old, char *reason,
+                          size_t size);
 
 #endif
