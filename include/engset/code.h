@@ -17,16 +17,16 @@
 
 ES_BEGIN_DECLS
 
-/* Returns `size_bytes` of memory under `name`: the same memory in each version of a module, zeroed at the first
- * call, and valid until the OS process ends. A module keeps here what an executable keeps in static variables.
- * It must hold no pointer into a module. Nothing guards it against other processes.
+/* Returns `size_bytes` of memory under `name`: the same memory in each version of a module, zeroed at the
+ * first call, and valid until the OS process ends. A module keeps here what an executable keeps in static
+ * variables. It must hold no pointer into a module. Nothing guards it against other processes.
  *
  * NULL: there is no memory, or the name has another size. Any thread, also in a constructor. Source:
  * persistent_term. */
 ES_API void *es_persistent(const char *name, size_t size_bytes);
 
-/* es_persistent() for one T, under a name that is an identifier. An upgrade checks T as it checks a state, and
- * is refused if T has changed.
+/* es_persistent() for one T, under a name that is an identifier. An upgrade checks T as it checks a state,
+ * and is refused if T has changed.
  *
  *     struct totals *totals = es_persistent_typed(totals, struct totals); */
 #define es_persistent_typed(name, T)                      \
@@ -35,7 +35,8 @@ ES_API void *es_persistent(const char *name, size_t size_bytes);
         (__typeof__(T) *)es_persistent(#name, sizeof(T)); \
     })
 
-/* A conversion as a node reads it from a module that is not loaded. Its size leaves no gaps in the section. */
+/* A conversion as a node reads it from a module that is not loaded. Its size leaves no gaps in the
+ * section. */
 #define ESI_CONVERSIONS_SECTION "engset_conversions"
 struct esi_conversion {
     uint32_t kind, old_bytes, new_bytes;
@@ -50,17 +51,17 @@ ES_END_DECLS
 /* ------------------------ the state of a behaviour */
 
 /* Declares how the state of `behaviour`, a server, state machine or event handler, comes from the version
- * `version`, in which it has the type `Old`. Write it behind the behaviour, in the same file.
+ * `version`, in which it has the type `Old`. Write it after the behaviour, in the same file.
  *
  *     static es_err from_v1(counter *new, const counter_v1 *old, es_term extra) { … return ES_OK; }
  *     ES_CONVERT(counter_server, "1", counter_v1, from_v1);
  *
- * `new` is zeroed, and `extra` is what the upgrade was given. The function runs in the behaviour's process. It
- * may allocate and free memory and terms of that process, and must have no other effect: an upgrade may call
- * it several times, and then drop the result. The module's free() and realloc() keep the old memory until the
- * upgrade is certain; what malloc() has given to a dropped result is lost. Functions of other libraries, such
- * as fclose(), cannot be undone. If the function returns an error or crashes, all processes go on with their
- * old code and their old state.
+ * `new` is zeroed, and `extra` is what the upgrade was given. The function runs in the behaviour's process.
+ * It may allocate and free memory and terms of that process, and must have no other effect: an upgrade may
+ * call it several times, and then drop the result. The module's free() and realloc() keep the old memory
+ * until the upgrade is certain; what malloc() has given to a dropped result is lost. Functions of other
+ * libraries, such as fclose(), cannot be undone. If the function returns an error or crashes, all processes
+ * go on with their old code and their old state.
  *
  * An upgrade that skips versions uses the conversions of those in between, from the release folder. Without a
  * conversion the two types must have the same name and the same layout, which the node reads from the debug
@@ -69,8 +70,8 @@ ES_END_DECLS
     ESI_CONVERSION(ESI_COUNTER, ESI_PART_FROM, behaviour, version, Old, function, esi_state_of_##behaviour, \
                    Old)
 
-/* Declares the way back to `version`: es_err function(Old *old, const counter *now, es_term extra). An upgrade
- * without a way back is refused. */
+/* Declares the way back to `version`: es_err function(Old *old, const counter *now, es_term extra). An
+ * upgrade without a way back is refused. */
 #define ES_CONVERT_BACK(behaviour, version, Old, function)                             \
     ESI_CONVERSION(ESI_COUNTER, ESI_PART_BACK, behaviour, version, Old, function, Old, \
                    esi_state_of_##behaviour)
@@ -80,9 +81,9 @@ ES_END_DECLS
  *     ES_CONVERT_FIELDS(counter_server, "1");
  *
  * Each field is copied to the field of its name, also within nested structs, and the other fields are 0. The
- * upgrade is refused if a field keeps its name and changes its type, or points to a type that has changed. Both
- * versions need debug information, or else .state. As with ES_CONVERT(), the state gets a new address, so it
- * must not have the head of a doubly linked list, or a pointer into itself. An ES_CONVERT() or
+ * upgrade is refused if a field keeps its name and changes its type, or points to a type that has changed.
+ * Both versions need debug information, or else .state. As with ES_CONVERT(), the state gets a new address,
+ * so it must not have the head of a doubly linked list, or a pointer into itself. An ES_CONVERT() or
  * ES_CONVERT_BACK() for the same version replaces one direction. */
 #define ES_CONVERT_FIELDS(behaviour, version) ESI_FIELDS_CONVERSION(ESI_COUNTER, behaviour, version)
 
@@ -122,24 +123,24 @@ ES_END_DECLS
              .what = (const void *)(uintptr_t)function)                                         \
     _Static_assert(1, "")
 
-/* Returns the function of the same name in the current version of the caller's module; `function` itself if that
- * version has none. Both must have the same type. Call the result, or spawn it, before the next wait. Any thread.
- * Source: Erlang's ?MODULE:function(…). */
+/* Returns the function of the same name in the current version of the caller's module; `function` itself if
+ * that version has none. Both must have the same type. Call the result, or spawn it, before the next wait.
+ * Any thread. Source: Erlang's ?MODULE:function(…). */
 #define es_current(function)                                                                        \
     __extension__({                                                                                 \
         extern struct esi_part function##_has_no_ES_FUNCTION __attribute__((visibility("hidden"))); \
         (__typeof__(&function))(uintptr_t)esi_part_current(&function##_has_no_ES_FUNCTION);         \
     })
 
-/* Leaves all functions of the calling process, and goes on with `function`, as if the process had been spawned
- * with it. The arguments are those of es_spawn(). So a process that is no behaviour changes over:
+/* Leaves all functions of the calling process, and goes on with `function`, as if the process had been
+ * spawned with it. The arguments are those of es_spawn(). So a process that is not a behaviour changes over:
  *
  *     es_case(upgrade) es_become(es_current(loop), count);
  *
- * The es_defer() functions run. The process keeps its pid, name, links, monitors, mailbox and memory. Messages
- * that es_receive blocks have taken are freed, and so is the term of the last es_become(). Without memory the
- * process ends with system_limit; a behaviour's process ends with {badarg, become}. Process only (elsewhere it ends
- * the OS process with a message). Source: a tail call in Erlang. */
+ * The es_defer() functions run. The process keeps its pid, name, links, monitors, mailbox and memory.
+ * Messages that es_receive blocks have taken are freed, and so is the term of the last es_become(). Without
+ * memory the process ends with system_limit; a behaviour's process ends with {badarg, become}. Process only
+ * (elsewhere it ends the OS process with a message). Source: a tail call in Erlang. */
 #define es_become(...) ESI_SPAWN_PICK(__VA_ARGS__, ESI_BECOME2, ESI_BECOME1, ~)(__VA_ARGS__)
 #define ESI_BECOME1(f) esi_become(((void)sizeof((f)(), 0), (void (*)(void))(f)), (esi_argument){0, 0})
 #define ESI_BECOME2(f, x)                                                                      \

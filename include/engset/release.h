@@ -11,9 +11,10 @@
  * trial, or fails its health check, the node goes back to the known good version. A node always starts in
  * that version.
  *
- * The node *retires* an old version that no process uses. Its code and variables stay in memory until a purge.
+ * The node *retires* an old version that no process uses. Its code and variables stay in memory until a
+ * purge.
  *
- * `engset run` and the other verbs of the command do what the functions here do. Source: OTP release_handler. */
+ * `engset run` and the other subcommands do what the functions here do. Source: OTP release_handler. */
 #ifndef ENGSET_RELEASE_H
 #define ENGSET_RELEASE_H
 
@@ -31,29 +32,29 @@ typedef struct es_release_options {
     const char *version;
     /* A version that is linked into the executable. It can be replaced, but not unloaded. */
     const es_application *builtin;
-    /* The names of the nodes that may give commands; ends with NULL. NULL: those whose names have this node's host,
-     * or a loopback address. */
+    /* The names of the nodes that may give commands; ends with NULL. NULL: those whose names have this node's
+     * host, or a loopback address. */
     const char *const *operators;
-    /* A version becomes known good when it has run for `trial_ms` (0: 600,000; ES_INFINITY: only by command), and
-     * its processes have used `trial_reductions`, about one a message (0: 10,000). The callbacks that run
+    /* A version becomes known good when it has run for `trial_ms` (0: 600,000; ES_INFINITY: only by command),
+     * and its processes have used `trial_reductions`, about one a message (0: 10,000). The callbacks that run
      * at that moment must return first. */
     int64_t trial_ms, trial_reductions;
     int64_t probe_ms;    /* the time limit of a module's constructors; 0: 5,000 */
     bool insecure_files; /* takes files of any owner, and files that everyone may write */
-    /* The node joins a cluster under this name. NULL: the program may do that itself, but cannot be restarted by
-     * command. */
+    /* The node joins a cluster under this name. NULL: the program may do that itself, but cannot be restarted
+     * by command. */
     const char *node;
     const es_join_options *join;
-    /* What joins in place of es_node_join(), as with es_tls_node_join(). */
+    /* A function that replaces es_node_join(), such as one that calls es_tls_node_join(). */
     es_err (*join_by)(const char *node, const es_join_options *options);
     /* The node purges an old version by itself, in place of retiring it. The program vouches for the same
      * as with ES_RELEASE_PURGE. */
     bool auto_purge;
 } es_release_options;
 
-/* Runs a node as es_application_run() does, with the application of the known good version. Returns the status
- * for exit(3). A version is refused if the node has crashed during its trial. The known good version is refused
- * if the node has crashed with it three times within ten minutes, and an earlier one exists.
+/* Runs a node as es_application_run() does, with the application of the known good version. Returns the
+ * status for exit(3). A version is refused if the node has crashed during its trial. The known good version
+ * is refused if the node has crashed with it three times within ten minutes, and an earlier one exists.
  *
  * If the application does not start, and its version has never completed a start in this folder, a new node
  * tries the good version before it. The newer one is refused only if the older one starts. */
@@ -73,7 +74,7 @@ ES_API es_err es_release_open(const es_release_options *release);
 
 /* What a command does. */
 typedef enum es_release_verb {
-    /* Says which versions are loaded, good and refused, and what runs. */
+    /* Lists which versions are loaded, good and refused, and what runs. */
     ES_RELEASE_STATUS,
     /* Checks `version` and loads it; nothing runs it yet. At most 8 versions are loaded at a time. */
     ES_RELEASE_LOAD,
@@ -85,7 +86,7 @@ typedef enum es_release_verb {
      * leaves. Ends the trial of a proxy. With `version` it leaves only that one: if another one runs, the
      * result is ES_OK, and that one stays. */
     ES_RELEASE_ROLLBACK,
-    /* Unloads `version`, or all that are neither current nor known good; or says what holds them. The caller
+    /* Unloads `version`, or all that are neither current nor known good; or lists what holds them. The caller
      * vouches that no thread, signal handler, library or memory of malloc() still refers to them. */
     ES_RELEASE_PURGE,
 } es_release_verb;
@@ -93,20 +94,20 @@ typedef enum es_release_verb {
 /* How a proxy tries a version on one service before the upgrade. A field that is 0 has its default. */
 typedef struct es_release_proxy {
     const char *service; /* the name of a supervised server or state machine. NULL: no proxy */
-    /* The shares of new conversations for the new version, in per cent and rising; ends with 0. NULL: 10, 50, 100.
-     * At most 16; 100 is added if it is missing. */
+    /* The shares of new conversations for the new version, in per cent and rising; ends with 0. NULL: 10, 50,
+     * 100. At most 16; 100 is added if it is missing. */
     const int *steps;
-    int64_t step_ms;    /* the least time of a step; 0: 10,000 */
-    int64_t step_calls; /* the least calls that the new version answers in a step; 0: 20 */
-    /* What makes messages one conversation. 0: their caller. Otherwise this element of the request, counted from
-     * 1. */
+    int64_t step_ms;    /* the minimum time of a step; 0: 10,000 */
+    int64_t step_calls; /* the new version answers at least so many calls in a step; 0: 20 */
+    /* What makes messages one conversation. 0: their caller. Otherwise this element of the request, counted
+     * from 1. */
     int key;
     bool at_random; /* false: the key decides which version gets a conversation */
-    int64_t
-        idle_ms; /* a conversation ends with its caller, or after this time without a message; 0: 30,000 */
+    /* A conversation ends with its caller, or after this time without a message; 0: 30,000. */
+    int64_t idle_ms;
 } es_release_proxy;
 
-/* A field that is 0 has its default. All is lent for the call. */
+/* A field that is 0 has its default. All pointers are lent for the call. */
 typedef struct es_release_command {
     es_release_verb verb;
     const char *node;    /* NULL: this one */
@@ -117,27 +118,27 @@ typedef struct es_release_command {
     /* purge: ends the processes that hold the version. rollback: as `skip_busy`, and then ends the processes
      * that are still busy after another `timeout_ms`, except supervisors. */
     bool kill;
-    /* upgrade: starts the program again as a new OS process, in `version`. This one ends when its application has
-     * drained, or after `timeout_ms`. */
+    /* upgrade: starts the program again as a new OS process, in `version`. This one ends when its application
+     * has drained, or after `timeout_ms`. */
     bool restart;
-    /* How long an upgrade waits for processes to come between two messages; 0: 5,000. How long it waits for old
-     * conversations of a proxy, and for an application to drain; 0: 600,000. */
+    /* How long an upgrade waits for processes to reach a safe point, between two messages; 0: 5,000. How long
+     * it waits for old conversations of a proxy, and for an application to drain; 0: 600,000. */
     int64_t timeout_ms;
     es_release_proxy proxy;
     /* Gets each line of progress and the summary, without its newline. NULL: they are dropped. */
     void (*say)(const char *line, void *context);
     void *context;
-    /* upgrade, rollback: goes on without the processes that have not come between two messages after
+    /* upgrade, rollback: goes on without the processes that have not reached a safe point after
      * `timeout_ms`. Each changes over when its callback returns, and ends if its conversion fails then. One
      * that is still busy at the next change stays in its version. */
     bool skip_busy;
     /* upgrade, rollback: takes a state as it is although its debug information shows another layout, or a
-     * conversion is in doubt. That also holds for the way back from the new version. */
+     * conversion is ambiguous. That also holds for the way back from the new version. */
     bool unchecked;
 } es_release_command;
 
-/* Gives a command, and waits until it is carried out. It goes on if the caller ends. After an error the node runs
- * the version that it ran before, and es_last_detail() gives the cause.
+/* Sends a command, and waits until it has finished. The command continues if the caller ends. After an error
+ * the node runs the version that it ran before, and es_last_detail() gives the cause.
  *   ES_ECLOSED    the node cannot be reached, or has no release folder
  *   ES_EAUTH      this node may not give commands; a file has a wrong owner, mode or hash
  *   ES_EBUSY      another command runs; purge: something holds the version
@@ -145,7 +146,7 @@ typedef struct es_release_command {
  *   ES_EEXIST     that version runs already, or is loaded with other contents
  *   ES_EINVAL     the module cannot be used, a conversion is missing or has failed, or the version is refused
  *   ES_EPROTO     a proxy has found the new version worse
- *   ES_ETIMEOUT   a process did not come between two messages, or a constructor did not return
+ *   ES_ETIMEOUT   a process did not reach a safe point, or a constructor did not return
  *   ES_ELIMIT, ES_ENOMEM, ES_EOS
  *
  * Process only. A behaviour whose state needs a conversion cannot wait here for its own upgrade. */
@@ -156,9 +157,9 @@ ES_API es_atom es_release_version(void);
 
 /* ------------------------ for a restart */
 
-/* Notes that the next OS process is to get the descriptor `fd`, under `name`: letters, digits and _, at most 31.
- * The caller still owns it. A negative `fd` takes the note back. ES_EINVAL: another name. ES_ELIMIT: more than 16.
- * Any thread. */
+/* Notes that the next OS process is to get the descriptor `fd`, under `name`: letters, digits and _, at most
+ * 31. The caller still owns it. A negative `fd` cancels that. ES_EINVAL: the name is invalid. ES_ELIMIT: more
+ * than 16. Any thread. */
 ES_API es_err es_release_pass_fd(const char *name, int fd);
 
 /* Returns the descriptor that the OS process before this one has passed under `name`. The caller owns it.
@@ -167,8 +168,8 @@ ES_API es_err es_release_pass_fd(const char *name, int fd);
  * ES_ENOTFOUND: there is none. ES_ENOMEM, ES_ELIMIT, ES_EOS. Process only. */
 ES_API int64_t es_release_take_fd(const char *name);
 
-/* Returns the name that the OS process before this one has while it drains. An atom with w 0: there is none, or it
- * has ended. Any thread. */
+/* Returns the name that the OS process before this one has while it drains. An atom with w 0: there is none,
+ * or it has ended. Any thread. */
 ES_API es_atom es_release_predecessor(void);
 
 ES_END_DECLS
