@@ -27,7 +27,8 @@
  * that has another one ends with {bad_layout, {size, OfChannel, OfCaller}}.
  *
  * All functions: process only. Elsewhere they return ES_ENOPROC, and es_chan_new() and es_alt end the
- * program. Source: occam's channels; Go's select. */
+ * program. A caller that passes an address in place of a handle ends with badarg.
+ * Source: occam's channels; Go's select. */
 #ifndef ENGSET_CHAN_H
 #define ENGSET_CHAN_H
 #ifndef __cplusplus
@@ -330,7 +331,8 @@ static inline bool esi_alt_is(struct esi_alt *alt)
 #define es_alt     ESI_ALT(false)
 #define es_pri_alt ESI_ALT(true)
 
-/* Receives to `*place`. A closed channel is ready, too: es_alt_error() then tells it. */
+/* Receives to `*place`. A closed channel is ready, too: es_alt_error() then returns ES_ECLOSED.
+ * A NULL channel and its ends are never ready. */
 #define es_alt_recv(c, place) es_alt_recv_if(true, c, place)
 #define es_alt_recv_if(condition, c, place)                                                            \
     ESI_ALT_GUARD(ESI_GUARD_RECV, (condition) ? ESI_CHAN_MAY_RECV(c) : NULL, ESI_CHAN_PLACE(c, place), \

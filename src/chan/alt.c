@@ -9,6 +9,7 @@
 #include <string.h>
 #include "base/alloc.h"
 #include "chan/chan.h"
+#include "chan/misuse.h"
 #include "chan/waiter.h"
 #include "chan/exchange.h"
 #include "chan/endpoint_hooks.h"
@@ -82,6 +83,15 @@ void esi_alt_add(struct esi_alt *alt, int kind, void *chan, void *value, int64_t
 static bool is_channel(const struct esi_guard *guard)
 {
     return guard->chan != NULL;
+}
+
+/* Reads only the high bits of the handle, which costs no more than is_channel(). x86-64 and aarch64 are
+ * little-endian. */
+static bool guard_has_generation(const struct esi_guard *guard)
+{
+    uint16_t generation;
+    memcpy(&generation, (const char *)&guard->chan + ESI_CHAN_GENERATION_AT / 8, sizeof generation);
+    return generation != 0;
 }
 
 static bool is_descriptor(const struct esi_guard *guard)
@@ -433,14 +443,17 @@ static void alt_choose(struct esi_alt *alt, uintptr_t place)
     if (!r.waiter)
         esi_end_with(self, es_from_atom(es_am_system_limit));
     for (int i = 0; i < alt->count; i++) {
-        const struct esi_guard *guard = &alt->guards[i];
-        if (is_channel(guard)) {
+        struct esi_guard *guard = &alt->guards[i];
+        if (guard_has_generation(guard)) {
             r.channels++;
             if (__builtin_expect(!esi_value_is_plain(guard->chan, guard->size), 0) &&
                 guard->kind != ESI_GUARD_TALK)
                 alt_box_guard(self, alt, guard, &r.nothing);
             use_end(self, guard, r.waiter);
         } else {
+            if ((uintptr_t)guard->chan > ESI_HANDLE_OUT)
+                esi_misuse_badarg(self, "alt", "a guard has no channel. Pass the handle, not its address");
+            guard->chan = NULL; /* es_in() and es_out() of NULL are never ready */
             r.has_descriptor |= is_descriptor(guard);
             r.sees_messages |= guard->kind == ESI_GUARD_MESSAGE;
         }

@@ -4,6 +4,7 @@
 #include <engset/par.h>
 #include "base/alloc.h"
 #include "chan/barrier_members.h"
+#include "chan/misuse.h"
 #include "platform/clock.h"
 #include "proc/process/memory.h"
 #include "proc/process/process.h"
@@ -63,8 +64,7 @@ es_barrier es_barrier_new(void)
 
 es_err es_barrier_enrol(es_barrier barrier)
 {
-    esi_chan_look_at(barrier, &(const char){0});
-    struct esi_process *self = esi_enter();
+    struct esi_process *self = esi_chan_enter(barrier, "barrier_enrol");
     if (!self)
         return ES_ENOPROC;
     struct esi_chan_waiter *waiter = esi_chan_waiter_of(self);
@@ -75,8 +75,7 @@ es_err es_barrier_enrol(es_barrier barrier)
 
 es_err es_barrier_resign(es_barrier handle)
 {
-    esi_chan_look_at(handle, &(const char){0});
-    struct esi_process *self = esi_enter();
+    struct esi_process *self = esi_chan_enter(handle, "barrier_resign");
     if (!self)
         return ES_ENOPROC;
     struct esi_chan_waiter *waiter = self->extra ? self->extra->chan_waiter : NULL;
@@ -96,8 +95,7 @@ es_err es_barrier_resign(es_barrier handle)
 
 void es_barrier_sync(es_barrier handle)
 {
-    esi_chan_look_at(handle, &(const char){0});
-    struct esi_process *self = esi_enter();
+    struct esi_process *self = esi_chan_enter(handle, "barrier_sync");
     if (!self)
         esi_needs_process("es_barrier_sync");
     struct esi_chan *barrier = esi_chan_of(handle);

@@ -2,6 +2,7 @@
 #include "chan/chan.h"
 
 #include "base/assert.h"
+#include "chan/misuse.h"
 #include "chan/waiter.h"
 #include "chan/exchange.h"
 #include "chan/boxed_value.h"
@@ -54,6 +55,10 @@ static es_err close_ends(struct esi_chan *chan, const void *handle, es_term *rea
     es_err error = ES_ECLOSED;
     if (!esi_chan_lock(chan, handle))
         return error;
+    if (chan->is_barrier) {
+        esi_chan_unlock(chan);
+        return ES_EINVAL;
+    }
     for (int end = 0; end < 2; end++) {
         if (!includes(handle, end) || chan->is_closed[end])
             continue;
@@ -70,12 +75,9 @@ static es_err close_ends(struct esi_chan *chan, const void *handle, es_term *rea
 
 es_err esi_chan_close(void *handle, es_term reason)
 {
-    esi_chan_look_at(handle, &(const char){0});
-    struct esi_process *self = esi_enter();
+    struct esi_process *self = esi_chan_enter(handle, "chan_close");
     if (!self)
         return ES_ENOPROC;
-    if (esi_handle_kind(handle) == ESI_HANDLE_OTHER)
-        esi_badarg(self, "chan_close");
     es_term kept;
     es_err error = esi_keep_outside(reason, &kept);
     if (error == ES_EINVAL)
@@ -84,14 +86,15 @@ es_err esi_chan_close(void *handle, es_term reason)
         kept = es_from_atom(es_am_system_limit);
     error = close_ends(esi_chan_of(handle), handle, &kept);
     esi_drop_outside(kept);
+    if (error == ES_EINVAL)
+        esi_misuse_badarg(self, "chan_close", "the argument is a barrier. Call es_barrier_resign()");
     esi_leave();
     return error;
 }
 
 es_term esi_chan_reason(void *handle)
 {
-    esi_chan_look_at(handle, &(const char){0});
-    struct esi_process *self = esi_enter();
+    struct esi_process *self = esi_chan_enter(handle, "chan_reason");
     if (!self)
         return es_none();
     struct esi_chan *chan = esi_chan_of(handle);
@@ -112,8 +115,7 @@ es_term esi_chan_reason(void *handle)
 
 es_err esi_chan_share(void *handle)
 {
-    esi_chan_look_at(handle, &(const char){0});
-    struct esi_process *self = esi_enter();
+    struct esi_process *self = esi_chan_enter(handle, "chan_share");
     if (!self)
         return ES_ENOPROC;
     struct esi_chan *chan = esi_chan_of(handle);
@@ -129,8 +131,7 @@ es_err esi_chan_share(void *handle)
 
 es_err esi_chan_close_after_senders(void *handle)
 {
-    esi_chan_look_at(handle, &(const char){0});
-    struct esi_process *self = esi_enter();
+    struct esi_process *self = esi_chan_enter(handle, "chan_close_after_senders");
     if (!self)
         return ES_ENOPROC;
     struct esi_chan *chan = esi_chan_of(handle);

@@ -95,6 +95,14 @@ static inline unsigned esi_handle_kind(const void *handle)
     return (uintptr_t)handle & 3;
 }
 
+/* False for NULL, pointers and small numbers. */
+static inline bool esi_handle_is_well_formed(const void *handle)
+{
+    const uint16_t generation = esi_chan_generation(handle);
+    return generation != 0 && generation != UINT16_MAX &&
+           (uintptr_t)handle % ESI_CHAN_ALIGNMENT <= ESI_HANDLE_OTHER;
+}
+
 static inline void *esi_handle_make(const struct esi_chan *chan, uint16_t generation, unsigned kind)
 {
     return (void *)(uintptr_t)((uint64_t)(uintptr_t)chan | kind |

@@ -7,6 +7,7 @@ module_sources = files(
   'chan.c',
   'ends.c',
   'exchange.c',
+  'misuse.c',
   'par.c',
   'payload.c',
   'process_exit.c',

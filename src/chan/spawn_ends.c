@@ -48,8 +48,7 @@ static uint64_t ends_word(const struct esi_ends *ends, const struct esi_ends_fie
 static bool word_is_end(uint64_t word)
 {
     const void *handle = (const void *)(uintptr_t)word;
-    const uint16_t generation = esi_chan_generation(handle);
-    if (generation == 0 || generation == UINT16_MAX || word % ESI_CHAN_ALIGNMENT - 1 >= ESI_HANDLE_OTHER)
+    if (!esi_handle_is_well_formed(handle) || esi_handle_kind(handle) == ESI_HANDLE_WHOLE)
         return false;
     esi_chan_look_at(handle, &word);
     return true;

@@ -3,6 +3,7 @@
 #include "chan/transfer.h"
 
 #include <string.h>
+#include "chan/misuse.h"
 #include "chan/waiter.h"
 #include "chan/exchange.h"
 #include "chan/fast_path.h"
@@ -158,11 +159,12 @@ static __attribute__((noinline)) es_err transfer_boxed(struct esi_transfer *t, v
     if (size == 0 && esi_value_is_plain(chan, 1)) /* an empty struct */
         return transfer_value(chan, t->end, (uint64_t[2]){0}, timeout_ms, t->place, NULL);
     esi_chan_look_at(chan, size ? value : t);
-    struct esi_process *self = esi_enter();
+    const bool sends = t->end == ESI_CHAN_OUT;
+    const char *function = sends ? "chan_send" : "chan_recv";
+    struct esi_process *self = esi_chan_enter(chan, function);
     if (!self)
         return ES_ENOPROC;
-    const bool sends = t->end == ESI_CHAN_OUT;
-    const uint64_t deadline_ns = deadline_of(self, timeout_ms, sends ? "chan_send" : "chan_recv");
+    const uint64_t deadline_ns = deadline_of(self, timeout_ms, function);
     const struct es_struct_descriptor *type = esi_value_type(self, chan, size, scope);
     void *box = type && sends ? esi_value_box(self, type, value) : NULL;
     t->chan = esi_chan_of(chan);
@@ -211,14 +213,13 @@ void *es_chan_give_wait(void *out, void *object, int64_t timeout_ms)
 {
     if (!object)
         return NULL;
-    esi_chan_look_at(out, &(const char){0});
     esi_payload_look_at(object);
-    struct esi_process *self = esi_enter();
+    struct esi_process *self = esi_chan_enter(out, "chan_give");
     if (!self)
         esi_needs_process("es_chan_give");
     uint64_t deadline_ns = deadline_of(self, timeout_ms, "chan_give");
-    if (esi_handle_kind(out) != ESI_HANDLE_WHOLE && esi_handle_kind(out) != ESI_HANDLE_OUT)
-        esi_badarg(self, "chan_give");
+    if (esi_handle_kind(out) == ESI_HANDLE_IN)
+        esi_misuse_badarg(self, "chan_give", "this is the receiving end. Pass es_out() of the channel");
     struct esi_payload payload = {.kind = &esi_payload_object};
     struct esi_transfer t = {.chan = esi_chan_of(out),
                              .generation = esi_chan_generation(out),

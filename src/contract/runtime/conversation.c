@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include "base/assert.h"
+#include "chan/misuse.h"
 #include "contract/runtime/compatible.h"
 #include "chan/exchange.h"
 #include "chan/transfer.h"
@@ -87,6 +88,13 @@ void esi_talk_badarg(void)
     es_exit(es_am_badarg);
 }
 
+static __attribute__((noinline)) void endpoint_check_form(const void *endpoint)
+{
+    if (!esi_handle_is_well_formed(endpoint) || esi_handle_kind(endpoint) != ESI_HANDLE_OTHER)
+        esi_misuse_badarg(enter(), "contract",
+                          "the argument is not an endpoint. Pass the state, not its address or a channel");
+}
+
 /* Does the caller use the endpoint as one of a contract that its own extends? */
 static __attribute__((noinline)) bool talk_is_derived(const struct esi_chan *in,
                                                       const struct es_contract *base)
@@ -125,6 +133,7 @@ static inline struct esi_chan *check(struct esi_process *self, const void *endpo
         breach(place, "wrong_side");
     if (__builtin_expect(
             (uint16_t)esi_endpoint_stage(in) != place->state || in->payload.contract != place->contract, 0)) {
+        endpoint_check_form(endpoint);
         if (talk_is_derived(in, place->contract))
             return NULL;
         talk_rebind(self, endpoint, place, got);
@@ -469,6 +478,7 @@ unsigned esi_talk_recv(void *endpoint, const struct es_contract_place *place, vo
 /* Enters the runtime. */
 static struct esi_chan *enter_with(const void *endpoint)
 {
+    endpoint_check_form(endpoint);
     esi_chan_look_at(endpoint, &(const char){0});
     struct esi_process *self = enter();
     struct esi_chan *in = esi_chan_of(endpoint);

@@ -1,0 +1,14 @@
+/* chan/misuse.h - ends a process that uses a channel wrongly, and logs the cause. The caller holds no lock. */
+#ifndef CHAN_MISUSE_H
+#define CHAN_MISUSE_H
+
+#include "chan/chan.h"
+
+/* As esi_badarg(). The crash report includes `cause`. */
+ES_NORETURN void esi_misuse_badarg(struct esi_process *self, const char *function, const char *cause);
+
+/* As esi_enter(), for a public function that gets a channel, an end or a barrier. With anything else the
+ * caller ends with {badarg, Function}. */
+struct esi_process *esi_chan_enter(const void *handle, const char *function);
+
+#endif
