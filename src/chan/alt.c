@@ -65,7 +65,8 @@ void esi_alt_add(struct esi_alt *alt, int kind, void *chan, void *value, int64_t
         deadline_ns = timeout_ms == ESI_TALK_ANY_MESSAGE ? ESI_NO_DEADLINE : deadline_ns;
     } else if (kind == ESI_GUARD_AFTER || kind == ESI_GUARD_TIME) {
         if (timeout_ms < 0 && timeout_ms != ES_INFINITY)
-            esi_badarg(enter(), "alt");
+            esi_misuse_badarg(enter(), "alt",
+                              "the time of es_alt_after() is negative. Pass 0 or more, or ES_INFINITY");
         deadline_ns = timeout_ms == 0 ? 0 : esi_deadline_in_ms(timeout_ms);
     }
     alt->guards[alt->count++] = (struct esi_guard){chan, {value}, kind, 0, {(int)timeout_ms}};
@@ -130,7 +131,7 @@ static inline es_err take_end(struct esi_process *self, struct esi_chan *chan, c
     es_err error = esi_chan_waiter_take_end(chan, end_of_guard(guard), waiter);
     if (error == ES_EBUSY) {
         esi_chan_unlock(chan);
-        esi_end_with(self, es_from_atom(es_am_not_owner));
+        esi_misuse_not_owner(self, end_of_guard(guard));
     }
     return error;
 }
@@ -459,7 +460,9 @@ static void alt_choose(struct esi_alt *alt, uintptr_t place)
         }
     }
     if (r.channels == 0 && !r.has_descriptor && !r.sees_messages && alt->deadline_ns == ESI_NO_DEADLINE)
-        esi_badarg(self, "alt");
+        esi_misuse_badarg(
+            self, "alt",
+            "no guard can become ready: each is false or NULL. Add es_alt_after() or es_alt_skip");
     struct esi_scheduler *scheduler = esi_worker_here()->scheduler;
     const struct esi_guard *chosen;
     if (!alt->is_ordered && alt->count > 1 && scheduler)
@@ -471,7 +474,7 @@ static void alt_choose(struct esi_alt *alt, uintptr_t place)
         chosen = &alt->guards[alt->chosen];
     } while (chosen->kind == ESI_GUARD_TALK && alt_undo_choice(self, alt));
     if (alt->error == ES_EINVAL)
-        esi_badarg(self, "alt");
+        esi_misuse_badarg(self, "alt", "es_alt_send() on a channel of given objects. Use es_chan_give()");
     if (alt->error == ES_ECLOSED && chosen->kind == ESI_GUARD_SEND)
         esi_exchange_explain_closed(esi_chan_of(chosen->chan), esi_chan_generation(chosen->chan), self);
     const bool is_done = __builtin_expect(r.waiter->boxed != NULL, 0) && alt_unbox(self, alt);

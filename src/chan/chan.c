@@ -151,7 +151,9 @@ es_err esi_chan_close_after_senders(void *handle)
         esi_chan_unlock_or_free(chan);
     }
     if (error == ES_EINVAL)
-        esi_badarg(self, "chan_close_after_senders");
+        esi_misuse_badarg(
+            self, "chan_close_after_senders",
+            "the sending end is not shared. Call es_chan_share() first, then start the senders");
     esi_leave();
     return error;
 }

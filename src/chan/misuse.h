@@ -7,6 +7,9 @@
 /* As esi_badarg(). The crash report includes `cause`. */
 ES_NORETURN void esi_misuse_badarg(struct esi_process *self, const char *function, const char *cause);
 
+/* Ends `self` with not_owner: it has used `end`, on which another process waits. */
+ES_NORETURN void esi_misuse_not_owner(struct esi_process *self, int end);
+
 /* As esi_enter(), for a public function that gets a channel, an end or a barrier. With anything else the
  * caller ends with {badarg, Function}. */
 struct esi_process *esi_chan_enter(const void *handle, const char *function);

@@ -2,6 +2,7 @@
 #include "chan/payload.h"
 
 #include <string.h>
+#include "chan/misuse.h"
 #include "chan/waiter.h"
 #include "chan/exchange.h"
 #include "chan/endpoint_hooks.h"
@@ -32,8 +33,10 @@ static void *load_end(struct esi_process *self, void *handle)
     if (error == ES_OK && !chan->is_shared[esi_end_of(handle)])
         atomic_store_explicit(&chan->owner[esi_end_of(handle)], 0, memory_order_relaxed);
     esi_chan_unlock(chan);
+    if (error == ES_EBUSY)
+        esi_misuse_not_owner(self, esi_end_of(handle));
     if (error != ES_OK)
-        esi_end_with(self, es_from_atom(error == ES_EBUSY ? es_am_not_owner : es_am_system_limit));
+        esi_end_with(self, es_from_atom(es_am_system_limit));
     return handle;
 }
 

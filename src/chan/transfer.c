@@ -40,7 +40,7 @@ static inline es_err transfer_locked(struct esi_process *self, struct esi_chan_w
         esi_chan_unlock(chan);
         if (t->has_payload && t->end == ESI_CHAN_OUT) /* it belongs to nobody now */
             esi_payload_free((struct esi_payload){.kind = &esi_payload_object}, value);
-        esi_end_with(self, es_from_atom(es_am_not_owner));
+        esi_misuse_not_owner(self, t->end);
     }
     if (__builtin_expect(error == ES_OK && (t->has_payload || chan->payload.kind), 0))
         error = agree_on_payload(chan, t);
