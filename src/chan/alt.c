@@ -475,8 +475,9 @@ static void alt_choose(struct esi_alt *alt, uintptr_t place)
     } while (chosen->kind == ESI_GUARD_TALK && alt_undo_choice(self, alt));
     if (alt->error == ES_EINVAL)
         esi_misuse_badarg(self, "alt", "es_alt_send() on a channel of given objects. Use es_chan_give()");
-    if (alt->error == ES_ECLOSED && chosen->kind == ESI_GUARD_SEND)
-        esi_exchange_explain_closed(esi_chan_of(chosen->chan), esi_chan_generation(chosen->chan), self);
+    if (alt->error == ES_ECLOSED && chosen->kind <= ESI_GUARD_SEND)
+        esi_misuse_explain_closed(self, esi_chan_of(chosen->chan), esi_chan_generation(chosen->chan),
+                                  end_of_guard(chosen));
     const bool is_done = __builtin_expect(r.waiter->boxed != NULL, 0) && alt_unbox(self, alt);
     if (!is_done && chosen->kind == ESI_GUARD_RECV && alt->error == ES_OK && r.payload.kind)
         esi_value_unload(self, r.payload, chosen->value, alt->scope);

@@ -27,7 +27,7 @@ struct esi_chan {
     _Atomic(uint16_t) generation;    /* esi_generation_next(); written under the lock */
     bool is_closed[2], is_shared[2]; /* by end: ESI_CHAN_IN, ESI_CHAN_OUT */
     bool is_barrier;                 /* barrier.h */
-    bool is_abandoned;               /* the end of a sender has closed it; not logged yet */
+    uint8_t abandoned;               /* a bit for each end: closed by an exit, and not logged yet */
     uint32_t size, capacity;         /* the bytes of a value, and how many may wait here */
     uint32_t count, first;           /* the values in `values`, which is a ring */
     _Atomic(uint32_t) plain_size;    /* `size`; 0: the values are boxed (boxed_value.h) */

@@ -3,9 +3,7 @@
 #include "chan/exchange.h"
 
 #include <string.h>
-#include "base/log.h"
 #include "chan/waiter.h"
-#include "proc/call/call.h"
 #include "proc/process/process.h"
 #include "proc/schedule/schedule.h"
 
@@ -88,29 +86,21 @@ void esi_exchange_close(struct esi_chan *chan, int end)
         esi_exchange_release(chan, !end, ES_ECLOSED);
 }
 
-void esi_exchange_abandon(struct esi_chan *chan, int end)
+/* May values be lost because `end` closes with its owner? */
+static bool end_is_still_needed(const struct esi_chan *chan, int end)
 {
-    chan->is_abandoned |=
-        end == ESI_CHAN_OUT && !chan->is_closed[ESI_CHAN_OUT] && !chan->is_closed[ESI_CHAN_IN];
-    esi_exchange_close(chan, end);
+    if (chan->is_closed[ESI_CHAN_IN])
+        return false;
+    if (end == ESI_CHAN_OUT)
+        return !chan->is_closed[end] && (!chan->is_shared[end] || chan->owner[end] == ESI_OWNED_BY_SENDERS);
+    const bool has_sender =
+        !chan->is_closed[ESI_CHAN_OUT] && esi_chan_owner(chan, ESI_CHAN_OUT) != esi_chan_owner(chan, end);
+    return chan->is_shared[end] && (chan->count > 0 || has_sender);
 }
 
-void esi_exchange_explain_closed(struct esi_chan *chan, uint16_t generation, const struct esi_process *sender)
+void esi_exchange_abandon(struct esi_chan *chan, int end)
 {
-    char whom[96];
-    esi_spin_lock(&chan->lock);
-    /* The receiver may have left, too. The fields stay until the memory is used again. */
-    const bool is_due = chan->is_abandoned && chan->generation == (chan->size ? generation : generation + 1);
-    const bool is_shared = chan->is_shared[ESI_CHAN_OUT];
-    const bool has_no_owner = chan->owner[ESI_CHAN_OUT] == ESI_OWNED_BY_SENDERS;
-    chan->is_abandoned &= !is_due;
-    esi_chan_unlock(chan);
-    if (!is_due || (is_shared && !has_no_owner))
-        return;
-    esi_print_whom(whom, sizeof whom, esi_from_local_pid(sender->id));
-    esi_log(ESI_LOG_WARNING, "a value of %s is lost: its channel was closed %s", whom,
-            is_shared
-                ? "after its last sender. Start each sender with es_out() of the channel, between "
-                  "es_chan_share() and es_chan_close_after_senders()"
-                : "when the process that had the sending end ended. Several senders need es_chan_share()");
+    if (end_is_still_needed(chan, end))
+        chan->abandoned |= (uint8_t)(1 << end);
+    esi_exchange_close(chan, end);
 }

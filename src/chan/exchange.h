@@ -19,9 +19,4 @@ void esi_exchange_release(struct esi_chan *chan, int end, es_err error);
 /* As esi_exchange_close(), for an end that no process has any more. */
 void esi_exchange_abandon(struct esi_chan *chan, int end);
 
-/* A send has found the channel of `generation` closed. Logs, once for a channel, that another sender's end was
- * the cause. Without the lock. */
-void esi_exchange_explain_closed(struct esi_chan *chan, uint16_t generation,
-                                 const struct esi_process *sender);
-
 #endif

@@ -24,6 +24,36 @@ void esi_misuse_not_owner(struct esi_process *self, int end)
     esi_end_with(self, es_from_atom(es_am_not_owner));
 }
 
+void esi_misuse_explain_closed(const struct esi_process *self, struct esi_chan *chan, uint16_t generation,
+                               int end)
+{
+    char name[96];
+    esi_spin_lock(&chan->lock);
+    /* The other end may be closed, too. The fields stay until the memory is used again. */
+    const bool is_due =
+        (chan->abandoned & 1 << end) && chan->generation == (chan->size ? generation : generation + 1);
+    const bool was_left_to_senders = is_due && chan->owner[end] == ESI_OWNED_BY_SENDERS;
+    if (is_due)
+        chan->abandoned ^= (uint8_t)(1 << end);
+    esi_chan_unlock(chan);
+    if (!is_due)
+        return;
+    esi_print_whom(name, sizeof name, esi_from_local_pid(self->id));
+    if (end == ESI_CHAN_IN)
+        esi_log(ESI_LOG_WARNING,
+                "%s receives no more values: its shared end was closed when the process that had it ended. "
+                "That process must outlive the receivers: start them in es_par, or call es_chan_share() "
+                "in the process that made the channel",
+                name);
+    else
+        esi_log(
+            ESI_LOG_WARNING, "a value of %s is lost: its channel was closed %s", name,
+            was_left_to_senders
+                ? "after its last sender. Start each sender with es_out() of the channel, between "
+                  "es_chan_share() and es_chan_close_after_senders()"
+                : "when the process that had the sending end ended. Several senders need es_chan_share()");
+}
+
 struct esi_process *esi_chan_enter(const void *handle, const char *function)
 {
     const bool is_valid = esi_handle_is_well_formed(handle) && esi_handle_kind(handle) != ESI_HANDLE_OTHER;

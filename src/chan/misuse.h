@@ -10,6 +10,11 @@ ES_NORETURN void esi_misuse_badarg(struct esi_process *self, const char *functio
 /* Ends `self` with not_owner: it has used `end`, on which another process waits. */
 ES_NORETURN void esi_misuse_not_owner(struct esi_process *self, int end);
 
+/* `self` has used `end`, and found the channel of `generation` closed. If the exit of another user of that end
+ * was the cause, logs this once. The process goes on. */
+void esi_misuse_explain_closed(const struct esi_process *self, struct esi_chan *chan, uint16_t generation,
+                               int end);
+
 /* As esi_enter(), for a public function that gets a channel, an end or a barrier. With anything else the
  * caller ends with {badarg, Function}. */
 struct esi_process *esi_chan_enter(const void *handle, const char *function);

@@ -83,7 +83,8 @@ struct esi_chan *esi_chan_make(size_t size, size_t capacity)
     chan->payload = (struct esi_payload){0};
     chan->back = NULL;
     chan->senders = 0; /* and the fields of a conversation */
-    chan->is_barrier = chan->is_abandoned = false;
+    chan->is_barrier = false;
+    chan->abandoned = 0;
     esi_spin_unlock(&chan->lock);
     return chan;
 }

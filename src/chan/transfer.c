@@ -95,8 +95,8 @@ static inline es_err transfer_and_wait(struct esi_process *self, struct esi_tran
 es_err esi_transfer(struct esi_process *self, struct esi_transfer *t, void *value, uint64_t deadline_ns)
 {
     const es_err error = transfer_and_wait(self, t, value, deadline_ns);
-    if (error == ES_ECLOSED && t->end == ESI_CHAN_OUT)
-        esi_exchange_explain_closed(t->chan, t->generation, self);
+    if (error == ES_ECLOSED)
+        esi_misuse_explain_closed(self, t->chan, t->generation, t->end);
     return error;
 }
 
