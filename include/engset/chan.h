@@ -150,8 +150,9 @@ ES_API void *es_chan_give_wait(void *out, void *object, int64_t timeout_ms) ESI_
  * that one ends. Those that wait get their turn in the order in which they came. */
 #define es_chan_share(c) esi_chan_share((void *)(c))
 
-/* Gives up a shared sending end: it closes when its last sender has ended, with that one's exit reason, or at
- * once if there is none. A sender is another process that was started with this end, or that has sent on it. So
+/* Gives up a shared sending end: it closes when its last sender has ended, or at once if there is none.
+ * Its reason is the first exit reason of a sender other than `normal`, also from before this call.
+ * A sender is another process that was started with this end, or that has sent on it. So
  * share the end, start all senders, and then call this:
  *
  *     es_chan_share(es_out(results));

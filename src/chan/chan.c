@@ -62,10 +62,7 @@ static es_err close_ends(struct esi_chan *chan, const void *handle, es_term *rea
     for (int end = 0; end < 2; end++) {
         if (!includes(handle, end) || chan->is_closed[end])
             continue;
-        if (es_is_none(chan->reason)) {
-            chan->reason = *reason;
-            *reason = es_none();
-        }
+        *reason = esi_chan_swap_reason(chan, *reason);
         esi_exchange_close(chan, end);
         error = ES_OK;
     }
@@ -101,7 +98,7 @@ es_term esi_chan_reason(void *handle)
     es_term reason = es_from_atom(es_am_normal), own = es_none();
     if (esi_chan_lock(chan, handle)) {
         /* Another process may close the caller's end at any time, and then the reason is freed. */
-        if (esi_keep_outside(chan->reason, &reason) != ES_OK)
+        if (esi_keep_outside(esi_chan_is_open(chan) ? es_none() : chan->reason, &reason) != ES_OK)
             reason = es_from_atom(es_am_system_limit);
         esi_chan_unlock(chan);
     }

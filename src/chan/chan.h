@@ -34,8 +34,10 @@ struct esi_chan {
     uint8_t *values;
     struct esi_list waiting[2]; /* struct esi_clause, in the order in which they came */
     _Atomic(uint64_t)
-        owner[2];   /* the id of the process that has used the end last. relaxed: a hint without the lock */
-    es_term reason; /* why it was closed, in memory of esi_keep_outside(); es_none(): it is open */
+        owner[2]; /* the id of the process that has used the end last. relaxed: a hint without the lock */
+    /* The reason for closing, in memory of esi_keep_outside(). While both ends are open: the first abnormal exit
+     * reason of a sender on the shared end, or es_none(). */
+    es_term reason;
     struct esi_payload payload;
 
     /* One direction of a conversation, for the side that receives: contract/runtime/conversation.c. */
@@ -139,6 +141,23 @@ static inline bool esi_chan_lock(struct esi_chan *chan, const void *handle)
 static inline void esi_chan_unlock(struct esi_chan *chan)
 {
     esi_spin_unlock(&chan->lock);
+}
+
+/* With the lock. */
+static inline bool esi_chan_is_open(const struct esi_chan *chan)
+{
+    return !chan->is_closed[ESI_CHAN_IN] && !chan->is_closed[ESI_CHAN_OUT];
+}
+
+/* Sets the reason, unless an end is closed. With the lock. Returns the term that is left over, which the caller
+ * passes to esi_drop_outside() after it has unlocked. */
+static inline es_term esi_chan_swap_reason(struct esi_chan *chan, es_term reason)
+{
+    if (!esi_chan_is_open(chan))
+        return reason;
+    const es_term old = chan->reason;
+    chan->reason = reason;
+    return old;
 }
 
 /* ---- its memory (slab.c) ---- */

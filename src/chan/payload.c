@@ -47,12 +47,13 @@ static void free_end(void *handle)
         esi_endpoint_hooks->free(handle);
     } else if (esi_chan_lock(chan, handle)) {
         int end = esi_end_of(handle);
+        es_term reason = es_from_atom(es_am_normal);
         if (atomic_load_explicit(&chan->owner[end], memory_order_relaxed) == 0) { /* else it is shared */
-            if (es_is_none(chan->reason))
-                chan->reason = es_from_atom(es_am_normal);
+            reason = esi_chan_swap_reason(chan, reason);
             esi_exchange_close(chan, end);
         }
         esi_chan_unlock_or_free(chan);
+        esi_drop_outside(reason);
     }
 }
 

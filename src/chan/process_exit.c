@@ -49,13 +49,16 @@ static es_term keep_why(es_term reason)
     return esi_keep_outside(reason, &kept) == ES_OK ? kept : es_from_atom(es_am_system_limit);
 }
 
-static bool end_loses_last_owner(const struct esi_chan_waiter *waiter, struct esi_chan *chan,
-                                 const void *handle)
+/* A sender on the shared end has ended with `reason`. Returns as esi_chan_swap_reason(). */
+static es_term sender_leave(struct esi_chan *chan, es_term reason)
 {
-    if (esi_handle_kind(handle) != ESI_HANDLE_WHOLE)
-        return esi_chan_owner(chan, esi_end_of(handle)) == waiter->process->id;
     esi_assert(chan->senders > 0);
-    return --chan->senders == 0 && chan->owner[ESI_CHAN_OUT] == ESI_OWNED_BY_SENDERS;
+    const bool is_last = --chan->senders == 0 && chan->owner[ESI_CHAN_OUT] == ESI_OWNED_BY_SENDERS;
+    if (es_is_none(chan->reason) && (is_last || !es_is(reason, es_am_normal)))
+        reason = esi_chan_swap_reason(chan, reason);
+    if (is_last)
+        esi_exchange_abandon(chan, ESI_CHAN_OUT);
+    return reason;
 }
 
 static void leave_end(struct esi_chan_waiter *waiter, const void *handle, es_term reason)
@@ -70,11 +73,10 @@ static void leave_end(struct esi_chan_waiter *waiter, const void *handle, es_ter
     }
     if (esi_handle_kind(handle) == ESI_HANDLE_OTHER) {
         esi_members_leave(chan);
-    } else if (end_loses_last_owner(waiter, chan, handle)) {
-        if (es_is_none(chan->reason)) {
-            chan->reason = why;
-            why = es_none();
-        }
+    } else if (esi_handle_kind(handle) == ESI_HANDLE_WHOLE) {
+        why = sender_leave(chan, why);
+    } else if (esi_chan_owner(chan, esi_end_of(handle)) == waiter->process->id) {
+        why = esi_chan_swap_reason(chan, why);
         esi_exchange_abandon(chan, esi_end_of(handle));
     }
     esi_chan_unlock_or_free(chan);
