@@ -136,8 +136,9 @@ ES_API void *esi_new(const struct es_struct_descriptor *type) ESI_TO_CHANNELS;
 ES_API void *es_chan_give(void *out, void *object) ESI_GIVEN_BACK;
 ES_API void *es_chan_give_wait(void *out, void *object, int64_t timeout_ms) ESI_GIVEN_BACK;
 
-/* Closes an end, or both ends of a whole channel. The process that waits at the other end is told.
- * es_chan_close_with() tells it a reason, too; the usual one is `normal`. ES_ECLOSED: it was closed
+/* Closes an end, or both ends of a whole channel. Closing the receiving end drops the buffered values.
+ * A process that waits gets ES_ECLOSED. The reason is `normal`, or that of es_chan_close_with().
+ * ES_ECLOSED: it was closed
  * before. */
 #define es_chan_close(c)              esi_chan_close((void *)(c), es_from_atom(es_am_normal))
 #define es_chan_close_with(c, reason) esi_chan_close((void *)(c), esi_lend(ES_T(reason)))
@@ -367,7 +368,8 @@ static inline bool esi_alt_is(struct esi_alt *alt)
 #define es_alt_at(tick) es_alt_after(esi_ms_until_tick(tick))
 
 /* Ready from the time `tick` on, like a channel with a value: as the first guard of es_pri_alt it wins against
- * a busy channel. es_alt_from(es_tick()) is always ready. Source: occam's AFTER and SKIP guards. */
+ * a busy channel. es_alt_from(es_tick()) is always ready. `tick` is no duration, nor ES_INFINITY.
+ * Source: occam's AFTER and SKIP guards. */
 #define es_alt_from(tick) ESI_ALT_GUARD(ESI_GUARD_TIME, NULL, NULL, esi_ms_until_tick(tick))
 
 /* Returns the node's clock in milliseconds, which wraps after 49 days, as sums of it do. Any thread. Source:
