@@ -1,2 +1,2 @@
-module_tests = ['alt', 'alt_guards', 'barrier', 'channel', 'channel_ends', 'choice', 'give', 'hand_over', 'par']
+module_tests = ['alt', 'alt_guards', 'barrier', 'channel', 'channel_ends', 'choice', 'give', 'hand_over', 'misuse', 'par']
 module_thread_tests = ['alt', 'channel', 'choice', 'give', 'hand_over', 'par']

@@ -360,6 +360,26 @@ SIMULATED_STORY(an_endpoint_on_its_way_outlives_its_giver_and_closes_with_the_ch
            es_is(es_peer_reason(), es_am_normal));
 }
 
+static void *not_an_endpoint;
+
+static void uses_what_is_no_endpoint(es_term call)
+{
+    if (es_match(call, 0))
+        es_exit(esi_talk_is_peer_gone(not_an_endpoint));
+    es_alt {
+        es_alt_talk(not_an_endpoint) return;
+    }
+}
+
+SIMULATED_STORY(an_address_or_a_channel_in_place_of_an_endpoint_ends_only_its_user, "")
+{
+    static _Alignas(64) uint8_t zeros[128];
+    for (int i = 0; i < 4; i++) {
+        not_an_endpoint = i < 2 ? (void *)zeros : (void *)es_chan_new(int, 1);
+        EXPECT(process_ends_with(ES_TUPLE(es_am_badarg, ES_ANY), uses_what_is_no_endpoint, i % 2));
+    }
+}
+
 int main(void)
 {
     be_quiet();
@@ -376,6 +396,7 @@ int main(void)
         cmocka_unit_test(a_term_that_does_not_fit_its_message_is_refused),
         cmocka_unit_test(an_endpoint_on_which_another_process_waits_is_not_used),
         cmocka_unit_test(an_endpoint_on_its_way_outlives_its_giver_and_closes_with_the_channel),
+        cmocka_unit_test(an_address_or_a_channel_in_place_of_an_endpoint_ends_only_its_user),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
