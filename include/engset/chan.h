@@ -15,10 +15,10 @@
  * A channel with the capacity 0 is a rendezvous: sender and receiver wait for each other, and go on together.
  * With a larger capacity that many values may wait in the channel. es_alt waits for several channels at once.
  *
- * A channel has two ends of different types: what receives on a sending end does not compile. Each end
- * belongs to one process: the one that has used it last, first the one that has made the channel. When that
- * process ends, or calls es_chan_close(), the end is closed, and the process at the other end is told.
- * A new process gets the end that is its argument, or several by ES_WITH_ENDS(). es_chan_share() lets several
+ * A channel has two ends of different types: a receive on a sending end does not compile. Each end belongs to
+ * one process: the one that has used it last, first the one that has made the channel. When that process
+ * ends, or calls es_chan_close(), the end is closed, and the process at the other end gets ES_ECLOSED. A new
+ * process gets the end that is its argument, or several by ES_WITH_ENDS(). es_chan_share() lets several
  * processes use an end.
  *
  * After an upgrade (engset/release.h) the two ends may be in different versions of a module. A struct of
@@ -27,8 +27,8 @@
  * that has another one ends with {bad_layout, {size, OfChannel, OfCaller}}.
  *
  * All functions: process only. Elsewhere they return ES_ENOPROC, and es_chan_new() and es_alt end the
- * program. A caller that passes an address in place of a handle ends with badarg.
- * Source: occam's channels; Go's select. */
+ * program. A caller that passes an address in place of a handle ends with badarg. Source: occam's channels;
+ * Go's select. */
 #ifndef ENGSET_CHAN_H
 #define ENGSET_CHAN_H
 #ifndef __cplusplus
@@ -56,9 +56,9 @@ struct esi_chan_out;
     ((void *)_Generic((c), es_chan(ESI_CHAN_T(c)) : (c), es_chan_out(ESI_CHAN_T(c)) : (c)))
 #define ESI_CHAN_MAY_RECV(c) \
     ((void *)_Generic((c), es_chan(ESI_CHAN_T(c)) : (c), es_chan_in(ESI_CHAN_T(c)) : (c)))
-#define ESI_CHAN_PLACE(c, place) _Generic((place), ESI_CHAN_T(c) * : (place))
-#define ESI_CHAN_SOURCE(c, place) \
-    _Generic((place), ESI_CHAN_T(c) * : (place), const ESI_CHAN_T(c) * : (place))
+#define ESI_CHAN_TARGET(c, pointer) _Generic((pointer), ESI_CHAN_T(c) * : (pointer))
+#define ESI_CHAN_SOURCE(c, pointer) \
+    _Generic((pointer), ESI_CHAN_T(c) * : (pointer), const ESI_CHAN_T(c) * : (pointer))
 
 enum { ESI_CHAN_IN, ESI_CHAN_OUT, ESI_CHAN_WHOLE };
 
@@ -93,9 +93,9 @@ static inline void *esi_chan_end(void *chan, int end)
 #define es_in(c)  ((es_chan_in(ESI_CHAN_T(c)))esi_chan_end((void *)ESI_CHAN_BOTH(c), ESI_CHAN_IN))
 #define es_out(c) ((es_chan_out(ESI_CHAN_T(c)))esi_chan_end((void *)ESI_CHAN_BOTH(c), ESI_CHAN_OUT))
 
-/* Sends a copy of `value`: waits until it is received, or until there is room for it.
+/* Sends a copy of `value`: waits until it is received, or until the buffer has space for it.
  *   ES_ECLOSED   the other end is closed
- *   ES_ETIMEOUT  es_chan_send_wait(): nobody has received it in time
+ *   ES_ETIMEOUT  es_chan_send_wait(): no process has received it in time
  *   ES_ENOMEM
  *
  * A process that uses an end on which another one waits ends with not_owner: see es_chan_share(). */
@@ -107,17 +107,17 @@ static inline void *esi_chan_end(void *chan, int end)
                      }){(value)},                           \
                      (timeout_ms), ESI_CHAN_SIZE(c), esi_struct_scope_here())
 
-/* Receives a value to `*place`. Errors as es_chan_send(). What was sent before the other end was closed is
+/* Receives a value to `*pointer`. Errors as es_chan_send(). What was sent before the other end was closed is
  * received first. */
-#define es_chan_recv(c, place) es_chan_recv_wait(c, place, ES_INFINITY)
-#define es_chan_recv_wait(c, place, timeout_ms)                                                      \
-    esi_chan_recv_as(ESI_CHAN_MAY_RECV(c), ESI_CHAN_PLACE(c, place), (timeout_ms), ESI_CHAN_SIZE(c), \
+#define es_chan_recv(c, pointer) es_chan_recv_wait(c, pointer, ES_INFINITY)
+#define es_chan_recv_wait(c, pointer, timeout_ms)                                                       \
+    esi_chan_recv_as(ESI_CHAN_MAY_RECV(c), ESI_CHAN_TARGET(c, pointer), (timeout_ms), ESI_CHAN_SIZE(c), \
                      esi_struct_scope_here())
 
 /* Sends `object`, memory of es_new() or an end of another channel, without a copy. From here on the receiver
  * owns it; the caller must not touch it again. Returns NULL, or `object`, which was not sent and still
  * belongs to the caller: es_last_error() is one of those of es_chan_send(). The channel is one for pointers
- * to this type, and carries only what is given. Process only (elsewhere it ends the OS process with a
+ * to this type, and accepts only given objects. Process only (elsewhere it ends the OS process with a
  * message).
  *
  *     frame *rest = es_chan_give(out, f);
@@ -136,25 +136,24 @@ ES_API void *esi_new(const struct es_struct_descriptor *type) ESI_TO_CHANNELS;
 ES_API void *es_chan_give(void *out, void *object) ESI_GIVEN_BACK;
 ES_API void *es_chan_give_wait(void *out, void *object, int64_t timeout_ms) ESI_GIVEN_BACK;
 
-/* Closes an end, or both ends of a whole channel. Closing the receiving end drops the buffered values.
- * A process that waits gets ES_ECLOSED. The reason is `normal`, or that of es_chan_close_with().
- * ES_ECLOSED: it was closed
- * before. */
+/* Closes an end, or both ends of a whole channel. Closing the receiving end drops the buffered values. A
+ * process that waits gets ES_ECLOSED. The reason is `normal`, or that of es_chan_close_with(). ES_ECLOSED: it
+ * was closed before. */
 #define es_chan_close(c)              esi_chan_close((void *)(c), es_from_atom(es_am_normal))
 #define es_chan_close_with(c, reason) esi_chan_close((void *)(c), esi_lend(ES_T(reason)))
 
-/* Returns why the other end was closed: the reason of es_chan_close_with(), or that with which its process
- * ended. The caller owns it until es_drop(). es_none(): it is open. */
+/* Returns the reason for which the other end was closed: that of es_chan_close_with(), or that with which its
+ * process ended. The caller owns it until es_drop(). es_none(): it is open. */
 #define es_chan_reason(c) esi_chan_reason((void *)(c))
 
-/* From now on any process may use this end. It stays with the process that has it, and closes when
- * that one ends. Those that wait get their turn in the order in which they came. */
+/* From now on any process may use this end. It stays with the process that has it, and closes when that one
+ * ends. Waiting processes get their turn in the order in which they came. */
 #define es_chan_share(c) esi_chan_share((void *)(c))
 
-/* Gives up a shared sending end: it closes when its last sender has ended, or at once if there is none.
- * Its reason is the first exit reason of a sender other than `normal`, also from before this call.
- * A sender is another process that was started with this end, or that has sent on it. So
- * share the end, start all senders, and then call this:
+/* Gives up a shared sending end: it closes when its last sender has ended, or at once if there is none. Its
+ * reason is the first exit reason of a sender other than `normal`, also from before this call. A sender is
+ * another process that was started with this end, or that has sent on it. So share the end, start all
+ * senders, and then call this:
  *
  *     es_chan_share(es_out(results));
  *     for (int i = 0; i < 4; i++)
@@ -199,18 +198,18 @@ ES_API void *esi_ends_argument(const struct esi_ends *ends);
 #define ESI_ENDS_FIELD(pointer, field) \
     {#field, offsetof(__typeof__(*(pointer)), field), sizeof((pointer)->field)},
 
-/* ------------------------ who waits */
+/* ------------------------ waiting processes */
 
-/* Processes that wait for channels at one place in the program. */
+/* Processes that wait for channels at one call site. */
 typedef struct es_waiters {
     char where[200]; /* as in crash reports: "serve+0x1c in exchange" */
     int64_t count;
     int64_t longest_ms; /* how long the first of them has waited */
 } es_waiters;
 
-/* Finds processes that wait for a channel for longer than `longer_than_ms`: those that nobody will ever serve
- * are among them. Writes up to `max` places to `out`, the one with most processes first, and returns how many
- * there are. ES_ENOMEM. Any thread while a node runs. */
+/* Finds processes that wait for a channel for longer than `longer_than_ms`: those that will never get a
+ * partner are among them. Writes up to `max` call sites to `out`, the one with most processes first, and
+ * returns how many there are. ES_ENOMEM. Any thread while a node runs. */
 ES_API int64_t es_chan_waiters(int64_t longer_than_ms, es_waiters *out, int64_t max);
 
 /* Finds processes that wait for each other, by calls, channels, contracts, es_par, barriers, mutexes and
@@ -241,7 +240,7 @@ struct esi_guard {
         uint64_t ready_ns; /* of a time, and of a conversation: it is ready from then on */
     };
     int kind;
-    int moved; /* the guard that is tried in this one's turn is so many further on */
+    int moved; /* the offset to the guard that is tried in this one's turn */
     union {
         int fd;
         uint32_t size; /* of the value */
@@ -250,7 +249,7 @@ struct esi_guard {
 
 /* The state of an es_alt. It is in the caller's frame; its fields are private to the library. */
 struct esi_alt {
-    int pass, count, at, chosen, room;
+    int pass, count, at, chosen, capacity;
     es_err error;
     bool is_ordered;
     uint64_t deadline_ns;
@@ -264,7 +263,7 @@ enum {
     ESI_GUARD_SEND,
     ESI_GUARD_AFTER,
     ESI_GUARD_MESSAGE,
-    ESI_GUARD_TALK,
+    ESI_GUARD_CONVERSATION,
     ESI_GUARD_READABLE,
     ESI_GUARD_WRITABLE,
     ESI_GUARD_TIME
@@ -278,7 +277,7 @@ static inline struct esi_alt *esi_alt_begin(struct esi_alt *alt, bool is_ordered
 {
     alt->pass = -1;
     alt->count = 0;
-    alt->room = ESI_ALT_FEW;
+    alt->capacity = ESI_ALT_FEW;
     alt->is_ordered = is_ordered;
     alt->error = ES_OK;
     alt->deadline_ns = UINT64_MAX;
@@ -287,7 +286,7 @@ static inline struct esi_alt *esi_alt_begin(struct esi_alt *alt, bool is_ordered
     return alt;
 }
 
-/* The first time: notes a guard. `timeout_ms` is also the descriptor, or the size of the value. */
+/* The first pass: records a guard. `timeout_ms` is also the descriptor, or the size of the value. */
 static inline void esi_alt_note(struct esi_alt *alt, int kind, void *chan, void *value, int64_t timeout_ms)
 {
     if (kind <= ESI_GUARD_SEND && alt->count < ESI_ALT_FEW)
@@ -296,7 +295,7 @@ static inline void esi_alt_note(struct esi_alt *alt, int kind, void *chan, void 
         esi_alt_add(alt, kind, chan, value, timeout_ms);
 }
 
-/* The second time: is this the guard that was chosen? */
+/* The second pass: is this the guard that was chosen? */
 static inline bool esi_alt_is(struct esi_alt *alt)
 {
     return alt->at++ == alt->chosen;
@@ -315,7 +314,7 @@ static inline bool esi_alt_is(struct esi_alt *alt)
               : (esi_alt_note(&ESI_ALT_NAME, (kind), (chan), (void *)(value), (timeout_ms)), false))) { \
     } else
 
-/* Waits until one of the guards in the block that follows is ready, does what it says, and runs its
+/* Waits until one of the guards in the block that follows is ready, performs its operation, and runs its
  * statement:
  *
  *     es_alt {
@@ -328,23 +327,23 @@ static inline bool esi_alt_is(struct esi_alt *alt)
  * Of several that are ready, es_alt takes each with the same chance, and es_pri_alt takes the first in the
  * text. All others are as if they had not been there. The block runs twice: first to collect the guards,
  * whose arguments are evaluated once, then for the chosen one. So no statement may stand between the guards,
- * but they may stand in an ordinary loop. Guards that are all false, and no time-out, end the process with
+ * but they may stand in an ordinary loop. Guards that are all false, and no timeout, end the process with
  * {badarg, alt}. `break` and `continue` in a statement leave the es_alt, not a loop around it. */
 #define es_alt     ESI_ALT(false)
 #define es_pri_alt ESI_ALT(true)
 
-/* Receives to `*place`. A closed channel is ready, too: es_alt_error() then returns ES_ECLOSED.
- * A NULL channel and its ends are never ready. */
-#define es_alt_recv(c, place) es_alt_recv_if(true, c, place)
-#define es_alt_recv_if(condition, c, place)                                                            \
-    ESI_ALT_GUARD(ESI_GUARD_RECV, (condition) ? ESI_CHAN_MAY_RECV(c) : NULL, ESI_CHAN_PLACE(c, place), \
+/* Receives to `*pointer`. A closed channel is ready, too: es_alt_error() then returns ES_ECLOSED. A NULL
+ * channel and its ends are never ready. */
+#define es_alt_recv(c, pointer) es_alt_recv_if(true, c, pointer)
+#define es_alt_recv_if(condition, c, pointer)                                                             \
+    ESI_ALT_GUARD(ESI_GUARD_RECV, (condition) ? ESI_CHAN_MAY_RECV(c) : NULL, ESI_CHAN_TARGET(c, pointer), \
                   ESI_CHAN_SIZE(c))
 
-/* Sends a copy of `*place`, which must live until the block ends. It gives nothing away: on a channel that
+/* Sends a copy of `*pointer`, which must live until the block ends. It gives nothing away: on a channel that
  * es_chan_give() has used, the process ends with {badarg, alt}. */
-#define es_alt_send(c, place) es_alt_send_if(true, c, place)
-#define es_alt_send_if(condition, c, place)                                                             \
-    ESI_ALT_GUARD(ESI_GUARD_SEND, (condition) ? ESI_CHAN_MAY_SEND(c) : NULL, ESI_CHAN_SOURCE(c, place), \
+#define es_alt_send(c, pointer) es_alt_send_if(true, c, pointer)
+#define es_alt_send_if(condition, c, pointer)                                                             \
+    ESI_ALT_GUARD(ESI_GUARD_SEND, (condition) ? ESI_CHAN_MAY_SEND(c) : NULL, ESI_CHAN_SOURCE(c, pointer), \
                   ESI_CHAN_SIZE(c))
 
 /* Ready when es_read() or es_write() would not wait for `fd`, also because of an error. The statement
@@ -353,9 +352,12 @@ static inline bool esi_alt_is(struct esi_alt *alt)
 #define es_alt_writable(fd) ESI_ALT_GUARD(ESI_GUARD_WRITABLE, NULL, NULL, (fd))
 
 /* Ready when the endpoint of a conversation (engset/contract.h) has a message, the time of its state is over,
- * or the other side is gone. The statement receives that without a wait. NULL is never ready. An old state ends
- * the process with {protocol, stale_state}. */
-#define es_alt_talk(endpoint) ESI_ALT_GUARD(ESI_GUARD_TALK, (endpoint), NULL, 0)
+ * or the other side is gone. The statement receives that without a wait. NULL is never ready. An old state
+ * ends the process with {protocol, stale_state}. */
+#define es_alt_conversation(endpoint) ESI_ALT_GUARD(ESI_GUARD_CONVERSATION, (endpoint), NULL, 0)
+
+/* Another name for es_alt_conversation(). */
+#define es_alt_talk(endpoint) es_alt_conversation(endpoint)
 
 /* Ready when a message is in the mailbox. The statement receives it. */
 #define es_alt_message ESI_ALT_GUARD(ESI_GUARD_MESSAGE, NULL, NULL, 0)
@@ -367,9 +369,9 @@ static inline bool esi_alt_is(struct esi_alt *alt)
 /* Chosen at the time `tick`, if no other guard was ready before. */
 #define es_alt_at(tick) es_alt_after(esi_ms_until_tick(tick))
 
-/* Ready from the time `tick` on, like a channel with a value: as the first guard of es_pri_alt it wins against
- * a busy channel. es_alt_from(es_tick()) is always ready. `tick` is no duration, nor ES_INFINITY.
- * Source: occam's AFTER and SKIP guards. */
+/* Ready from the time `tick` on, like a channel with a value: as the first guard of es_pri_alt it wins
+ * against a busy channel. es_alt_from(es_tick()) is always ready. `tick` is neither a duration nor
+ * ES_INFINITY. Source: occam's AFTER and SKIP guards. */
 #define es_alt_from(tick) ESI_ALT_GUARD(ESI_GUARD_TIME, NULL, NULL, esi_ms_until_tick(tick))
 
 /* Returns the node's clock in milliseconds, which wraps after 49 days, as sums of it do. Any thread. Source:
@@ -391,8 +393,8 @@ static inline int64_t esi_ms_until_tick(uint32_t tick)
     return es_tick_is_after(tick, now) ? (int64_t)(tick - now) : 0;
 }
 
-/* In a statement of es_alt: ES_OK, or ES_ECLOSED if the channel of its guard is closed. ES_ENOMEM: the place
- * of es_alt_recv() has no value. */
+/* In a statement of es_alt: ES_OK, or ES_ECLOSED if the channel of its guard is closed. ES_ENOMEM:
+ * es_alt_recv() has written no value. */
 #define es_alt_error() (ESI_ALT_NAME.error)
 
 #endif

@@ -22,10 +22,10 @@
  * do not compile. What the compiler cannot see is checked when the program runs: the process then ends with
  * {protocol, Contract, State, Expected, Got}. See docs/reference/compilers.md.
  *
- * A file that is compiled with -DES_STRICT_CONTRACTS gets more errors: for the field of another message than the
- * handler's, for a pointer in place of a number and the reverse, and for NULL as a callback. For that, the name
- * of a message that begins with a capital and has fields is a macro from its header on. The file can use it only
- * as `m.Name`, within ES_ON(Name).
+ * A file that is compiled with -DES_STRICT_CONTRACTS gets more errors: for the field of another message than
+ * the handler's, for a pointer in place of a number and the reverse, and for NULL as a callback. For that,
+ * the name of a message that begins with a capital and has fields is a macro from its header on. The file can
+ * use it only as `m.Name`, within ES_ON(Name).
  *
  * Programs use ES_ON() and ES_ON_END; the rest is for the files that `engset contract` writes. C only. */
 #ifndef ENGSET_CONTRACT_H
@@ -37,11 +37,12 @@
 
 /* ------------------------ handlers */
 
-/* Between NAME_RECV(state, message), or another macro of the written header, and ES_ON_END: what to do with
- * the message `name`. `next` becomes a variable with the next state; it is left out if the conversation is over
- * after this message. PEER_GONE: the other side has closed its end, has ended, or cannot be reached. A message
- * without a handler gives the error "label 'es_on_…' used but not defined"; with …_and_next the handler must
- * take the next state. A handler for a message that cannot come is an unused label, which is an error, too. */
+/* Between NAME_RECV(state, message), or another macro of the generated header, and ES_ON_END: what to do with
+ * the message `name`. `next` becomes a variable with the next state; it is left out if the conversation is
+ * over after this message. PEER_GONE: the other side has closed its end, has ended, or cannot be reached. A
+ * message without a handler gives the error "label 'es_on_…' used but not defined"; with …_and_next the
+ * handler must take the next state. A handler for a message that cannot come is an unused label, which is an
+ * error, too. */
 #define ES_ON(...) ESI_ON_PICK(__VA_ARGS__, ESI_ON_NEXT, ESI_ON_LAST, ~)(__VA_ARGS__)
 #define ES_ON_END   \
     goto es_on_end; \
@@ -60,7 +61,8 @@
     ESI_ON_LAST(name##_and_next) \
     __typeof__(es_next_##name) next = es_next_##name;
 
-/* `m.Name` becomes `m.es_fields_of_Name[es_only_in_ES_ON_Name]`. The pasting keeps the name from expanding. */
+/* `m.Name` becomes `m.es_fields_of_Name[es_only_in_ES_ON_Name]`. The pasting keeps the name from
+ * expanding. */
 #ifdef ES_STRICT_CONTRACTS
 #pragma GCC diagnostic error "-Wint-conversion"
 #pragma GCC diagnostic error "-Wnonnull"
@@ -87,8 +89,8 @@
 #endif
 #define ESI_STEP ESI_FRESH ESI_TAKES(1)
 
-/* Returns why the last PEER_GONE of the caller came: the reason with which the other side ended, or `normal` if
- * it has closed its end. The caller owns it until es_drop(). Process only. */
+/* Returns the reason for the caller's last PEER_GONE: that with which the other side ended, or `normal` if it
+ * has closed its end. The caller owns it until es_drop(). Process only. */
 ES_API es_term es_peer_reason(void);
 
 /* gcc follows a variable whose address no function gets: NAME_new() writes to its own ones. */
@@ -192,7 +194,7 @@ struct es_contract_place {
     uint16_t side, state;
 };
 
-/* ------------------------ what the written functions call */
+/* ------------------------ what the generated functions call */
 
 /* All functions: process only. A message is a struct that begins with its number, a uint32_t, and has the
  * fields behind it, at an offset of 8. An endpoint is a value that only these functions follow; each step
@@ -215,7 +217,7 @@ ES_API void esi_contract_check_ranges(const struct es_contract *contract, unsign
                                       const void *message);
 
 /* Sends `message`, of the type `sent`, by the step `taken` of the state. Returns the next endpoint; NULL: the
- * conversation is over. Waits only at the bound of a stream. Does not tell whether the other side is gone:
+ * conversation is over. Waits only at the bound of a stream. Does not report whether the other side is gone:
  * the next receive does. */
 ES_API ESI_OFTEN void *esi_talk_post(void *endpoint, const struct es_contract_place *place,
                                      const struct es_contract_step *taken,
@@ -242,22 +244,22 @@ ES_API ESI_OFTEN unsigned esi_talk_recv(void *endpoint, const struct es_contract
  * esi_talk_send() it is dropped, if it is optional, and otherwise ends the caller with {protocol, …}. */
 ES_API bool esi_talk_knows(const void *endpoint, const struct es_contract_place *place, unsigned step);
 
-/* Begins a conversation with the server `to`, which accepts it by esi_talk_accept(). `to` is a term: es_lend()
- * of a pid, of a local name, or of ES_TUPLE(name, node). Returns the client's end, or NULL with
+/* Begins a conversation with the server `to`, which accepts it by esi_talk_accept(). `to` is a term:
+ * es_lend() of a pid, of a local name, or of ES_TUPLE(name, node). Returns the client's end, or NULL with
  * es_last_error(): as es_try_call(); ES_EPROTO: they have no version of the contract in common, or the server
  * refuses. */
 ES_API void *esi_talk_connect(const struct es_contract *contract, es_term to, int64_t timeout_ms);
 
-/* Accepts the call `request` of a client, and answers it. Returns the server's end; NULL: the request is no such
- * call or is for another contract, and is not answered; or there is no common version, which the client is
- * told. */
+/* Accepts the call `request` of a client, and answers it. Returns the server's end; NULL: the request is no
+ * such call or is for another contract, and is not answered; or there is no common version, and the client
+ * gets an error. */
 ES_API void *esi_talk_accept(const struct es_contract *contract, es_term from, es_term request);
 
 /* Is `request` the call of a client whose contract has the name of `contract`, or extends one of that
  * name? */
 ES_API bool esi_talk_is_requested(const struct es_contract *contract, es_term request);
 
-/* Has the other side closed its end, or ended? A sender in a stream has no receive that would tell it. */
+/* Has the other side closed its end, or ended? A sender in a stream has no receive that would report this. */
 ES_API bool esi_talk_is_peer_gone(const void *endpoint);
 
 /* Ends the conversation in any state. The other side gets PEER_GONE. NULL has no effect. */
@@ -286,8 +288,8 @@ ESI_TAKES_OBJECT(esi_given, 1)
 #define ESI_TAKES_OBJECT(function, n)
 #endif
 
-/* Begins the block that ES_ON_END ends; the arguments are its labels. -Wpedantic must not warn about __label__.
- * After a _Pragma, gcc would report a missing label there, and not at the program's line. */
+/* Begins the block that ES_ON_END ends; the arguments are its labels. -Wpedantic must not warn about
+ * __label__. After a _Pragma, gcc would report a missing label there, and not at the program's line. */
 #if defined(__clang__)
 #define ESI_RECV(...)                                                                   \
     {                                                                                   \

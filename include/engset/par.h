@@ -17,10 +17,10 @@
 
 /* ------------------------ barriers */
 
-/* Those who are enrolled in a barrier wait for each other. */
+/* The processes that are enrolled in a barrier wait for each other. */
 typedef struct esi_barrier_of *es_barrier;
 
-/* Makes a barrier in which the caller is enrolled. It is gone when nobody is enrolled any more. Without
+/* Makes a barrier in which the caller is enrolled. It is gone when no process is enrolled any more. Without
  * memory the caller ends. Process only (elsewhere it ends the OS process with a message). */
 ES_API es_barrier es_barrier_new(void);
 
@@ -28,12 +28,12 @@ ES_API es_barrier es_barrier_new(void);
  * Process only. */
 ES_API ES_CHECKED es_err es_barrier_enrol(es_barrier barrier);
 
-/* Waits until all who are enrolled have called this. A caller that is not enrolled ends with {badarg,
+/* Waits until all enrolled processes have called this. A caller that is not enrolled ends with {badarg,
  * barrier_sync}. Process only. */
 ES_API void es_barrier_sync(es_barrier barrier);
 
-/* The others no longer wait for the caller. So it is when the caller ends. ES_ENOTFOUND: it is not enrolled.
- * Process only. */
+/* The others no longer wait for the caller. A process also resigns when it ends. ES_ENOTFOUND: it is not
+ * enrolled. Process only. */
 ES_API es_err es_barrier_resign(es_barrier barrier);
 
 /* ------------------------ branches */

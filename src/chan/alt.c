@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include "base/alloc.h"
+#include "base/assert.h"
 #include "chan/chan.h"
 #include "chan/misuse.h"
 #include "chan/waiter.h"
@@ -45,24 +46,24 @@ void esi_alt_end(struct esi_alt *alt)
 }
 
 /* The process owns the memory: a kill runs no cleanup of its blocks. */
-static void more_room(struct esi_alt *alt)
+static void alt_grow(struct esi_alt *alt)
 {
-    struct esi_guard *more = es_alloc(2 * (size_t)alt->room * sizeof *more);
+    struct esi_guard *more = es_alloc(2 * (size_t)alt->capacity * sizeof *more);
     for (int i = 0; i < alt->count; i++)
         more[i] = alt->guards[i];
     esi_alt_end(alt);
     alt->guards = more;
-    alt->room *= 2;
+    alt->capacity *= 2;
 }
 
 void esi_alt_add(struct esi_alt *alt, int kind, void *chan, void *value, int64_t timeout_ms)
 {
-    if (alt->count == alt->room)
-        more_room(alt);
+    if (alt->count == alt->capacity)
+        alt_grow(alt);
     uint64_t deadline_ns = ESI_NO_DEADLINE;
-    if (kind == ESI_GUARD_TALK && chan) {
+    if (kind == ESI_GUARD_CONVERSATION && chan) {
         chan = esi_endpoint_hooks->guard(chan, &deadline_ns);
-        deadline_ns = timeout_ms == ESI_TALK_ANY_MESSAGE ? ESI_NO_DEADLINE : deadline_ns;
+        deadline_ns = timeout_ms == ESI_GUARD_ANY_MESSAGE ? ESI_NO_DEADLINE : deadline_ns;
     } else if (kind == ESI_GUARD_AFTER || kind == ESI_GUARD_TIME) {
         if (timeout_ms < 0 && timeout_ms != ES_INFINITY)
             esi_misuse_badarg(enter(), "alt",
@@ -110,21 +111,21 @@ static es_err try_time(const struct esi_guard *guard)
     return guard->ready_ns != ESI_NO_DEADLINE && esi_clock_now_ns() >= guard->ready_ns ? ES_OK : ES_EBUSY;
 }
 
-/* Under the lock of its channel. `*payload`: what the received value has. */
+/* Under the lock of its channel. `*payload`: what the received value owns. */
 ESI_FAST_PATH es_err try_exchange(struct esi_chan *chan, const struct esi_guard *guard,
                                   struct esi_process **woken, struct esi_payload *payload)
 {
     *payload = chan->payload;
     if (guard->kind == ESI_GUARD_RECV)
         return esi_fast_path_exchange(chan, ESI_CHAN_IN, guard->value, woken);
-    if (guard->kind == ESI_GUARD_TALK)
+    if (guard->kind == ESI_GUARD_CONVERSATION)
         return chan->count > 0 || chan->is_closed[ESI_CHAN_OUT] || chan->is_closed[ESI_CHAN_IN]
                    ? ES_OK
                    : try_time(guard);
     return payload->kind && !payload->type ? ES_EINVAL : esi_exchange_send(chan, guard->value, woken);
 }
 
-/* The caller uses the end. Leaves the process if another one waits there. */
+/* The caller uses the end. It ends if another process waits there. */
 static inline es_err take_end(struct esi_process *self, struct esi_chan *chan, const struct esi_guard *guard,
                               struct esi_chan_waiter *waiter)
 {
@@ -147,7 +148,7 @@ static void use_end(struct esi_process *self, const struct esi_guard *guard, str
     esi_chan_unlock(chan);
 }
 
-/* ES_EBUSY: the guard is not ready. `*bytes` grows by the room for a value of the channel. */
+/* ES_EBUSY: the guard is not ready. `*bytes` grows by the space for a value of the channel. */
 static inline es_err try_channel(struct esi_process *self, struct esi_chan_waiter *waiter,
                                  const struct esi_guard *guard, struct esi_payload *payload, size_t *bytes)
 {
@@ -165,7 +166,7 @@ static inline es_err try_channel(struct esi_process *self, struct esi_chan_waite
     return error;
 }
 
-/* ES_EBUSY: not ready. An error is for es_read() or es_write() to tell. */
+/* ES_EBUSY: not ready. An error counts as ready; es_read() or es_write() returns it. */
 static es_err try_descriptor(struct esi_process *self, const struct esi_guard *guard)
 {
     int events = guard->kind == ESI_GUARD_READABLE ? POLLIN : POLLOUT;
@@ -184,7 +185,7 @@ struct round {
     bool has_descriptor, sees_messages;
     size_t bytes;               /* of all values */
     struct esi_payload payload; /* of the value that was received */
-    uintptr_t place;            /* in the program */
+    uintptr_t call_site;        /* in the program */
 };
 
 static int guard_number(const struct round *r, int i)
@@ -192,7 +193,8 @@ static int guard_number(const struct round *r, int i)
     return i + r->alt->guards[i].moved;
 }
 
-/* One step of a Fisher-Yates shuffle. After a random start alone, the guard behind idle ones would win more often. */
+/* One step of a Fisher-Yates shuffle. After a random start alone, the guard behind idle ones would win more
+ * often. */
 static inline int guard_draw(struct round *r, int i)
 {
     const int left = r->alt->count - i;
@@ -298,14 +300,14 @@ static bool try_or_enter(struct round *r, struct esi_process **woken)
     }
     if (r->alt->deadline_ns == 0) /* no guard is ready at this one moment, so the skip stays chosen */
         return true;
-    atomic_store_explicit(&r->waiter->state, ESI_CHOICE_OPEN, memory_order_relaxed);
+    esi_chan_waiter_set_state(r->waiter, ESI_CHOICE_OPEN);
     for (int i = 0; i < r->alt->count; i++) {
         const struct esi_guard *guard = &r->alt->guards[i];
         if (!is_channel(guard))
             continue;
         esi_chan_waiter_add(r->waiter, esi_chan_of(guard->chan), end_of_guard(guard), i,
                             guard->kind == ESI_GUARD_SEND ? guard->value : NULL);
-        r->waiter->clauses[r->waiter->count - 1].only_looks = guard->kind == ESI_GUARD_TALK;
+        r->waiter->clauses[r->waiter->count - 1].only_peeks = guard->kind == ESI_GUARD_CONVERSATION;
     }
     r->waiter->payload.kind = NULL; /* boxes that are not sent belong to waiter->boxed */
     return false;
@@ -330,7 +332,7 @@ static void watch_descriptors(struct round *r)
     for (int i = 0; i < r->alt->count; i++) {
         const struct esi_guard *guard = &r->alt->guards[i];
         uint32_t wanted = guard->kind == ESI_GUARD_READABLE ? ESI_POLL_IN : ESI_POLL_OUT;
-        if (is_descriptor(guard) && esi_ready_add(r->waiter, guard->fd, wanted, i) != ES_OK &&
+        if (is_descriptor(guard) && esi_alt_fd_add(r->waiter, guard->fd, wanted, i) != ES_OK &&
             esi_chan_waiter_claim(r->waiter))
             esi_chan_waiter_finish(r->waiter, i, ES_OK);
     }
@@ -338,8 +340,8 @@ static void watch_descriptors(struct round *r)
 
 enum { FEW_PROCESSES = 16 };
 
-/* Those that run next may be partners. So the process lets them run once before it leaves a clause at each
- * channel, which takes longer. Not if there are many: a partner would then wake it earlier. */
+/* The processes that run next may be partners. So the process lets them run once before it leaves a clause at
+ * each channel, which takes longer. Not if there are many: a partner would then wake it earlier. */
 static bool let_others_run(struct round *r)
 {
     const struct esi_scheduler *scheduler = esi_worker_here()->scheduler;
@@ -350,7 +352,7 @@ static bool let_others_run(struct round *r)
     return try_all(r);
 }
 
-/* Waits for the first partner, message or time-out. */
+/* Waits for the first partner, message or timeout. */
 static void wait_for_one(struct round *r)
 {
     struct esi_process *woken = NULL;
@@ -362,7 +364,7 @@ static void wait_for_one(struct round *r)
             esi_free(chans);
         esi_end_with(r->self, es_from_atom(es_am_system_limit));
     }
-    r->waiter->place = r->place;
+    r->waiter->call_site = r->call_site;
     r->waiter->is_patient = !r->has_descriptor && !r->sees_messages && r->alt->deadline_ns == ESI_NO_DEADLINE;
     int count = lock_all(r->alt, chans);
     bool is_chosen = try_or_enter(r, &woken);
@@ -376,7 +378,7 @@ static void wait_for_one(struct round *r)
     if (r->has_descriptor)
         watch_descriptors(r);
     es_err error = esi_chan_waiter_wait(r->self, r->waiter, r->alt->deadline_ns, r->sees_messages);
-    esi_ready_end(r->waiter);
+    esi_alt_fd_end(r->waiter);
     if (error == ES_OK) {
         choose(r, r->waiter->chosen, r->waiter->error);
         take_value(r);
@@ -385,10 +387,11 @@ static void wait_for_one(struct round *r)
         while (r->alt->guards[first].kind != ESI_GUARD_MESSAGE)
             first++;
         choose(r, first, ES_OK);
-    } /* else the time-out, which alt->chosen says already */
+    } /* else the timeout, which is in alt->chosen already */
 }
 
-/* From here on the guard exchanges a box in place of the program's value, or `nothing` for an empty struct. */
+/* From here on the guard exchanges a box in place of the program's value, or `nothing` for an empty
+ * struct. */
 static __attribute__((noinline)) void alt_box_guard(struct esi_process *self, struct esi_alt *alt,
                                                     const struct esi_guard *guard, uint8_t *nothing)
 {
@@ -428,7 +431,7 @@ static __attribute__((noinline)) bool alt_unbox(struct esi_process *self, const 
 static __attribute__((noinline)) bool alt_undo_choice(struct esi_process *self, struct esi_alt *alt)
 {
     const struct esi_guard *guard = &alt->guards[alt->chosen];
-    if (alt->error != ES_OK || guard->size == ESI_TALK_ANY_MESSAGE ||
+    if (alt->error != ES_OK || guard->size == ESI_GUARD_ANY_MESSAGE ||
         esi_endpoint_hooks->drop_ignored(self, esi_chan_of(guard->chan)))
         return false;
     for (int i = alt->count; i-- > 0;)
@@ -437,10 +440,10 @@ static __attribute__((noinline)) bool alt_undo_choice(struct esi_process *self, 
     return true;
 }
 
-static void alt_choose(struct esi_alt *alt, uintptr_t place)
+static void alt_choose(struct esi_alt *alt, uintptr_t call_site)
 {
     struct esi_process *self = enter();
-    struct round r = {.self = self, .alt = alt, .waiter = esi_chan_waiter_of(self), .place = place};
+    struct round r = {.self = self, .alt = alt, .waiter = esi_chan_waiter_of(self), .call_site = call_site};
     if (!r.waiter)
         esi_end_with(self, es_from_atom(es_am_system_limit));
     for (int i = 0; i < alt->count; i++) {
@@ -448,7 +451,7 @@ static void alt_choose(struct esi_alt *alt, uintptr_t place)
         if (guard_has_generation(guard)) {
             r.channels++;
             if (__builtin_expect(!esi_value_is_plain(guard->chan, guard->size), 0) &&
-                guard->kind != ESI_GUARD_TALK)
+                guard->kind != ESI_GUARD_CONVERSATION)
                 alt_box_guard(self, alt, guard, &r.nothing);
             use_end(self, guard, r.waiter);
         } else {
@@ -471,8 +474,9 @@ static void alt_choose(struct esi_alt *alt, uintptr_t place)
         r.bytes = 0;
         if (!try_all(&r) && (alt->deadline_ns != 0 ? !let_others_run(&r) : r.channels > 1))
             wait_for_one(&r);
+        esi_check(alt->chosen < alt->count);
         chosen = &alt->guards[alt->chosen];
-    } while (chosen->kind == ESI_GUARD_TALK && alt_undo_choice(self, alt));
+    } while (chosen->kind == ESI_GUARD_CONVERSATION && alt_undo_choice(self, alt));
     if (alt->error == ES_EINVAL)
         esi_misuse_badarg(self, "alt", "es_alt_send() on a channel of given objects. Use es_chan_give()");
     if (alt->error == ES_ECLOSED && chosen->kind <= ESI_GUARD_SEND)

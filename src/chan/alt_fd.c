@@ -1,5 +1,5 @@
-/* alt_fd.c - see alt_fd.h. A descriptor that becomes ready is a partner as one at a channel is: it claims the
- * process, so that exactly one guard is chosen. */
+/* alt_fd.c - watches the descriptors of an es_alt. A ready descriptor claims the process as a partner at a
+ * channel does, so that exactly one guard is chosen. */
 #include "chan/alt_fd.h"
 
 #include "port/fd.h"
@@ -25,7 +25,7 @@ static bool descriptor_is_ready(void *tag)
     return true;
 }
 
-es_err esi_ready_add(struct esi_chan_waiter *waiter, int fd, uint32_t wanted, int index)
+es_err esi_alt_fd_add(struct esi_chan_waiter *waiter, int fd, uint32_t wanted, int index)
 {
     struct esi_watch *watch = esi_block_alloc(sizeof *watch);
     if (!watch)
@@ -40,7 +40,7 @@ es_err esi_ready_add(struct esi_chan_waiter *waiter, int fd, uint32_t wanted, in
     return ES_OK;
 }
 
-void esi_ready_end(struct esi_chan_waiter *waiter)
+void esi_alt_fd_end(struct esi_chan_waiter *waiter)
 {
     for (struct esi_watch *watch; (watch = waiter->watches);) {
         waiter->watches = watch->next;

@@ -1,8 +1,9 @@
-/* barrier.c - barriers: those who are enrolled wait for each other. */
+/* barrier.c - barriers: the enrolled processes wait for each other. */
 #include "chan/barrier.h"
 
 #include <engset/par.h>
 #include "base/alloc.h"
+#include "base/assert.h"
 #include "chan/barrier_members.h"
 #include "chan/misuse.h"
 #include "platform/clock.h"
@@ -40,8 +41,10 @@ void esi_barrier_pause(void *handle, bool does_pause)
     struct esi_chan *barrier = esi_chan_of(handle);
     if (!esi_chan_lock(barrier, handle))
         return;
+    if (!does_pause)
+        esi_assert(barrier->count > 0);
     barrier->count = does_pause ? barrier->count + 1 : barrier->count - 1;
-    esi_members_check(barrier);
+    esi_barrier_members_check(barrier);
     esi_chan_unlock(barrier);
 }
 
@@ -84,7 +87,7 @@ es_err es_barrier_resign(es_barrier handle)
     if (waiter && esi_chan_lock(barrier, handle)) {
         if (esi_chan_waiter_has_barrier(waiter, barrier)) {
             esi_chan_waiter_remove_barrier(waiter, barrier);
-            esi_members_leave(barrier);
+            esi_barrier_members_leave(barrier);
             error = ES_OK;
         }
         esi_chan_unlock_or_free(barrier);
@@ -106,9 +109,9 @@ void es_barrier_sync(es_barrier handle)
     barrier->first++;
     bool is_last = barrier->first == barrier->capacity - barrier->count;
     if (is_last) {
-        esi_members_check(barrier);
+        esi_barrier_members_check(barrier);
     } else {
-        atomic_store_explicit(&waiter->state, ESI_CHOICE_OPEN, memory_order_relaxed);
+        esi_chan_waiter_set_state(waiter, ESI_CHOICE_OPEN);
         waiter->count = 0;
         esi_chan_waiter_add(waiter, barrier, ESI_CHAN_IN, 0, NULL);
     }

@@ -1,4 +1,4 @@
-/* chan/barrier_members.h - who takes part in a barrier.
+/* chan/barrier_members.h - the members of a barrier.
  *
  * A barrier uses the memory of a channel: `capacity` is the number of enrolled processes, `count` the
  * number of those that take no part for now, and `first` the number of those that have arrived and wait at
@@ -10,10 +10,10 @@
 
 /* All functions: with the lock of the barrier. */
 
-/* If all who take part have arrived, they go on. */
-void esi_members_check(struct esi_chan *barrier);
+/* Releases the members if all that take part have arrived. */
+void esi_barrier_members_check(struct esi_chan *barrier);
 
 /* An enrolled process leaves for good. The caller removes the process's own record. */
-void esi_members_leave(struct esi_chan *barrier);
+void esi_barrier_members_leave(struct esi_chan *barrier);
 
 #endif

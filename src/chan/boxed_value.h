@@ -33,7 +33,8 @@ void *esi_value_box(struct esi_process *self, const struct es_struct_descriptor 
 void esi_value_unbox(struct esi_process *self, const struct es_struct_descriptor *type, void *box,
                      void *value);
 
-/* As esi_payload_unload() for a given object, which is converted to the struct of its name in `scope`, if any. */
+/* As esi_payload_unload() for a given object, which is converted to the struct of its name in `scope`, if
+ * any. */
 void esi_value_unload(struct esi_process *self, struct esi_payload payload, void *value,
                       struct esi_struct_scope *scope);
 

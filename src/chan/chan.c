@@ -1,4 +1,4 @@
-/* chan.c - channels: making, sharing and closing them. */
+/* chan.c - makes, shares and closes channels. */
 #include "chan/chan.h"
 
 #include "base/assert.h"
@@ -95,19 +95,19 @@ es_term esi_chan_reason(void *handle)
     if (!self)
         return es_none();
     struct esi_chan *chan = esi_chan_of(handle);
-    es_term reason = es_from_atom(es_am_normal), own = es_none();
+    es_term reason = es_from_atom(es_am_normal), copy = es_none();
     if (esi_chan_lock(chan, handle)) {
         /* Another process may close the caller's end at any time, and then the reason is freed. */
         if (esi_keep_outside(esi_chan_is_open(chan) ? es_none() : chan->reason, &reason) != ES_OK)
             reason = es_from_atom(es_am_system_limit);
         esi_chan_unlock(chan);
     }
-    if (!es_is_none(reason) && esi_keep_begin(self, reason, &own) != ES_OK)
-        own = es_from_atom(es_am_system_limit);
+    if (!es_is_none(reason) && esi_keep_begin(self, reason, &copy) != ES_OK)
+        copy = es_from_atom(es_am_system_limit);
     esi_drop_outside(reason);
-    esi_keep_finish(self, own);
+    esi_keep_finish(self, copy);
     esi_leave();
-    return own;
+    return copy;
 }
 
 es_err esi_chan_share(void *handle)

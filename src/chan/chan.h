@@ -1,8 +1,8 @@
 /* chan/chan.h - a channel: values that wait in it, and processes that wait for it.
  *
- * The memory of a channel is never used for anything else, and only another channel takes its place. So an
- * old handle can be followed, and shows by its generation that the channel is gone. No generation comes
- * twice: memory that has had them all is not used again.
+ * Only another channel reuses the memory of a channel. So an old handle can be followed, and shows by its
+ * generation that the channel is gone. No generation comes twice: memory that has had them all is not used
+ * again.
  *
  * A channel's lock guards all its fields. While it is held no other lock is taken, but for the locks of other
  * channels, in the order of their addresses (alt.c), and those that wake a process. */
@@ -35,8 +35,8 @@ struct esi_chan {
     struct esi_list waiting[2]; /* struct esi_clause, in the order in which they came */
     _Atomic(uint64_t)
         owner[2]; /* the id of the process that has used the end last. relaxed: a hint without the lock */
-    /* The reason for closing, in memory of esi_keep_outside(). While both ends are open: the first abnormal exit
-     * reason of a sender on the shared end, or es_none(). */
+    /* The reason for closing, in memory of esi_keep_outside(). While both ends are open: the first abnormal
+     * exit reason of a sender on the shared end, or es_none(). */
     es_term reason;
     struct esi_payload payload;
 
@@ -46,7 +46,7 @@ struct esi_chan {
     union {
         struct {
             uint16_t level; /* how many levels of the contract both sides know */
-            bool is_far;    /* the other side is on another node */
+            bool is_remote; /* the other side is on another node */
             uint8_t side;   /* ESI_CLIENT or ESI_SERVER */
         };
         uint32_t senders; /* of a plain channel: the processes that use its shared sending end */
@@ -89,7 +89,7 @@ static inline uint16_t esi_chan_generation(const void *handle)
     return (uint16_t)((uint64_t)(uintptr_t)handle >> ESI_CHAN_GENERATION_AT);
 }
 
-/* What the low bits say: the whole channel (0), an end, or something that is no channel. */
+/* The low bits of a handle: the whole channel (0), an end, or an endpoint or a barrier's member. */
 enum { ESI_HANDLE_WHOLE, ESI_HANDLE_IN, ESI_HANDLE_OUT, ESI_HANDLE_OTHER };
 
 static inline unsigned esi_handle_kind(const void *handle)
@@ -118,7 +118,7 @@ static inline void *esi_chan_handle(const struct esi_chan *chan, int end)
 }
 
 /* A wild pointer faults here, as the program's own error, and not within the runtime. */
-static inline void esi_chan_look_at(const void *handle, const void *value)
+static inline void esi_chan_probe(const void *handle, const void *value)
 {
     /* relaxed: the lock decides whether it is the same channel. */
     (void)atomic_load_explicit((const volatile _Atomic(uint16_t) *)&esi_chan_of(handle)->generation,
@@ -149,8 +149,8 @@ static inline bool esi_chan_is_open(const struct esi_chan *chan)
     return !chan->is_closed[ESI_CHAN_IN] && !chan->is_closed[ESI_CHAN_OUT];
 }
 
-/* Sets the reason, unless an end is closed. With the lock. Returns the term that is left over, which the caller
- * passes to esi_drop_outside() after it has unlocked. */
+/* Sets the reason, unless an end is closed. With the lock. Returns the term that is left over, which the
+ * caller passes to esi_drop_outside() after it has unlocked. */
 static inline es_term esi_chan_swap_reason(struct esi_chan *chan, es_term reason)
 {
     if (!esi_chan_is_open(chan))
@@ -169,14 +169,14 @@ struct esi_chan *esi_chan_take_free(void);
 /* As es_chan_new(), for values of which `capacity` may wait; no process has an end yet. NULL: no memory. */
 struct esi_chan *esi_chan_make(size_t size, size_t capacity);
 
-/* Calls `look` with the lock of each channel that is in use. */
-void esi_chan_each(void (*look)(struct esi_chan *chan, void *context), void *context);
+/* Calls `visit` with the lock of each channel that is in use. */
+void esi_chan_each(void (*visit)(struct esi_chan *chan, void *context), void *context);
 
 /* Unlocks `chan`, whose receiving end is closed, and frees its values, and the channel, if both ends are
- * closed and nobody waits. */
+ * closed and no process waits. */
 void esi_chan_unlock_and_free(struct esi_chan *chan);
 
-/* Unlocks `chan`, and frees what nobody can use any more. */
+/* Unlocks `chan`, and frees what no process can use any more. */
 static inline void esi_chan_unlock_or_free(struct esi_chan *chan)
 {
     if (__builtin_expect(!chan->is_closed[ESI_CHAN_IN], 1))

@@ -1,8 +1,8 @@
-/* exchange.c - a value goes from a sender to a receiver: straight, or through the values that wait in the
- * channel. */
+/* exchange.c - moves a value from a sender to a receiver, directly or through the buffer, and closes ends. */
 #include "chan/exchange.h"
 
 #include <string.h>
+#include "base/assert.h"
 #include "chan/waiter.h"
 #include "proc/process/process.h"
 #include "proc/schedule/schedule.h"
@@ -20,8 +20,10 @@ static struct esi_clause *claim_first(struct esi_chan *chan, int end)
     return NULL;
 }
 
-static uint8_t *place_of(const struct esi_chan *chan, uint32_t number)
+static uint8_t *buffer_slot(const struct esi_chan *chan, uint32_t number)
 {
+    esi_check(chan->first < chan->capacity);
+    esi_check(number < chan->capacity);
     uint64_t at = (uint64_t)chan->first + number;
     return chan->values + (at < chan->capacity ? at : at - chan->capacity) * chan->size;
 }
@@ -31,9 +33,9 @@ es_err esi_exchange_send(struct esi_chan *chan, const void *value, struct esi_pr
     if (chan->is_closed[ESI_CHAN_IN] || chan->is_closed[ESI_CHAN_OUT])
         return ES_ECLOSED;
     struct esi_clause *receiver = claim_first(chan, ESI_CHAN_IN);
-    if (receiver && receiver->only_looks) {
-        *woken =
-            esi_clause_finish(receiver, ES_OK); /* the value waits for it below: such a channel has room */
+    if (receiver && receiver->only_peeks) {
+        /* The value goes to the buffer, which a conversation always has. */
+        *woken = esi_clause_finish(receiver, ES_OK);
     } else if (receiver) {
         memcpy(receiver->value, value, chan->size);
         *woken = esi_clause_finish(receiver, ES_OK);
@@ -41,7 +43,7 @@ es_err esi_exchange_send(struct esi_chan *chan, const void *value, struct esi_pr
     }
     if (chan->count == chan->capacity)
         return ES_EBUSY;
-    memcpy(place_of(chan, chan->count), value, chan->size);
+    memcpy(buffer_slot(chan, chan->count), value, chan->size);
     chan->count++;
     return ES_OK;
 }
@@ -52,11 +54,11 @@ es_err esi_exchange_recv(struct esi_chan *chan, void *value, struct esi_process 
     if (chan->is_closed[ESI_CHAN_IN])
         return ES_ECLOSED;
     if (chan->count > 0) {
-        memcpy(value, place_of(chan, 0), chan->size);
+        memcpy(value, buffer_slot(chan, 0), chan->size);
         chan->first = chan->first + 1 < chan->capacity ? chan->first + 1 : 0;
         chan->count--;
-        if ((sender = claim_first(chan, ESI_CHAN_OUT))) { /* there is room for what waited longest */
-            memcpy(place_of(chan, chan->count), sender->value, chan->size);
+        if ((sender = claim_first(chan, ESI_CHAN_OUT))) { /* the first sender gets the free slot */
+            memcpy(buffer_slot(chan, chan->count), sender->value, chan->size);
             chan->count++;
             *woken = esi_clause_finish(sender, ES_OK);
         }

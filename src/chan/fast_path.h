@@ -1,10 +1,12 @@
-/* chan/fast_path.h - the usual exchange, inline: the process has the end already, and waits without a deadline.
+/* chan/fast_path.h - the most frequent exchange, inline: the process has the end already, and waits without a
+ * deadline.
  *
  * transfer.c and exchange.c handle every case, and this file does the same as they do in less time. */
 #ifndef CHAN_FAST_PATH_H
 #define CHAN_FAST_PATH_H
 
 #include <string.h>
+#include "base/assert.h"
 #include "chan/waiter.h"
 #include "chan/exchange.h"
 #include "platform/clock.h"
@@ -29,13 +31,14 @@ ESI_FAST_PATH void esi_fast_path_copy(void *to, const void *from, uint32_t size)
 }
 
 /* As esi_exchange_send() or esi_exchange_recv(), by `end`. A clause is in the list only while both ends are
- * open. The process of a usual clause needs no claim: all that can end its wait hold this channel's lock. */
+ * open. The process of a fast-path clause needs no claim: each thread that can end its wait holds this
+ * channel's lock. */
 ESI_FAST_PATH es_err esi_fast_path_exchange(struct esi_chan *chan, int end, void *value,
                                             struct esi_process **woken)
 {
     struct esi_list *first = esi_list_first(&chan->waiting[!end]);
     struct esi_clause *clause = first ? ESI_CONTAINER_OF(first, struct esi_clause, in_waiting) : NULL;
-    if (clause && clause->is_usual && chan->count == 0) {
+    if (clause && clause->is_fast_path && chan->count == 0) {
         if (end == ESI_CHAN_OUT)
             esi_fast_path_copy(clause->value, value, chan->size);
         else
@@ -55,8 +58,8 @@ ESI_FAST_PATH void esi_fast_path_enter(struct esi_chan_waiter *waiter, struct es
                                        const void *value)
 {
     struct esi_clause *clause = waiter->clauses;
-    /* relaxed: the lock of the channel publishes it. */
-    atomic_store_explicit(&waiter->state, ESI_CHOICE_OPEN, memory_order_relaxed);
+    esi_check(waiter->count == 0);
+    esi_chan_waiter_set_state(waiter, ESI_CHOICE_OPEN);
     waiter->is_patient = true;
     waiter->count = 1;
     waiter->payload.kind = NULL;
@@ -66,17 +69,17 @@ ESI_FAST_PATH void esi_fast_path_enter(struct esi_chan_waiter *waiter, struct es
     clause->size = chan->size;
     clause->index = 0;
     clause->end = end;
-    clause->is_waiting = clause->is_usual = true;
-    clause->only_looks = false;
+    clause->is_waiting = clause->is_fast_path = true;
+    clause->only_peeks = false;
     esi_list_push_back(&chan->waiting[end], &clause->in_waiting);
     if (end == ESI_CHAN_OUT)
         esi_fast_path_copy(clause->value, value, chan->size);
 }
 
-/* As esi_transfer() without a deadline; what is sent has no payload. `*payload`: what the received value has.
- * ES_EBUSY: the case is not the usual one, and nothing was done. */
+/* As esi_transfer() without a deadline; what is sent has no payload. `*payload`: what the received value
+ * owns. ES_EBUSY: the fast path does not apply, and nothing was done. */
 ESI_FAST_PATH es_err esi_fast_path_transfer(struct esi_process *self, struct esi_chan *chan,
-                                            uint16_t generation, int end, void *value, uintptr_t place,
+                                            uint16_t generation, int end, void *value, uintptr_t call_site,
                                             struct esi_payload *payload)
 {
     struct esi_chan_waiter *waiter = self->extra ? self->extra->chan_waiter : NULL;
@@ -86,7 +89,7 @@ ESI_FAST_PATH es_err esi_fast_path_transfer(struct esi_process *self, struct esi
     if (__builtin_expect(
             !waiter || atomic_load_explicit(&chan->generation, memory_order_relaxed) != generation ||
                 atomic_load_explicit(&chan->owner[end], memory_order_relaxed) != esi_process_pid(self).id ||
-                chan->size > waiter->value_room || (end == ESI_CHAN_OUT && chan->payload.kind),
+                chan->size > waiter->value_capacity || (end == ESI_CHAN_OUT && chan->payload.kind),
             0)) {
         esi_chan_unlock(chan);
         return ES_EBUSY;
@@ -99,10 +102,10 @@ ESI_FAST_PATH es_err esi_fast_path_transfer(struct esi_process *self, struct esi
             esi_wake_sleeper(woken);
         return error;
     }
-    waiter->place = place;
+    waiter->call_site = call_site;
     esi_fast_path_enter(waiter, chan, end, value);
     esi_chan_unlock(chan);
-    /* acquire: pairs with the release in esi_chan_waiter_finish(). */
+    /* acquire: pairs with the release in esi_chan_waiter_set_state(). */
     while (atomic_load_explicit(&waiter->state, memory_order_acquire) != ESI_CHOICE_DONE)
         esi_wait_here(self, ESI_NO_DEADLINE);
     waiter->count = 0;

@@ -58,7 +58,7 @@ struct esi_process *esi_chan_enter(const void *handle, const char *function)
 {
     const bool is_valid = esi_handle_is_well_formed(handle) && esi_handle_kind(handle) != ESI_HANDLE_OTHER;
     if (is_valid)
-        esi_chan_look_at(handle, &(const char){0});
+        esi_chan_probe(handle, &(const char){0});
     struct esi_process *self = esi_enter();
     if (self && !is_valid)
         esi_misuse_badarg(

@@ -1,4 +1,5 @@
-/* chan/misuse.h - ends a process that uses a channel wrongly, and logs the cause. The caller holds no lock. */
+/* chan/misuse.h - ends a process that uses a channel wrongly, and logs the cause. The caller holds no
+ * lock. */
 #ifndef CHAN_MISUSE_H
 #define CHAN_MISUSE_H
 
@@ -10,8 +11,8 @@ ES_NORETURN void esi_misuse_badarg(struct esi_process *self, const char *functio
 /* Ends `self` with not_owner: it has used `end`, on which another process waits. */
 ES_NORETURN void esi_misuse_not_owner(struct esi_process *self, int end);
 
-/* `self` has used `end`, and found the channel of `generation` closed. If the exit of another user of that end
- * was the cause, logs this once. The process goes on. */
+/* `self` has used `end`, and found the channel of `generation` closed. If the exit of another user of that
+ * end was the cause, logs this once. The process goes on. */
 void esi_misuse_explain_closed(const struct esi_process *self, struct esi_chan *chan, uint16_t generation,
                                int end);
 

@@ -7,6 +7,7 @@
 
 #include <engset/par.h>
 #include <pthread.h>
+#include "base/assert.h"
 #include "base/list.h"
 #include "chan/barrier.h"
 #include "link/exit_signal.h"
@@ -27,8 +28,8 @@ struct esi_par {
     pthread_spinlock_t lock;  /* guards what follows */
     struct esi_list branches; /* those that run */
     bool is_over;             /* one has failed, or the block is left: all are killed */
-    struct branch *unborn;    /* the one that the starter starts now; the starter's own */
-    es_term reason;           /* why the first one failed: by esi_keep_outside() */
+    struct branch *starting;  /* the one that the starter starts now; only the starter uses this */
+    es_term reason;           /* of the first one that failed: by esi_keep_outside() */
 };
 
 /* The attachment of a branch. */
@@ -37,17 +38,18 @@ struct branch {
     struct esi_par *par;
     struct esi_list in_par;
     uint64_t id;
-    struct esi_message *order; /* the signal that kills it, made before it is needed; NULL: it was sent */
+    struct esi_message
+        *kill_signal; /* the signal that kills it, made before it is needed; NULL: it was sent */
 };
 
 /* ---- the branches ---- */
 
 static void kill_branch(struct branch *branch)
 {
-    struct esi_message *order = branch->order;
-    branch->order = NULL;
-    if (order)
-        esi_signal_send_direct(branch->id, order);
+    struct esi_message *kill_signal = branch->kill_signal;
+    branch->kill_signal = NULL;
+    if (kill_signal)
+        esi_signal_send_direct(branch->id, kill_signal);
 }
 
 /* With the lock. A branch that is started now finds `is_over`. */
@@ -66,6 +68,7 @@ static es_term fail(struct esi_par *par, es_term reason)
 {
     if (par->is_over)
         return reason;
+    esi_assert(es_is_none(par->reason));
     par->reason = reason;
     kill_all(par);
     return es_none();
@@ -73,8 +76,8 @@ static es_term fail(struct esi_par *par, es_term reason)
 
 static void free_branch(struct branch *branch)
 {
-    if (branch->order)
-        esi_message_free(branch->order);
+    if (branch->kill_signal)
+        esi_message_free(branch->kill_signal);
     esi_attachment_free(branch, sizeof *branch);
 }
 
@@ -84,19 +87,19 @@ static void branch_ended(struct esi_process *self, struct esi_attachment *attach
     struct esi_par *par = branch->par;
     struct esi_process *starter = par->starter;
     bool has_failed = !es_is(reason, es_am_normal);
-    es_term why = es_none();
+    es_term kept = es_none();
     (void)self;
-    if (has_failed && esi_keep_outside(reason, &why) != ES_OK) /* without the lock, as it may be long */
-        why = es_from_atom(es_am_system_limit);
+    if (has_failed && esi_keep_outside(reason, &kept) != ES_OK) /* without the lock, as it may be long */
+        kept = es_from_atom(es_am_system_limit);
     pthread_spin_lock(&par->lock);
     esi_list_remove(&branch->in_par);
     if (has_failed)
-        why = fail(par, why);
+        kept = fail(par, kept);
     bool is_last = esi_list_is_empty(&par->branches);
     pthread_spin_unlock(&par->lock);
     /* The starter may have freed `par` by now. */
     free_branch(branch);
-    esi_drop_outside(why);
+    esi_drop_outside(kept);
     if (is_last)
         esi_wake_sleeper(starter);
 }
@@ -113,12 +116,14 @@ static bool has_branches(struct esi_par *par)
     return has;
 }
 
-/* Returns why a branch failed, or es_none(), in memory of esi_keep_outside(). */
+/* Returns the reason of the first failed branch, or es_none(), in memory of esi_keep_outside(). */
 static es_term free_par(struct esi_process *self, struct esi_par *par)
 {
+    esi_assert(esi_list_is_empty(&par->branches));
+    esi_assert(self->frame_refs > 0);
     es_term reason = par->reason;
-    if (par->unborn) /* the starter ended while it started it */
-        free_branch(par->unborn);
+    if (par->starting) /* the starter ended while it started it */
+        free_branch(par->starting);
     if (par->is_paused)
         esi_barrier_pause(par->barrier, false);
     self->extra->pars = par->outer;
@@ -163,14 +168,14 @@ static struct branch *new_branch(struct esi_process *self, struct esi_par *par)
         return NULL;
     branch->par = par;
     esi_list_init(&branch->in_par);
-    if (esi_kill_new(self->id, &branch->order) == ES_OK)
+    if (esi_kill_new(self->id, &branch->kill_signal) == ES_OK)
         return branch;
     esi_attachment_free(branch, sizeof *branch);
     return NULL;
 }
 
 /* The last step before the branch `self` runs: from here on it can be killed, and counts. */
-static es_err branch_born(struct esi_process *self, void *context)
+static es_err branch_register(struct esi_process *self, void *context)
 {
     struct branch *branch = context;
     struct esi_par *par = branch->par;
@@ -190,30 +195,30 @@ static es_err branch_born(struct esi_process *self, void *context)
     return error;
 }
 
-/* Without memory, or because another branch has failed. */
+/* Cleans up after a branch that was not started: there was no memory, or another branch has failed. */
 static void was_not_started(struct esi_par *par)
 {
     pthread_spin_lock(&par->lock);
-    if (par->unborn && esi_list_is_linked(&par->unborn->in_par))
-        esi_list_remove(&par->unborn->in_par);
+    if (par->starting && esi_list_is_linked(&par->starting->in_par))
+        esi_list_remove(&par->starting->in_par);
     (void)fail(par, es_from_atom(es_am_system_limit)); /* no effect if another one failed */
     pthread_spin_unlock(&par->lock);
-    if (par->unborn)
-        free_branch(par->unborn);
+    if (par->starting)
+        free_branch(par->starting);
 }
 
 void esi_par_branch(struct esi_par_block *block, void (*function)(void), esi_argument argument)
 {
     struct esi_process *self = esi_enter();
     struct esi_par *par = block->par;
-    struct branch *branch = par->unborn = new_branch(self, par);
+    struct branch *branch = par->starting = new_branch(self, par);
     es_pid pid = ES_NO_PID;
     if (branch) /* ends the caller if the argument cannot be copied */
-        pid = esi_spawn_branch(self, function, argument, &branch->attachment, &branch_kind, branch_born,
+        pid = esi_spawn_branch(self, function, argument, &branch->attachment, &branch_kind, branch_register,
                                branch);
     if (es_pid_is_none(pid))
         was_not_started(par);
-    par->unborn = NULL; /* it may have ended already */
+    par->starting = NULL; /* it may have ended already */
     esi_charge(self, 20);
     esi_leave();
 }
@@ -228,19 +233,19 @@ static void join(struct esi_process *self, struct esi_par_block *block)
     block->par->is_joining = true;
     while (has_branches(block->par))
         esi_wait(self, ESI_NO_DEADLINE);
-    es_term reason = free_par(self, block->par), own = es_from_atom(es_am_normal);
+    es_term reason = free_par(self, block->par), copy = es_from_atom(es_am_normal);
     block->par = NULL;
     if (!es_is_none(reason)) {
-        es_err error = esi_keep_begin(self, reason, &own);
+        es_err error = esi_keep_begin(self, reason, &copy);
         esi_drop_outside(reason);
         if (error != ES_OK)
-            own = es_from_atom(es_am_system_limit);
-        esi_keep_finish(self, own);
+            copy = es_from_atom(es_am_system_limit);
+        esi_keep_finish(self, copy);
         if (!block->reason)
-            esi_end_with(self, own);
+            esi_end_with(self, copy);
     }
     if (block->reason)
-        *block->reason = own;
+        *block->reason = copy;
 }
 
 bool esi_par_next(struct esi_par_block *block)

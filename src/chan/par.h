@@ -1,4 +1,4 @@
-/* chan/par.h - what a process has to do with es_par, for the search for deadlocks. All on behalf of `p`. */
+/* chan/par.h - the role of a process in es_par, for the search for deadlocks. All on behalf of `p`. */
 #ifndef CHAN_PAR_H
 #define CHAN_PAR_H
 

@@ -1,4 +1,4 @@
-/* payload.c - values that own something: who owns it while it is on its way. */
+/* payload.c - moves the ownership of objects and ends from a sender to a receiver. */
 #include "chan/payload.h"
 
 #include <string.h>
@@ -18,7 +18,7 @@ static bool is_end(const void *object)
     return esi_chan_generation(object) != 0;
 }
 
-/* On the way an end has no owner. Returns its handle, which is new for an endpoint. */
+/* In a channel an end has no owner. Returns its handle, which is new for an endpoint. */
 static void *load_end(struct esi_process *self, void *handle)
 {
     struct esi_chan *chan = esi_chan_of(handle);
@@ -76,16 +76,16 @@ static void unload_end(struct esi_process *self, void *handle)
 
 /* ---- objects ---- */
 
-void esi_payload_look_at(const void *object)
+void esi_payload_probe(const void *object)
 {
     const void *header = is_end(object) ? (const void *)esi_chan_of(object) : esi_message_of(object);
     (void)*(const volatile uint8_t *)header;
 }
 
-void *esi_payload_load_object(struct esi_process *self, void *object, uintptr_t place)
+void *esi_payload_load_object(struct esi_process *self, void *object, uintptr_t call_site)
 {
     if (object && !is_end(object))
-        return esi_memory_take(self, object, "chan_give", place)->words;
+        return esi_memory_take(self, object, "chan_give", call_site)->words;
     return object ? load_end(self, object) : NULL;
 }
 

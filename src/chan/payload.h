@@ -1,7 +1,7 @@
 /* chan/payload.h - what the values of a channel own: memory, terms, and ends of other channels.
  *
- * A value that owns something is loaded by its sender, which owns it no more, and unloaded by its
- * receiver. In between it belongs to nobody: if no process receives it, esi_payload_free() frees it. */
+ * A value that owns something is loaded by its sender, which owns it no more, and unloaded by its receiver.
+ * In between it has no owner: if no process receives it, esi_payload_free() frees it. */
 #ifndef CHAN_PAYLOAD_H
 #define CHAN_PAYLOAD_H
 
@@ -23,7 +23,7 @@ struct esi_payload {
 };
 
 struct esi_payload_kind {
-    /* Frees what the value has. Any thread, in the runtime, without a channel's lock. */
+    /* Frees the payload of the value. Any thread, in the runtime, without a channel's lock. */
     void (*free)(struct esi_payload payload, void *value);
     /* Gives it to `self`, which may be doomed by that. */
     void (*unload)(struct esi_process *self, struct esi_payload payload, void *value);
@@ -41,18 +41,18 @@ static inline void esi_payload_free(struct esi_payload payload, void *value)
 /* An object is memory of es_new(), or the handle of an end or of an endpoint. */
 
 /* A wild pointer faults here, as the program's own error. */
-void esi_payload_look_at(const void *object);
+void esi_payload_probe(const void *object);
 
-/* `self` gives away `object` by a call at `place` in the program. Returns the object, which may have
- * moved, or an endpoint's new handle. It ends as by es_give() if it does not own it.
- * The process itself, in the runtime. */
-void *esi_payload_load_object(struct esi_process *self, void *object, uintptr_t place);
+/* `self` gives away `object` by a call at `call_site` in the program. Returns the object, which may have
+ * moved, or an endpoint's new handle. It ends as by es_give() if it does not own it. The process itself, in
+ * the runtime. */
+void *esi_payload_load_object(struct esi_process *self, void *object, uintptr_t call_site);
 
 /* Gives a loaded object to `self`, or frees it. */
 void esi_payload_unload_object(struct esi_process *self, void *object);
 void esi_payload_free_object(void *object);
 
-/* `self` now owns what the value has. May end the process: it may exceed its memory limit. */
+/* `self` now owns the payload of the value. May end the process: it may exceed its memory limit. */
 void esi_payload_unload(struct esi_process *self, struct esi_payload payload, void *value);
 
 #endif

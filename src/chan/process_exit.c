@@ -1,4 +1,4 @@
-/* process_exit.c - what a process has that uses channels, and what becomes of it when the process ends. */
+/* process_exit.c - makes the waiter of a process. At its exit, cancels its wait and closes its ends. */
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "chan/waiter.h"
@@ -11,8 +11,8 @@
 
 /* ---- the end of the process ---- */
 
-/* The process ended while it waited. Frees what belongs to nobody now: the value that it did not send, or
- * that it did not take any more. */
+/* The process ended while it waited. Frees the value that has no owner now: one that was not sent, or that
+ * arrived and was not taken. */
 static void free_value(struct esi_chan_waiter *waiter, bool has_no_partner)
 {
     const struct esi_clause *clause = waiter->clauses;
@@ -20,7 +20,7 @@ static void free_value(struct esi_chan_waiter *waiter, bool has_no_partner)
         return;
     while (!has_no_partner && clause->index != waiter->chosen)
         clause++;
-    bool was_exchanged = !has_no_partner && waiter->error == ES_OK && !clause->only_looks;
+    bool was_exchanged = !has_no_partner && waiter->error == ES_OK && !clause->only_peeks;
     if (was_exchanged == (clause->end == ESI_CHAN_IN))
         esi_payload_free(waiter->payload, clause->value);
 }
@@ -29,7 +29,7 @@ static void free_value(struct esi_chan_waiter *waiter, bool has_no_partner)
 static void stop_waiting(struct esi_chan_waiter *waiter)
 {
     bool was_waiting = waiter->count > 0;
-    esi_ready_end(waiter);
+    esi_alt_fd_end(waiter);
     bool has_no_partner = esi_chan_waiter_abandon(waiter);
     if (was_waiting)
         free_value(waiter, has_no_partner);
@@ -43,7 +43,7 @@ static void wait_left(struct esi_process *self)
     stop_waiting(self->extra->chan_waiter);
 }
 
-static es_term keep_why(es_term reason)
+static es_term reason_keep(es_term reason)
 {
     es_term kept;
     return esi_keep_outside(reason, &kept) == ES_OK ? kept : es_from_atom(es_am_system_limit);
@@ -66,29 +66,31 @@ static void leave_end(struct esi_chan_waiter *waiter, const void *handle, es_ter
     struct esi_chan *chan = esi_chan_of(handle);
     if (!chan)
         return;
-    es_term why = keep_why(reason); /* without the lock, as it may be long */
+    es_term kept = reason_keep(reason); /* without the lock, as it may be long */
     if (!esi_chan_lock(chan, handle)) {
-        esi_drop_outside(why);
+        esi_drop_outside(kept);
         return;
     }
     if (esi_handle_kind(handle) == ESI_HANDLE_OTHER) {
-        esi_members_leave(chan);
+        esi_barrier_members_leave(chan);
     } else if (esi_handle_kind(handle) == ESI_HANDLE_WHOLE) {
-        why = sender_leave(chan, why);
+        kept = sender_leave(chan, kept);
     } else if (esi_chan_owner(chan, esi_end_of(handle)) == waiter->process->id) {
-        why = esi_chan_swap_reason(chan, why);
+        kept = esi_chan_swap_reason(chan, kept);
         esi_exchange_abandon(chan, esi_end_of(handle));
     }
     esi_chan_unlock_or_free(chan);
-    esi_drop_outside(why);
+    esi_drop_outside(kept);
 }
 
 static void waiter_ended(struct esi_process *self, struct esi_attachment *attachment, es_term reason)
 {
     struct esi_chan_waiter *waiter = (struct esi_chan_waiter *)(void *)attachment;
     (void)self;
-    stop_waiting(waiter); /* one that ends without a stack did not do so before */
-    for (uint32_t i = 0; i < waiter->end_room; i++)
+    stop_waiting(waiter); /* wait_left() is not called for a process without a stack */
+    esi_assert(waiter->count == 0);
+    esi_assert(!waiter->watches);
+    for (uint32_t i = 0; i < waiter->end_capacity; i++)
         leave_end(waiter, (const void *)(uintptr_t)waiter->ends[i], reason);
     esi_drop_outside(waiter->gone);
     esi_free(waiter->ends);
@@ -112,9 +114,9 @@ struct esi_chan_waiter *esi_chan_waiter_make(struct esi_process *self)
         return NULL;
     waiter->process = self;
     waiter->clauses = &waiter->one;
-    waiter->room = 1;
+    waiter->capacity = 1;
     waiter->values = (uint8_t *)waiter->small;
-    waiter->value_room = sizeof waiter->small;
+    waiter->value_capacity = sizeof waiter->small;
     atomic_init(&waiter->state, ESI_CHOICE_OVER);
     esi_attachment_insert(self, &waiter->attachment, &waiter_kind, 0);
     return extra->chan_waiter = waiter;

@@ -1,12 +1,13 @@
-/* slab.c - the memory of channels, which only channels use. */
+/* slab.c - allocates and frees channels, in slabs that hold nothing else. */
 #include <sys/mman.h>
 #include "base/alloc.h"
+#include "base/assert.h"
 #include "chan/chan.h"
 #include "proc/process/memory.h"
 
 enum { SLAB_CHANNELS = 128, SLAB_BYTES = SLAB_CHANNELS * sizeof(struct esi_chan) };
 
-/* The slabs are never unmapped, so each may be looked at without the lock. */
+/* The slabs are never unmapped, so each may be read without the lock. */
 struct slab {
     struct slab *next;
     struct esi_chan *first;
@@ -26,6 +27,7 @@ static bool add_slab(void)
         esi_free(slab);
         return false;
     }
+    esi_assert(esi_chan_of(first) == first); /* a handle needs the high and the low bits */
     *slab = (struct slab){atomic_load_explicit(&slabs, memory_order_relaxed), first, SLAB_CHANNELS};
     for (int i = 0; i < SLAB_CHANNELS; i++) {
         struct esi_chan *chan = slab->first + i;
@@ -38,14 +40,14 @@ static bool add_slab(void)
     return true;
 }
 
-void esi_chan_each(void (*look)(struct esi_chan *chan, void *context), void *context)
+void esi_chan_each(void (*visit)(struct esi_chan *chan, void *context), void *context)
 {
     for (struct slab *slab = atomic_load_explicit(&slabs, memory_order_acquire); slab; slab = slab->next)
         for (int i = 0; i < SLAB_CHANNELS && slab->usable > 0; i++) {
             struct esi_chan *chan = slab->first + i;
             esi_spin_lock(&chan->lock);
             if (chan->size > 0)
-                look(chan, context);
+                visit(chan, context);
             esi_spin_unlock(&chan->lock);
         }
 }
@@ -68,7 +70,9 @@ struct esi_chan *esi_chan_make(size_t size, size_t capacity)
         esi_free(values);
         return NULL;
     }
-    esi_spin_lock(&chan->lock); /* a process with an old handle may look at it now */
+    esi_spin_lock(&chan->lock); /* a process with an old handle may read it now */
+    esi_assert(chan->size == 0);
+    esi_assert(chan->generation != 0);
     chan->is_closed[0] = chan->is_closed[1] = chan->is_shared[0] = chan->is_shared[1] = false;
     chan->size = (uint32_t)size;
     atomic_store_explicit(&chan->plain_size, chan->size, memory_order_relaxed); /* see esi_value_is_plain() */
@@ -89,7 +93,7 @@ struct esi_chan *esi_chan_make(size_t size, size_t capacity)
     return chan;
 }
 
-/* What is freed without the lock: a value may have an end of another channel. */
+/* The parts of a channel that are freed without the lock: a value may have an end of another channel. */
 struct remains {
     struct esi_payload payload;
     uint8_t *values;
@@ -105,7 +109,8 @@ static void free_remains(const struct remains *r)
     esi_drop_outside(r->reason);
 }
 
-/* From here on no handle matches, nor an endpoint (contract/runtime/conversation.c: the number of the step is in the high half). */
+/* From here on no handle matches, nor an endpoint (contract/runtime/conversation.c: the number of the step is
+ * in the high half). */
 static void next_generation(struct esi_chan *chan)
 {
     uint32_t stage = atomic_load_explicit(&chan->stage, memory_order_relaxed);
@@ -123,12 +128,14 @@ static void slab_retire_channel(const struct esi_chan *chan)
     struct slab *slab = atomic_load_explicit(&slabs, memory_order_acquire);
     while ((uintptr_t)chan - (uintptr_t)slab->first >= SLAB_BYTES)
         slab = slab->next;
+    esi_assert(slab->usable > 0);
     if (--slab->usable == 0 && !ESI_TSAN)
         (void)madvise(slab->first, SLAB_BYTES, MADV_DONTNEED); /* at worst the pages stay */
 }
 
 void esi_chan_unlock_and_free(struct esi_chan *chan)
 {
+    esi_assert(chan->is_closed[ESI_CHAN_IN]);
     if (chan->size == 0) {
         esi_spin_unlock(&chan->lock);
         return;

@@ -1,4 +1,4 @@
-/* spawn_ends.c - the ends that are passed to a new process, as its argument or by ES_WITH_ENDS(), belong to it. */
+/* spawn_ends.c - gives a new process the ends in its argument, or those of ES_WITH_ENDS(). */
 #include <string.h>
 #include "chan/endpoint_hooks.h"
 #include "proc/node/hooks.h"
@@ -10,7 +10,7 @@ ES_ATOMS(not_an_end);
 /* Marks the address of a struct esi_ends. es_spawn() takes it for a handle, which never has that low bit. */
 #define ENDS_MARK (UINT64_C(1) << ESI_CHAN_GENERATION_AT | 4)
 
-/* An end that is shared, that another process has, or on which somebody waits stays where it is. */
+/* An end that is shared, that another process has, or on which a process waits stays where it is. */
 static es_err give_end(const struct esi_process *self, struct esi_chan_waiter *to, struct esi_chan *chan,
                        int end)
 {
@@ -50,7 +50,7 @@ static bool word_is_end(uint64_t word)
     const void *handle = (const void *)(uintptr_t)word;
     if (!esi_handle_is_well_formed(handle) || esi_handle_kind(handle) == ESI_HANDLE_WHOLE)
         return false;
-    esi_chan_look_at(handle, &word);
+    esi_chan_probe(handle, &word);
     return true;
 }
 

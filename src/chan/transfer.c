@@ -14,15 +14,15 @@
 #include "proc/schedule/enter.h"
 #include "proc/schedule/schedule.h"
 
-/* The first object that is given decides what the channel carries, if no plain value waits in it. */
+/* The first object that is given decides the payload of the channel, if no plain value waits in it. */
 static es_err agree_on_payload(struct esi_chan *chan, const struct esi_transfer *t)
 {
-    bool carries = chan->payload.kind != NULL;
+    bool has_payload = chan->payload.kind != NULL;
     if (t->has_payload && chan->payload.type && !t->is_boxed)
         return ES_EINVAL;
-    if (t->end != ESI_CHAN_OUT || carries == t->has_payload)
+    if (t->end != ESI_CHAN_OUT || has_payload == t->has_payload)
         return ES_OK;
-    if (carries || chan->count > 0 || !esi_list_is_empty(&chan->waiting[ESI_CHAN_OUT]) ||
+    if (has_payload || chan->count > 0 || !esi_list_is_empty(&chan->waiting[ESI_CHAN_OUT]) ||
         chan->size != sizeof(void *))
         return ES_EINVAL;
     chan->payload.kind = &esi_payload_object;
@@ -38,7 +38,7 @@ static inline es_err transfer_locked(struct esi_process *self, struct esi_chan_w
     es_err error = esi_chan_waiter_take_end(chan, t->end, waiter);
     if (__builtin_expect(error == ES_EBUSY, 0)) {
         esi_chan_unlock(chan);
-        if (t->has_payload && t->end == ESI_CHAN_OUT) /* it belongs to nobody now */
+        if (t->has_payload && t->end == ESI_CHAN_OUT) /* it has no owner now */
             esi_payload_free((struct esi_payload){.kind = &esi_payload_object}, value);
         esi_misuse_not_owner(self, t->end);
     }
@@ -48,9 +48,9 @@ static inline es_err transfer_locked(struct esi_process *self, struct esi_chan_w
         error = t->end == ESI_CHAN_OUT ? esi_exchange_send(chan, value, &woken)
                                        : esi_exchange_recv(chan, value, &woken);
     t->payload = chan->payload;
-    if (error == ES_EBUSY && deadline_ns != 0 && waiter->value_room >= chan->size) {
-        atomic_store_explicit(&waiter->state, ESI_CHOICE_OPEN, memory_order_relaxed);
-        waiter->place = t->place;
+    if (error == ES_EBUSY && deadline_ns != 0 && waiter->value_capacity >= chan->size) {
+        esi_chan_waiter_set_state(waiter, ESI_CHOICE_OPEN);
+        waiter->call_site = t->call_site;
         waiter->is_patient = deadline_ns == ESI_NO_DEADLINE;
         esi_chan_waiter_add(waiter, chan, t->end, 0, t->end == ESI_CHAN_OUT ? value : NULL);
         *waits = true;
@@ -78,7 +78,7 @@ static inline es_err transfer_and_wait(struct esi_process *self, struct esi_tran
         if (error == ES_EBUSY && deadline_ns == 0)
             error = ES_ETIMEOUT;
         if (error == ES_EBUSY && !waits && esi_chan_waiter_reserve(waiter, 1, size) != ES_OK)
-            error = ES_ENOMEM; /* else there is room for the value now: try again */
+            error = ES_ENOMEM; /* else there is space for the value now: try again */
     }
     if (!waits)
         return error;
@@ -102,8 +102,8 @@ es_err esi_transfer(struct esi_process *self, struct esi_transfer *t, void *valu
 
 /* ---- public functions ---- */
 
-/* The place in the program from which the public function was called. */
-#define HERE ((uintptr_t)__builtin_return_address(0))
+/* The call site of the public function, in the program. */
+#define CALL_SITE ((uintptr_t)__builtin_return_address(0))
 
 static uint64_t deadline_of(struct esi_process *self, int64_t timeout_ms, const char *function)
 {
@@ -114,14 +114,17 @@ static uint64_t deadline_of(struct esi_process *self, int64_t timeout_ms, const 
     return timeout_ms == 0 ? 0 : esi_deadline_in_ms(timeout_ms);
 }
 
-/* A send or a receive of a plain value, by `end`, that is not the usual one. */
-static __attribute__((noinline)) es_err transfer_otherwise(struct esi_process *self, void *chan, int end,
-                                                           void *value, int64_t timeout_ms, uintptr_t place,
+/* A send or a receive of a plain value, by `end`, to which the fast path does not apply. */
+static __attribute__((noinline)) es_err transfer_slow_path(struct esi_process *self, void *chan, int end,
+                                                           void *value, int64_t timeout_ms,
+                                                           uintptr_t call_site,
                                                            struct esi_struct_scope *scope)
 {
     const char *function = end == ESI_CHAN_OUT ? "chan_send" : "chan_recv";
-    struct esi_transfer t = {
-        .chan = esi_chan_of(chan), .generation = esi_chan_generation(chan), .end = end, .place = place};
+    struct esi_transfer t = {.chan = esi_chan_of(chan),
+                             .generation = esi_chan_generation(chan),
+                             .end = end,
+                             .call_site = call_site};
     es_err error = esi_transfer(self, &t, value, deadline_of(self, timeout_ms, function));
     if (error == ES_EINVAL)
         esi_badarg(self, function);
@@ -130,20 +133,20 @@ static __attribute__((noinline)) es_err transfer_otherwise(struct esi_process *s
     return error;
 }
 
-ESI_FAST_PATH es_err transfer_value(void *chan, int end, void *value, int64_t timeout_ms, uintptr_t place,
+ESI_FAST_PATH es_err transfer_value(void *chan, int end, void *value, int64_t timeout_ms, uintptr_t call_site,
                                     struct esi_struct_scope *scope)
 {
-    esi_chan_look_at(chan, value);
+    esi_chan_probe(chan, value);
     struct esi_process *self = esi_enter_here();
     if (!self)
         return ES_ENOPROC;
     struct esi_payload payload = {0};
     es_err error = ES_EBUSY;
     if (__builtin_expect(timeout_ms == ES_INFINITY, 1))
-        error = esi_fast_path_transfer(self, esi_chan_of(chan), esi_chan_generation(chan), end, value, place,
-                                       &payload);
+        error = esi_fast_path_transfer(self, esi_chan_of(chan), esi_chan_generation(chan), end, value,
+                                       call_site, &payload);
     if (__builtin_expect(error == ES_EBUSY, 0))
-        error = transfer_otherwise(self, chan, end, value, timeout_ms, place, scope);
+        error = transfer_slow_path(self, chan, end, value, timeout_ms, call_site, scope);
     else if (end == ESI_CHAN_IN && payload.kind && error == ES_OK)
         esi_value_unload(self, payload, value, scope);
     esi_charge(self, 1);
@@ -157,8 +160,8 @@ static __attribute__((noinline)) es_err transfer_boxed(struct esi_transfer *t, v
                                                        struct esi_struct_scope *scope)
 {
     if (size == 0 && esi_value_is_plain(chan, 1)) /* an empty struct */
-        return transfer_value(chan, t->end, (uint64_t[2]){0}, timeout_ms, t->place, NULL);
-    esi_chan_look_at(chan, size ? value : t);
+        return transfer_value(chan, t->end, (uint64_t[2]){0}, timeout_ms, t->call_site, NULL);
+    esi_chan_probe(chan, size ? value : t);
     const bool sends = t->end == ESI_CHAN_OUT;
     const char *function = sends ? "chan_send" : "chan_recv";
     struct esi_process *self = esi_chan_enter(chan, function);
@@ -185,8 +188,8 @@ es_err esi_chan_send_as(void *chan, const void *value, int64_t timeout_ms, uint3
 {
     void *source = (void *)(uintptr_t)value; /* only read */
     if (__builtin_expect(esi_value_is_plain(chan, size), 1))
-        return transfer_value(chan, ESI_CHAN_OUT, source, timeout_ms, HERE, NULL);
-    return transfer_boxed(&(struct esi_transfer){.end = ESI_CHAN_OUT, .place = HERE}, chan, source,
+        return transfer_value(chan, ESI_CHAN_OUT, source, timeout_ms, CALL_SITE, NULL);
+    return transfer_boxed(&(struct esi_transfer){.end = ESI_CHAN_OUT, .call_site = CALL_SITE}, chan, source,
                           timeout_ms, size, scope);
 }
 
@@ -194,9 +197,9 @@ es_err esi_chan_recv_as(void *chan, void *value, int64_t timeout_ms, uint32_t si
                         struct esi_struct_scope *scope)
 {
     if (__builtin_expect(esi_value_is_plain(chan, size), 1))
-        return transfer_value(chan, ESI_CHAN_IN, value, timeout_ms, HERE, scope);
-    return transfer_boxed(&(struct esi_transfer){.end = ESI_CHAN_IN, .place = HERE}, chan, value, timeout_ms,
-                          size, scope);
+        return transfer_value(chan, ESI_CHAN_IN, value, timeout_ms, CALL_SITE, scope);
+    return transfer_boxed(&(struct esi_transfer){.end = ESI_CHAN_IN, .call_site = CALL_SITE}, chan, value,
+                          timeout_ms, size, scope);
 }
 
 es_err esi_chan_send(void *chan, const void *value, int64_t timeout_ms)
@@ -213,7 +216,7 @@ void *es_chan_give_wait(void *out, void *object, int64_t timeout_ms)
 {
     if (!object)
         return NULL;
-    esi_payload_look_at(object);
+    esi_payload_probe(object);
     struct esi_process *self = esi_chan_enter(out, "chan_give");
     if (!self)
         esi_needs_process("es_chan_give");
@@ -225,8 +228,8 @@ void *es_chan_give_wait(void *out, void *object, int64_t timeout_ms)
                              .generation = esi_chan_generation(out),
                              .end = ESI_CHAN_OUT,
                              .has_payload = true,
-                             .place = HERE};
-    void *value = esi_payload_load_object(self, object, HERE);
+                             .call_site = CALL_SITE};
+    void *value = esi_payload_load_object(self, object, CALL_SITE);
     es_err error = esi_transfer(self, &t, &value, deadline_ns);
     if (error != ES_OK)
         esi_payload_unload(self, payload, &value);

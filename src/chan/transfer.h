@@ -8,11 +8,11 @@ struct esi_transfer {
     struct esi_chan *chan;
     uint16_t generation; /* of the channel that is meant */
     int end;             /* ESI_CHAN_OUT: sends */
-    uintptr_t place;     /* of the call in the program */
+    uintptr_t call_site; /* in the program */
     /* The value has a payload, which is loaded already; or the caller unloads it. */
     bool has_payload;
     bool is_boxed; /* boxed_value.h */
-    /* What the received value has. */
+    /* What the received value owns. */
     struct esi_payload payload;
 };
 

@@ -1,12 +1,13 @@
 /* waiter.c - how a process waits for a partner.
  *
  *   OPEN ----> CLAIMED ----> DONE       a partner, under the lock of the channel where it found the clause
- *     |--------------------> DONE       the same for a usual clause, which needs no claim (fast_path.h)
+ *     |--------------------> DONE       the same for a fast-path clause, which needs no claim (fast_path.h)
  *     '------> OVER                     the waiting process: its time has passed, or it ends */
 #include "chan/waiter.h"
 
 #include <string.h>
 #include "base/alloc.h"
+#include "base/assert.h"
 #include "chan/exchange.h"
 #include "platform/clock.h"
 #include "proc/process/process.h"
@@ -18,23 +19,23 @@
 es_err esi_chan_waiter_reserve(struct esi_chan_waiter *waiter, int clauses, size_t bytes)
 {
     waiter->count = 0;
-    if (clauses > waiter->room) {
+    if (clauses > waiter->capacity) {
         struct esi_clause *more = esi_alloc((size_t)clauses * sizeof *more);
         if (!more)
             return ES_ENOMEM;
         if (waiter->clauses != &waiter->one)
             esi_free(waiter->clauses);
         waiter->clauses = more;
-        waiter->room = clauses;
+        waiter->capacity = clauses;
     }
-    if (bytes > waiter->value_room) {
+    if (bytes > waiter->value_capacity) {
         uint8_t *more = esi_alloc(bytes);
         if (!more)
             return ES_ENOMEM;
         if (waiter->values != (uint8_t *)waiter->small)
             esi_free(waiter->values);
         waiter->values = more;
-        waiter->value_room = bytes;
+        waiter->value_capacity = bytes;
     }
     return ES_OK;
 }
@@ -42,27 +43,29 @@ es_err esi_chan_waiter_reserve(struct esi_chan_waiter *waiter, int clauses, size
 void esi_chan_waiter_add(struct esi_chan_waiter *waiter, struct esi_chan *chan, int end, int index,
                          const void *value)
 {
+    esi_check(waiter->count < waiter->capacity);
     int number = waiter->count++;
     struct esi_clause *clause = &waiter->clauses[number];
-    uint8_t *place = waiter->values;
+    uint8_t *slot = waiter->values;
     if (number > 0)
-        place = clause[-1].value + (clause[-1].size + 15) / 16 * 16;
+        slot = clause[-1].value + (clause[-1].size + 15) / 16 * 16;
+    esi_check((size_t)(slot - waiter->values) + chan->size <= waiter->value_capacity);
     *clause = (struct esi_clause){.waiter = waiter,
                                   .chan = chan,
-                                  .value = place,
+                                  .value = slot,
                                   .size = chan->size,
                                   .index = index,
                                   .end = end,
                                   .is_waiting = true};
-    waiter->payload = (struct esi_payload){0}; /* of what a partner will send: it says that itself */
+    waiter->payload = (struct esi_payload){0}; /* a partner that sends sets it */
     if (value) {
-        memcpy(place, value, chan->size);
+        memcpy(slot, value, chan->size);
         waiter->payload = chan->payload;
     }
     esi_list_push_back(&chan->waiting[end], &clause->in_waiting);
 }
 
-/* When it has had the lock of each channel, no partner looks at the memory of this process any more. */
+/* Takes the lock of each channel in turn. Afterwards no partner accesses the memory of this process. */
 static void remove_clauses(struct esi_chan_waiter *waiter)
 {
     for (int i = 0; i < waiter->count; i++) {
@@ -82,9 +85,7 @@ static void remove_clauses(struct esi_chan_waiter *waiter)
 /* True: no partner has come, and none will. */
 static bool waiter_give_up(struct esi_chan_waiter *waiter)
 {
-    uint32_t open = ESI_CHOICE_OPEN;
-    return atomic_compare_exchange_strong_explicit(&waiter->state, &open, ESI_CHOICE_OVER,
-                                                   memory_order_acquire, memory_order_acquire);
+    return esi_chan_waiter_set_state(waiter, ESI_CHOICE_OVER);
 }
 
 static bool has_message(struct esi_process *self)
@@ -96,7 +97,7 @@ es_err esi_chan_waiter_wait(struct esi_process *self, struct esi_chan_waiter *wa
                             bool sees_messages)
 {
     es_err error = ES_OK;
-    /* acquire: pairs with the release in exchange.c. */
+    /* acquire: pairs with the release in esi_chan_waiter_set_state(). */
     while (atomic_load_explicit(&waiter->state, memory_order_acquire) != ESI_CHOICE_DONE) {
         bool is_late = deadline_ns != ESI_NO_DEADLINE && esi_clock_now_ns() >= deadline_ns;
         if (is_late || (sees_messages && has_message(self))) {
@@ -118,8 +119,8 @@ es_err esi_chan_waiter_wait(struct esi_process *self, struct esi_chan_waiter *wa
 
 bool esi_chan_waiter_abandon(struct esi_chan_waiter *waiter)
 {
-    /* The partner of a usual clause makes no claim (fast_path.h), so the lock of the channel decides. */
-    if (waiter->count == 1 && waiter->clauses->is_usual)
+    /* The partner of a fast-path clause makes no claim (fast_path.h), so the lock of the channel decides. */
+    if (waiter->count == 1 && waiter->clauses->is_fast_path)
         remove_clauses(waiter);
     bool has_no_partner = waiter_give_up(waiter);
     remove_clauses(waiter);

@@ -1,11 +1,12 @@
-/* chan/waiter.h - what a process has that uses channels: the clauses by which it waits, and the ends that it
- * owns.
+/* chan/waiter.h - the record of a process that uses channels: the clauses by which it waits, and the ends
+ * that it owns.
  *
- * Others write to the memory here, and never to the process's stack. So the process may be killed, or
+ * Partners write to the memory here, and never to the process's stack. So the process may be killed, or
  * hibernated, while it waits. */
 #ifndef CHAN_WAITER_H
 #define CHAN_WAITER_H
 
+#include "base/assert.h"
 #include "chan/chan.h"
 #include "proc/process/attachment.h"
 #include "proc/process/process.h"
@@ -13,7 +14,7 @@
 /* The state of a wait. The waiting process sets OPEN and OVER, its partner CLAIMED and DONE. */
 enum {
     ESI_CHOICE_OPEN,    /* one partner may claim it */
-    ESI_CHOICE_CLAIMED, /* a partner has, and copies the value; it holds the lock of that channel */
+    ESI_CHOICE_CLAIMED, /* a partner copies the value, under the lock of that channel */
     ESI_CHOICE_DONE,    /* the partner has finished: `chosen` and `error` are valid */
     ESI_CHOICE_OVER     /* the process does not wait (any more) */
 };
@@ -27,8 +28,8 @@ struct esi_clause {
     int index;      /* of the guard */
     int end;
     bool is_waiting;
-    bool is_usual;   /* the only clause of its process, without a deadline: fast_path.h */
-    bool only_looks; /* it wants to know that a value is there, and takes it later: es_alt_talk() */
+    bool is_fast_path; /* the only clause of its process, without a deadline: fast_path.h */
+    bool only_peeks;   /* the value stays in the channel: es_alt_conversation() */
 };
 
 /* Stands for the value of a guard of es_alt whose channel has boxed values (boxed_value.h). */
@@ -44,22 +45,22 @@ struct esi_chan_waiter {
     _Atomic(uint32_t) state;
     int chosen;
     es_err error;
-    /* What the value has that waits to be sent, or that a partner has sent, until the process takes it. */
+    /* The payload of the value that waits to be sent, or that has arrived and is not taken yet. */
     struct esi_payload payload;
-    es_term gone; /* why the last PEER_GONE came: by esi_keep_outside() */
+    es_term gone; /* the reason of the last PEER_GONE: by esi_keep_outside() */
     /* For deadlock/: where in the program it waits, and whether only a partner can end that. */
-    uintptr_t place;
+    uintptr_t call_site;
     bool is_patient;
     uint32_t cycle_mark;       /* proc/process/cycle.h */
     struct esi_watch *watches; /* alt_fd.h */
-    int count, room;           /* clauses */
+    int count, capacity;       /* clauses */
     struct esi_clause *clauses;
-    size_t value_room;
+    size_t value_capacity;
     uint8_t *values; /* of all clauses */
     /* Handles of the ends that the process has, or had, and of the barriers in which it is enrolled: a set
      * with open addressing; 0: free, 1: removed. A whole channel: it is one of chan->senders. */
     uint64_t *ends;
-    uint32_t end_count, end_room; /* the room is a power of two, or 0 */
+    uint32_t end_count, end_capacity; /* the capacity is a power of two, or 0 */
     struct esi_clause one;
     uint64_t small[8];
     struct esi_boxed_guard *boxed; /* by the index of the guard; NULL if the es_alt has no such guard */
@@ -75,7 +76,7 @@ static inline struct esi_chan_waiter *esi_chan_waiter_of(struct esi_process *sel
                                                                         : esi_chan_waiter_make(self);
 }
 
-/* Makes room for `clauses`, with `bytes` for their values. ES_ENOMEM. */
+/* Reserves memory for `clauses`, with `bytes` for their values. ES_ENOMEM. */
 ES_CHECKED es_err esi_chan_waiter_reserve(struct esi_chan_waiter *waiter, int clauses, size_t bytes);
 
 /* `waiter` waits by clause number waiter->count, which is added. The caller holds the lock of the channel.
@@ -83,29 +84,56 @@ ES_CHECKED es_err esi_chan_waiter_reserve(struct esi_chan_waiter *waiter, int cl
 void esi_chan_waiter_add(struct esi_chan_waiter *waiter, struct esi_chan *chan, int end, int index,
                          const void *value);
 
-/* What a partner does. Claims the process: false if it does not wait, or has a partner. Then, when the
- * value is copied, the process goes on: its memory may be used again from here on. The caller wakes it. */
-static inline bool esi_chan_waiter_claim(struct esi_chan_waiter *waiter)
+/* Makes each change of the state; waiter.c has the diagram. `to` is a constant. CLAIMED and OVER compete for
+ * an open wait: false means that it is not open, and nothing has changed. */
+static inline __attribute__((always_inline)) bool esi_chan_waiter_set_state(struct esi_chan_waiter *waiter,
+                                                                            uint32_t to)
 {
+    static const bool is_allowed[4][4] = {
+        [ESI_CHOICE_OPEN] = {[ESI_CHOICE_CLAIMED] = true, [ESI_CHOICE_DONE] = true, [ESI_CHOICE_OVER] = true},
+        [ESI_CHOICE_CLAIMED] = {[ESI_CHOICE_DONE] = true},
+        [ESI_CHOICE_DONE] = {[ESI_CHOICE_OPEN] = true},
+        [ESI_CHOICE_OVER] = {[ESI_CHOICE_OPEN] = true},
+    };
     uint32_t open = ESI_CHOICE_OPEN;
     /* acquire: pairs with the release of the lock by the process, which has filled its clauses before. */
-    return atomic_compare_exchange_strong_explicit(&waiter->state, &open, ESI_CHOICE_CLAIMED,
-                                                   memory_order_acquire, memory_order_relaxed);
+    if (to == ESI_CHOICE_CLAIMED)
+        return atomic_compare_exchange_strong_explicit(&waiter->state, &open, to, memory_order_acquire,
+                                                       memory_order_relaxed);
+    /* acquire: pairs with the release below, if a partner has finished. */
+    if (to == ESI_CHOICE_OVER)
+        return atomic_compare_exchange_strong_explicit(&waiter->state, &open, to, memory_order_acquire,
+                                                       memory_order_acquire);
+    /* relaxed: no other thread changes the state now. */
+    esi_check(is_allowed[atomic_load_explicit(&waiter->state, memory_order_relaxed)][to]);
+    if (to == ESI_CHOICE_OPEN) /* relaxed: the lock of the channel publishes it */
+        atomic_store_explicit(&waiter->state, to, memory_order_relaxed);
+    else /* release: pairs with the acquire in esi_chan_waiter_wait() */
+        atomic_store_explicit(&waiter->state, to, memory_order_release);
+    return true;
 }
 
+/* A partner claims the process. False: it does not wait, or has another partner. */
+static inline bool esi_chan_waiter_claim(struct esi_chan_waiter *waiter)
+{
+    return esi_chan_waiter_set_state(waiter, ESI_CHOICE_CLAIMED);
+}
+
+/* The partner has copied the value. The process may go on and reuse its memory. The caller wakes it. */
 static inline void esi_chan_waiter_finish(struct esi_chan_waiter *waiter, int index, es_err error)
 {
     waiter->chosen = index;
     waiter->error = error;
-    /* release: pairs with the acquire in esi_chan_waiter_wait(). */
-    atomic_store_explicit(&waiter->state, ESI_CHOICE_DONE, memory_order_release);
+    esi_chan_waiter_set_state(waiter, ESI_CHOICE_DONE);
 }
 
-/* The claimed process of `clause` goes on with `error`. Returns that process. With the lock of the channel. */
+/* The claimed process of `clause` goes on with `error`. Returns that process. With the lock of the
+ * channel. */
 static inline struct esi_process *esi_clause_finish(struct esi_clause *clause, es_err error)
 {
     struct esi_chan_waiter *waiter = clause->waiter;
     struct esi_process *process = waiter->process;
+    esi_check(clause->is_waiting);
     esi_list_remove(&clause->in_waiting);
     clause->is_waiting = false;
     waiter->payload = clause->chan->payload;
@@ -113,9 +141,9 @@ static inline struct esi_process *esi_clause_finish(struct esi_clause *clause, e
     return process;
 }
 
-/* Waits until a partner has come. ES_OK: waiter->chosen and waiter->error tell. ES_ETIMEOUT. ES_EEXIST: a
- * message is in the mailbox, and `sees_messages`. All clauses are removed then. May not return, as
- * esi_wait(). On behalf of `self`, in the runtime. */
+/* Waits until a partner has come. ES_OK: waiter->chosen and waiter->error have the result. ES_ETIMEOUT.
+ * ES_EEXIST: a message is in the mailbox, and `sees_messages`. All clauses are removed then. May not return,
+ * as esi_wait(). On behalf of `self`, in the runtime. */
 es_err esi_chan_waiter_wait(struct esi_process *self, struct esi_chan_waiter *waiter, uint64_t deadline_ns,
                             bool sees_messages);
 

@@ -5,6 +5,7 @@
 #include <string.h>
 #include "backtrace/symbol.h"
 #include "base/alloc.h"
+#include "base/assert.h"
 #include "base/log.h"
 
 /* ---- snapshots ---- */
@@ -150,6 +151,7 @@ void esi_describe_cycle(struct esi_text *out, const struct esi_cycle *cycle, boo
              cycle->length == 1 ? "process waits for itself:"
                                 : "processes wait for each other. A cycle of them:");
     esi_describe_line(out, line);
+    esi_assert(cycle->shown <= cycle->length);
     for (uint32_t i = 0; i < cycle->shown; i++)
         esi_describe_wait(out, "  ", &cycle->waits[i]);
     if (cycle->shown < cycle->length)

@@ -6,18 +6,19 @@
 #include "base/alloc.h"
 #include "base/uninterrupted.h"
 #include "chan/waiter.h"
+#include "platform/clock.h"
 #include "proc/fault/where.h"
 #include "proc/process/process.h"
 
 struct wait {
     uint64_t from; /* the id of the waiting process */
-    uintptr_t place;
+    uintptr_t call_site;
     void (*function)(void); /* with which `from` was spawned */
 };
 
 struct waits {
     struct wait *all;
-    size_t count, room;
+    size_t count, capacity;
     bool has_failed; /* no memory */
 };
 
@@ -25,9 +26,9 @@ struct waits {
 
 static void add_wait(struct waits *w, struct wait wait)
 {
-    if (w->count == w->room) {
-        size_t room = w->room ? 2 * w->room : 64;
-        struct wait *more = esi_alloc(room * sizeof *more);
+    if (w->count == w->capacity) {
+        size_t capacity = w->capacity ? 2 * w->capacity : 64;
+        struct wait *more = esi_alloc(capacity * sizeof *more);
         if (!more) {
             w->has_failed = true;
             return;
@@ -36,19 +37,20 @@ static void add_wait(struct waits *w, struct wait wait)
             memcpy(more, w->all, w->count * sizeof *more);
         esi_free(w->all);
         w->all = more;
-        w->room = room;
+        w->capacity = capacity;
     }
     w->all[w->count++] = wait;
 }
 
-static void look_at_channel(struct esi_chan *chan, void *context)
+static void waits_add_channel(struct esi_chan *chan, void *context)
 {
     for (int end = 0; end < 2 && !chan->is_barrier; end++)
         ESI_LIST_EACH(it, &chan->waiting[end])
         {
             const struct esi_clause *clause = ESI_CONTAINER_OF(it, struct esi_clause, in_waiting);
             const struct esi_chan_waiter *waiter = clause->waiter;
-            add_wait(context, (struct wait){waiter->process->id, waiter->place, waiter->process->function});
+            add_wait(context,
+                     (struct wait){waiter->process->id, waiter->call_site, waiter->process->function});
         }
 }
 
@@ -58,12 +60,12 @@ static int by_process(const void *a, const void *b)
     return x->from < y->from ? -1 : x->from > y->from;
 }
 
-/* ---- places ---- */
+/* ---- call sites ---- */
 
-static int by_place(const void *a, const void *b)
+static int by_call_site(const void *a, const void *b)
 {
     const struct wait *x = a, *y = b;
-    return x->place != y->place ? (x->place < y->place ? -1 : 1) : by_process(a, b);
+    return x->call_site != y->call_site ? (x->call_site < y->call_site ? -1 : 1) : by_process(a, b);
 }
 
 static int most_first(const void *a, const void *b)
@@ -79,52 +81,52 @@ static int64_t waited_ms(uint64_t id)
     if (!es_process_info((es_pid){.id = id}, &info) ||
         (info.state != ES_STATE_WAITING && info.state != ES_STATE_HIBERNATED))
         return -1;
-    return (es_now_ns() - info.since_ns) / 1000000;
+    return (es_now_ns() - info.since_ns) / (int64_t)ESI_NS_PER_MS;
 }
 
-/* Counts the processes at each place into `places`, which has room for all waits. */
-static int64_t count_places(struct waits *w, int64_t longer_than_ms, es_waiters *places,
-                            struct esi_where *known)
+/* Counts the processes at each call site into `sites`, which has an element for each wait. */
+static int64_t sites_count(struct waits *w, int64_t longer_than_ms, es_waiters *sites,
+                           struct esi_where *known)
 {
     int64_t count = 0;
     uintptr_t last = 0;
     for (size_t i = 0; i < w->count; i++) {
         const struct wait *wait = &w->all[i];
-        bool is_again = i > 0 && by_place(wait, wait - 1) == 0; /* another guard of the same es_alt */
-        int64_t ms = wait->place && !is_again ? waited_ms(wait->from) : -1;
+        bool is_again = i > 0 && by_call_site(wait, wait - 1) == 0; /* another guard of the same es_alt */
+        int64_t ms = wait->call_site && !is_again ? waited_ms(wait->from) : -1;
         if (ms < 0 || ms < longer_than_ms)
             continue;
-        if (wait->place != last) {
-            const struct esi_where *where = esi_where_of(known, wait->place - 1, wait->function);
-            places[count] = (es_waiters){0};
-            memcpy(places[count].where, where->text, where->length);
+        if (wait->call_site != last) {
+            const struct esi_where *where = esi_where_of(known, wait->call_site - 1, wait->function);
+            sites[count] = (es_waiters){0};
+            memcpy(sites[count].where, where->text, where->length);
             count++;
-            last = wait->place;
+            last = wait->call_site;
         }
-        places[count - 1].count++;
-        if (ms > places[count - 1].longest_ms)
-            places[count - 1].longest_ms = ms;
+        sites[count - 1].count++;
+        if (ms > sites[count - 1].longest_ms)
+            sites[count - 1].longest_ms = ms;
     }
-    qsort(places, (size_t)count, sizeof *places, most_first);
+    qsort(sites, (size_t)count, sizeof *sites, most_first);
     return count;
 }
 
-static int64_t find_places(int64_t longer_than_ms, es_waiters *out, int64_t max)
+static int64_t sites_find(int64_t longer_than_ms, es_waiters *out, int64_t max)
 {
     struct waits w = {0};
-    esi_chan_each(look_at_channel, &w);
-    es_waiters *places = esi_alloc((w.count ? w.count : 1) * sizeof *places);
+    esi_chan_each(waits_add_channel, &w);
+    es_waiters *sites = esi_alloc((w.count ? w.count : 1) * sizeof *sites);
     struct esi_where *known = esi_alloc_zeroed(ESI_WHERE_KNOWN, sizeof *known);
     int64_t count = ES_ENOMEM;
-    if (!w.has_failed && places && known) {
+    if (!w.has_failed && sites && known) {
         if (w.count)
-            qsort(w.all, w.count, sizeof *w.all, by_place);
-        count = count_places(&w, longer_than_ms, places, known);
+            qsort(w.all, w.count, sizeof *w.all, by_call_site);
+        count = sites_count(&w, longer_than_ms, sites, known);
         if (max > 0)
-            memcpy(out, places, (size_t)(count < max ? count : max) * sizeof *out);
+            memcpy(out, sites, (size_t)(count < max ? count : max) * sizeof *out);
     }
     esi_free(known);
-    esi_free(places);
+    esi_free(sites);
     esi_free(w.all);
     return count;
 }
@@ -132,7 +134,7 @@ static int64_t find_places(int64_t longer_than_ms, es_waiters *out, int64_t max)
 int64_t es_chan_waiters(int64_t longer_than_ms, es_waiters *out, int64_t max)
 {
     uint32_t before = esi_uninterrupted_begin();
-    int64_t count = find_places(longer_than_ms, out, max);
+    int64_t count = sites_find(longer_than_ms, out, max);
     esi_uninterrupted_end(before);
     return count;
 }

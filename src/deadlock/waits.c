@@ -169,7 +169,7 @@ void esi_waits_each_held(struct esi_process *p, void (*visit)(void *context, uin
     if (!waiter)
         return;
     const struct esi_chan *waits_at = waiter->count > 0 ? waiter->clauses->chan : NULL;
-    for (uint32_t i = 0; i < waiter->end_room; i++) {
+    for (uint32_t i = 0; i < waiter->end_capacity; i++) {
         const void *handle = (const void *)(uintptr_t)waiter->ends[i];
         const struct esi_chan *barrier = esi_chan_of(handle);
         if (esi_handle_kind(handle) == ESI_HANDLE_OTHER && barrier != waits_at && !esi_par_pauses(p, barrier))
@@ -197,7 +197,7 @@ void esi_waits_unwind(struct esi_process *p, struct esi_error_trace *out)
     if (esi_context_place(p->fiber.sp, &frame.pc, &frame.sp, &frame.fp))
         out->count = esi_unwind(frame, span, out->frames, ESI_FAULT_FRAMES);
     else if (waiter && waiter->count > 0 && esi_waits_get(p, 0).kind != ESI_WAIT_BARRIER)
-        out->frames[out->count++] = waiter->place;
+        out->frames[out->count++] = waiter->call_site;
     if (hibernates)
         esi_hibernate_stack(p);
 }

@@ -205,7 +205,7 @@ static void starts_too_many(void *unused)
     es_exit(es_is(reason, es_am_system_limit) && es_processes(NULL, 0) == 1 ? es_am_normal : es_am_error);
 }
 
-CASE(a_branch_that_finds_no_room_ends_the_block_with_system_limit, 1, "")
+CASE(a_branch_that_cannot_be_started_ends_the_block_with_system_limit, 1, "")
 {
     assert_int_equal(es_run_simulated(1, starts_too_many, NULL, &(es_options){.process_limit = 20}, NULL), 0);
 }
@@ -224,7 +224,7 @@ int main(void)
         cmocka_unit_test(a_process_that_is_not_enrolled_ends_with_the_name_of_its_call),
         cmocka_unit_test(each_reason_but_normal_kills_the_other_branches_and_the_first_one_counts),
         cmocka_unit_test(a_starter_that_is_killed_takes_the_branches_of_all_its_blocks_along),
-        cmocka_unit_test(a_branch_that_finds_no_room_ends_the_block_with_system_limit),
+        cmocka_unit_test(a_branch_that_cannot_be_started_ends_the_block_with_system_limit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

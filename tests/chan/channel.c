@@ -1,4 +1,4 @@
-/* channel.c - proves what a channel promises: rendezvous, order, closing, time-outs. */
+/* channel.c - proves what a channel promises: rendezvous, order, closing, timeouts. */
 #include "story.h"
 #include <engset/chan.h>
 #include <engset/link.h>
@@ -115,7 +115,7 @@ static void receives_and_ends(es_chan_in(int) in)
     es_exit(es_am_kill);
 }
 
-STORY(a_sender_whose_partner_ends_is_told, "CHN-08")
+STORY(a_sender_whose_partner_ends_is_notified, "CHN-08")
 {
     es_chan(int) c = es_chan_new(int, 0);
     es_spawn(receives_and_ends, es_in(c));
@@ -144,19 +144,19 @@ STORY(a_process_that_is_killed_while_it_waits_leaves_nothing, "CHN-08")
     EXPECT(es_chan_send(c, 2) == ES_ECLOSED);
 }
 
-static es_chan(int) last_words;
+static es_chan(int) from_destructor;
 
-static void says_a_last_word(void *unused)
+static void destructor_sends(void *unused)
 {
     (void)unused;
     es_send(boss, go);
-    EXPECT(es_chan_send(last_words, 3) == ES_OK);
+    EXPECT(es_chan_send(from_destructor, 3) == ES_OK);
 }
 
-static void waits_and_says_a_last_word(es_chan_in(int) in)
+static void waits_with_a_destructor(es_chan_in(int) in)
 {
     int value;
-    EXPECT(es_own(&value, says_a_last_word) == ES_OK);
+    EXPECT(es_own(&value, destructor_sends) == ES_OK);
     es_send(boss, go);
     es_chan_recv(in, &value);
 }
@@ -165,16 +165,16 @@ REAL_STORY(a_destructor_uses_channels_though_its_process_was_killed_at_one, 1, "
 {
     es_chan(int) c = es_chan_new(int, 0);
     int value = 0;
-    last_words = es_chan_new(int, 0);
+    from_destructor = es_chan_new(int, 0);
     boss = es_self();
-    es_pid pid = es_spawn(waits_and_says_a_last_word, es_in(c));
+    es_pid pid = es_spawn(waits_with_a_destructor, es_in(c));
     EXPECT(got(go));
     es_sleep(1);
     es_send_exit(pid, es_am_kill);
     EXPECT(got(go));
     es_sleep(1); /* the destructor waits first */
     EXPECT(es_chan_send_wait(c, 1, 0) == ES_ETIMEOUT);
-    EXPECT(es_chan_recv(last_words, &value) == ES_OK && value == 3);
+    EXPECT(es_chan_recv(from_destructor, &value) == ES_OK && value == 3);
     EXPECT(es_chan_send(c, 1) == ES_ECLOSED);
 }
 
@@ -291,7 +291,7 @@ static void chooses(void)
     }
 }
 
-CASE(a_thread_that_is_no_process_is_told_what_it_called, 1, "")
+CASE(a_thread_outside_the_runtime_ends_with_the_name_of_the_call, 1, "")
 {
     const struct {
         void (*call)(void);
@@ -312,7 +312,7 @@ int main(void)
         cmocka_unit_test(a_receiver_that_came_first_has_the_value_when_the_send_returns),
         cmocka_unit_test(values_that_wait_keep_their_order),
         cmocka_unit_test(what_was_sent_before_the_end_is_received_first),
-        cmocka_unit_test(a_sender_whose_partner_ends_is_told),
+        cmocka_unit_test(a_sender_whose_partner_ends_is_notified),
         cmocka_unit_test(a_process_that_is_killed_while_it_waits_leaves_nothing),
         cmocka_unit_test(a_destructor_uses_channels_though_its_process_was_killed_at_one),
         cmocka_unit_test(an_end_on_which_another_process_waits_is_not_used),
@@ -320,7 +320,7 @@ int main(void)
         cmocka_unit_test(an_end_stays_shared_when_the_other_end_is_shared_too),
         cmocka_unit_test(a_shared_end_stays_open_when_a_gift_of_it_is_lost),
         cmocka_unit_test(a_number_as_an_argument_is_not_taken_for_an_end),
-        cmocka_unit_test(a_thread_that_is_no_process_is_told_what_it_called),
+        cmocka_unit_test(a_thread_outside_the_runtime_ends_with_the_name_of_the_call),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -8,8 +8,8 @@ ES_ATOMS(chan_new, chan_send, chan_recv, chan_give, first, second);
 
 typedef struct {
     int64_t number;
-} parcel;
-ES_STRUCT(parcel, number);
+} packet;
+ES_STRUCT(packet, number);
 
 /* ---- values ---- */
 
@@ -46,13 +46,13 @@ SIMULATED_STORY(a_value_of_any_size_arrives_whole_and_no_byte_behind_it_changes,
 SIMULATED_STORY(a_send_and_a_receive_wait_as_long_as_was_said_and_leave_nothing, "")
 {
     es_chan(int) c = es_chan_new(int, 0);
-    es_chan(parcel *) parcels = es_chan_new(parcel *, 0);
-    parcel *p = es_new(parcel);
+    es_chan(packet *) packets = es_chan_new(packet *, 0);
+    packet *p = es_new(packet);
     int value = 5;
     for (int64_t ms = 0; ms <= 40; ms += 20) {
         EXPECT(took_ms(EXPECT(es_chan_send_wait(c, 1, ms) == ES_ETIMEOUT)) == ms);
         EXPECT(took_ms(EXPECT(es_chan_recv_wait(c, &value, ms) == ES_ETIMEOUT)) == ms && value == 5);
-        EXPECT(took_ms(p = es_chan_give_wait(parcels, p, ms)) == ms && p && es_last_error() == ES_ETIMEOUT);
+        EXPECT(took_ms(p = es_chan_give_wait(packets, p, ms)) == ms && p && es_last_error() == ES_ETIMEOUT);
     }
     es_free(p);
 }
@@ -60,7 +60,7 @@ SIMULATED_STORY(a_send_and_a_receive_wait_as_long_as_was_said_and_leave_nothing,
 static void makes_a_mistake(es_term which)
 {
     es_chan(int) c = es_chan_new(int, 1);
-    es_chan(parcel *) parcels = es_chan_new(parcel *, 1);
+    es_chan(packet *) packets = es_chan_new(packet *, 1);
     int value;
     if (es_match(which, 0))
         (void)es_chan_new(int, -1);
@@ -71,15 +71,15 @@ static void makes_a_mistake(es_term which)
     else if (es_match(which, 3))
         es_chan_recv_wait(c, &value, -2);
     else if (es_match(which, 4))
-        es_free(es_chan_give_wait(parcels, es_new(parcel), -2));
+        es_free(es_chan_give_wait(packets, es_new(packet), -2));
     else if (es_match(which, 5))
-        es_free(es_chan_give(es_in(parcels), es_new(parcel)));
+        es_free(es_chan_give(es_in(packets), es_new(packet)));
     else if (es_match(which, 6))
-        es_free(es_chan_give(c, es_new(parcel)));
+        es_free(es_chan_give(c, es_new(packet)));
     else if (es_match(which, 7))
-        es_free(es_chan_give(parcels, c)); /* both ends at once */
-    else if (es_chan_send(parcels, NULL) == ES_OK)
-        es_free(es_chan_give(parcels, es_new(parcel)));
+        es_free(es_chan_give(packets, c)); /* both ends at once */
+    else if (es_chan_send(packets, NULL) == ES_OK)
+        es_free(es_chan_give(packets, es_new(packet)));
 }
 
 SIMULATED_STORY(a_bad_argument_ends_the_caller_with_the_name_of_the_function, "")
@@ -99,7 +99,7 @@ static void makes_what_is_kept(void)
     kept_barrier = es_barrier_new();
 }
 
-CASE(a_thread_that_is_no_process_is_refused, 1, "")
+CASE(a_thread_outside_the_runtime_is_refused, 1, "")
 {
     int value;
     play_simulated(makes_what_is_kept, 1);
@@ -160,7 +160,7 @@ SIMULATED_STORY(receivers_get_their_turn_in_the_order_in_which_they_came, "")
         EXPECT(es_chan_send(shared, 10 + i) == ES_OK && got_down(refs[i], ES_ANY, 10 + i));
 }
 
-SIMULATED_STORY(all_that_wait_are_told_whichever_end_is_closed, "")
+SIMULATED_STORY(all_that_wait_are_notified_whichever_end_is_closed, "")
 {
     for (int row = 0; row < 4; row++) {
         es_ref refs[2];
@@ -179,7 +179,7 @@ SIMULATED_STORY(all_that_wait_are_told_whichever_end_is_closed, "")
 
 /* ---- closing ---- */
 
-SIMULATED_STORY(a_closed_receiving_end_takes_no_value_though_there_is_room, "")
+SIMULATED_STORY(a_closed_receiving_end_takes_no_value_though_the_buffer_has_space, "")
 {
     es_chan(int) c = es_chan_new(int, 2);
     int value = 0;
@@ -218,10 +218,10 @@ enum { MORE_THAN_A_SLAB = 300 };
 /* New channels take the memory of old ones. */
 LOGGED_STORY(a_new_channel_has_nothing_of_an_old_one)
 {
-    static es_chan(parcel *) old[MORE_THAN_A_SLAB];
+    static es_chan(packet *) old[MORE_THAN_A_SLAB];
     for (int i = 0; i < MORE_THAN_A_SLAB; i++) {
-        old[i] = es_chan_new(parcel *, 2);
-        EXPECT(es_chan_share(old[i]) == ES_OK && es_chan_give(old[i], es_new(parcel)) == NULL);
+        old[i] = es_chan_new(packet *, 2);
+        EXPECT(es_chan_share(old[i]) == ES_OK && es_chan_give(old[i], es_new(packet)) == NULL);
         EXPECT(es_barrier_resign(es_barrier_new()) == ES_OK);
         EXPECT(es_chan_close_with(old[i], second) == ES_OK);
     }
@@ -235,7 +235,7 @@ LOGGED_STORY(a_new_channel_has_nothing_of_an_old_one)
         EXPECT(es_chan_recv(c, &value) == ES_OK && es_chan_recv_wait(c, &value, 0) == ES_ECLOSED);
     }
     for (int i = 0; i < MORE_THAN_A_SLAB; i++) {
-        parcel *p = NULL;
+        packet *p = NULL;
         EXPECT(es_chan_recv(old[i], &p) == ES_ECLOSED && es_chan_share(old[i]) == ES_ECLOSED);
         EXPECT(es_chan_close(old[i]) == ES_ECLOSED);
     }
@@ -382,11 +382,11 @@ int main(void)
         cmocka_unit_test(a_value_of_any_size_arrives_whole_and_no_byte_behind_it_changes),
         cmocka_unit_test(a_send_and_a_receive_wait_as_long_as_was_said_and_leave_nothing),
         cmocka_unit_test(a_bad_argument_ends_the_caller_with_the_name_of_the_function),
-        cmocka_unit_test(a_thread_that_is_no_process_is_refused),
+        cmocka_unit_test(a_thread_outside_the_runtime_is_refused),
         cmocka_unit_test(senders_get_their_turn_in_the_order_in_which_they_came),
         cmocka_unit_test(receivers_get_their_turn_in_the_order_in_which_they_came),
-        cmocka_unit_test(all_that_wait_are_told_whichever_end_is_closed),
-        cmocka_unit_test(a_closed_receiving_end_takes_no_value_though_there_is_room),
+        cmocka_unit_test(all_that_wait_are_notified_whichever_end_is_closed),
+        cmocka_unit_test(a_closed_receiving_end_takes_no_value_though_the_buffer_has_space),
         cmocka_unit_test(the_reason_of_the_other_end_can_be_asked_again_and_again),
         cmocka_unit_test(the_end_of_a_process_does_not_replace_the_reason_that_it_gave),
         cmocka_unit_test(a_new_channel_has_nothing_of_an_old_one),

@@ -98,7 +98,7 @@ STORY(a_channel_carries_either_objects_or_plain_values, "")
 
 /* ---- ends ---- */
 
-static void ends_without_a_look(es_chan_out(int) out)
+static void ends_without_using_it(es_chan_out(int) out)
 {
     (void)out;
 }
@@ -107,7 +107,7 @@ STORY(an_end_belongs_to_the_process_that_was_started_with_it, "CHN-08")
 {
     es_chan(int) c = es_chan_new(int, 0);
     int value;
-    es_spawn(ends_without_a_look, es_out(c));
+    es_spawn(ends_without_using_it, es_out(c));
     EXPECT(es_chan_recv(es_in(c), &value) == ES_ECLOSED);
 }
 

@@ -69,7 +69,7 @@ static int64_t processes_now(void)
     return es_processes(NULL, 0);
 }
 
-STORY(a_crash_ends_the_other_branches_and_is_told, "CHN-10")
+STORY(a_crash_ends_the_other_branches_and_is_reported, "CHN-10")
 {
     int64_t before = processes_now();
     int unused = 0, code = 0;
@@ -144,7 +144,7 @@ static int64_t seen_damaged;
 
 /* Reads the starter's variable until it is killed: the destructor runs before the starter's stack is used for
  * anything else. */
-static void looks_for_damage(void *place)
+static void checks_for_damage(void *place)
 {
     const volatile int64_t *numbers = place;
     for (int i = 0; i < FILLED; i++)
@@ -155,7 +155,7 @@ static void looks_for_damage(void *place)
 
 static void uses_the_frame(int64_t *numbers)
 {
-    EXPECT(es_own(numbers, looks_for_damage) == ES_OK);
+    EXPECT(es_own(numbers, checks_for_damage) == ES_OK);
     es_send(boss, go);
     es_sleep(ES_INFINITY);
 }
@@ -200,7 +200,7 @@ static void starts_and_faults(void)
     start_and(faults);
 }
 
-/* Both branches have ended before the starter is told to have. */
+/* Both branches have ended before the end of the starter is reported. */
 static void expect_end(es_ref ref, es_literal reason)
 {
     EXPECT(got(left) && got(left));
@@ -283,7 +283,7 @@ STORY(a_servers_terminate_runs_when_its_branches_have_ended, "")
     EXPECT(seen_damaged == 0);
 }
 
-static void tells_and_waits(int *unused)
+static void notifies_and_waits(int *unused)
 {
     (void)unused;
     es_send(boss, ES_TUPLE(go, es_self()));
@@ -295,7 +295,7 @@ static es_answer leaver_call(worker *self, es_term request, es_from from)
     (void)request;
     (void)from;
     es_par {
-        es_branch(tells_and_waits, &self->calls);
+        es_branch(notifies_and_waits, &self->calls);
         es_receive
             es_case(hold)
                 es_answer_now(es_reply(left));
@@ -336,7 +336,7 @@ static void defers_and_starts(void)
     es_defer(frees, NULL);
     int unused = 0;
     es_par {
-        es_branch(tells_and_waits, &unused);
+        es_branch(notifies_and_waits, &unused);
         for (;;)
             es_receive
                 es_after(0) {
@@ -423,7 +423,7 @@ static void runs(runner *self)
     for (int64_t i = 1; i <= self->phases; i++) {
         __atomic_store_n(&r->phase[self->number], i, __ATOMIC_RELAXED);
         es_barrier_sync(r->barrier);
-        for (int k = 0; k < MEMBERS; k++) /* nobody is behind who still takes part */
+        for (int k = 0; k < MEMBERS; k++) /* no member that still takes part is behind */
             if (k != 0 && __atomic_load_n(&r->phase[k], __ATOMIC_RELAXED) < i)
                 __atomic_add_fetch(&r->faults, 1, __ATOMIC_RELAXED);
         es_barrier_sync(r->barrier);
@@ -487,7 +487,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_block_waits_for_all_its_branches),
         cmocka_unit_test(a_branch_takes_what_a_process_takes),
-        cmocka_unit_test(a_crash_ends_the_other_branches_and_is_told),
+        cmocka_unit_test(a_crash_ends_the_other_branches_and_is_reported),
         cmocka_unit_test(without_a_handler_the_starter_ends_with_the_reason),
         cmocka_unit_test(leaving_the_block_ends_the_branches),
         cmocka_unit_test(a_term_that_cannot_be_copied_ends_the_starter),

@@ -165,6 +165,7 @@ int alternatives(es_chan(int) numbers, int fd, void *endpoint)
         es_alt_recv_if(fd > 0, numbers, &n) return 4;
         es_alt_send_if(fd > 1, numbers, &n) return 5;
         es_alt_talk(endpoint) return 6;
+        es_alt_conversation(endpoint) return 6;
         es_alt_message return 7;
         es_alt_at(10) return 8;
         es_alt_from(10) return 8;

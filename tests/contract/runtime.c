@@ -171,7 +171,7 @@ static void takes_and_ends(void *s)
     es_exit(es_am_kill);
 }
 
-STORY(the_other_side_is_told_when_the_holder_ends, "CHN-15")
+STORY(the_other_side_is_notified_when_the_holder_ends, "CHN-15")
 {
     void *c, *s, *next;
     bank_message m;
@@ -181,7 +181,7 @@ STORY(the_other_side_is_told_when_the_holder_ends, "CHN-15")
     EXPECT(esi_talk_recv(c, &client_answers, &m, &next, ES_INFINITY) == ESI_TALK_GONE && next == NULL);
 }
 
-static void never_looks(void *s)
+static void never_receives(void *s)
 {
     (void)s;
 }
@@ -191,7 +191,7 @@ STORY(so_it_is_when_the_holder_never_used_its_end, "CHN-15")
     void *c, *s, *next;
     bank_message m;
     esi_talk_new(&bank, &c, &s);
-    es_spawn(never_looks, s);
+    es_spawn(never_receives, s);
     EXPECT(esi_talk_recv(deposit(c, 1), &client_answers, &m, &next, ES_INFINITY) == ESI_TALK_GONE);
 }
 
@@ -209,7 +209,7 @@ static void faults_with_three_partners(void *s)
             }
 }
 
-STORY(a_fault_is_told_to_the_partners_of_a_call_a_channel_and_a_conversation, "CRH-10")
+STORY(a_fault_is_reported_to_the_partners_of_a_call_a_channel_and_a_conversation, "CRH-10")
 {
     void *c, *s, *next;
     bank_message m;
@@ -335,7 +335,7 @@ STORY(releases_of_a_contract_use_what_both_know, "")
     esi_talk_close(c);
 }
 
-STORY(who_has_no_release_in_common_does_not_talk, "")
+STORY(sides_without_a_common_release_get_no_conversation, "")
 {
     boss = es_self();
     EXPECT(connects(&other_bank, &bank) == NULL && es_last_error() == ES_EPROTO);
@@ -442,13 +442,13 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_conversation_follows_its_contract),
         cmocka_unit_test(an_endpoint_moves_in_a_message),
-        cmocka_unit_test(the_other_side_is_told_when_the_holder_ends),
+        cmocka_unit_test(the_other_side_is_notified_when_the_holder_ends),
         cmocka_unit_test(so_it_is_when_the_holder_never_used_its_end),
-        cmocka_unit_test(a_fault_is_told_to_the_partners_of_a_call_a_channel_and_a_conversation),
+        cmocka_unit_test(a_fault_is_reported_to_the_partners_of_a_call_a_channel_and_a_conversation),
         cmocka_unit_test(a_conversation_begins_by_a_call),
         cmocka_unit_test(a_server_may_be_called_by_its_name_and_node),
         cmocka_unit_test(releases_of_a_contract_use_what_both_know),
-        cmocka_unit_test(who_has_no_release_in_common_does_not_talk),
+        cmocka_unit_test(sides_without_a_common_release_get_no_conversation),
         cmocka_unit_test(what_the_compiler_did_not_see_ends_the_process),
         cmocka_unit_test(a_copy_of_an_endpoint_is_over_when_its_owner_has_ended),
         cmocka_unit_test(a_state_has_a_time_limit),

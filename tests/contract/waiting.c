@@ -1,4 +1,4 @@
-/* waiting.c - the time of a state, es_alt_talk() after a race, and an endpoint of the wrong side. */
+/* waiting.c - the time of a state, es_alt_conversation() after a race, and an endpoint of the wrong side. */
 #define ES_STRICT_CONTRACTS
 #include "quiet.h"
 #include "story.h"
@@ -74,7 +74,7 @@ static booking_server_Held *grant(booking_server_Start *s)
                 while (s && ms_since(begin_ns) < 500)
                     es_pri_alt
                     {
-                        es_alt_talk(s) EXPECT(!(s = poll_held(s, 0)));
+                        es_alt_conversation(s) EXPECT(!(s = poll_held(s, 0)));
                         es_alt_from(es_tick() + pause_ms) es_sleep(1);
                     }
                 EXPECT(ms_since(begin_ns) >= 199 && ms_since(begin_ns) < 210);
@@ -121,7 +121,7 @@ static booking_server_Held *grant(booking_server_Start *s)
                 es_sleep(pause_ms);
                 for (bool is_ready = false; !is_ready && turns < 9; turns++)
                     es_alt {
-                        es_alt_talk(w) is_ready = true;
+                        es_alt_conversation(w) is_ready = true;
                         es_alt_after(50) es_send(server, go);
                     }
                 booking_client_Withdrawing_RECV_WAIT(w, m, 0)

@@ -6,7 +6,7 @@
 #include <string.h>
 #include "outcome.h"
 
-static bool says(const char *text, const char *what)
+static bool contains(const char *text, const char *what)
 {
     return strstr(text, what) != NULL;
 }
@@ -22,7 +22,7 @@ static int64_t stuck_after_a_while(int64_t count, char *text, size_t size)
     return stuck;
 }
 
-/* ---- a circle of channels, and one with a call ---- */
+/* ---- a cycle of channels, and one with a call ---- */
 
 typedef struct {
     es_chan(int) first, second;
@@ -41,7 +41,7 @@ static void takes_both(pair *p)
     es_chan_send(p->second, value);
 }
 
-STORY(a_circle_of_channels_is_found, "")
+STORY(a_cycle_of_channels_is_found, "")
 {
     char text[1000] = "";
     es_chan(int) a = es_chan_new(int, 0), b = es_chan_new(int, 0);
@@ -54,7 +54,8 @@ STORY(a_circle_of_channels_is_found, "")
         es_branch(takes_both, &other);
         es_barrier_sync(barrier);
         EXPECT(stuck_after_a_while(2, text, sizeof text) == 2);
-        EXPECT(says(text, "one receives at takes_both") && says(text, "other receives at takes_both"));
+        EXPECT(contains(text, "one receives at takes_both") &&
+               contains(text, "other receives at takes_both"));
         break;
     }
     EXPECT(es_deadlock(text, sizeof text) == 0);
@@ -87,7 +88,7 @@ static void has_the_end_and_asks(es_chan_out(int) out)
     asks(es_lend(ES_T(late)));
 }
 
-STORY(a_circle_with_a_call_is_found, "")
+STORY(a_cycle_with_a_call_is_found, "")
 {
     char text[1000];
     es_ref ref;
@@ -95,7 +96,7 @@ STORY(a_circle_with_a_call_is_found, "")
     late = es_spawn(answers_too_late, es_in(c));
     es_spawn_monitor(&ref, has_the_end_and_asks, es_out(c));
     EXPECT(stuck_after_a_while(2, text, sizeof text) == 2);
-    EXPECT(says(text, "answers receives at answers_too_late") && says(text, "asks calls "));
+    EXPECT(contains(text, "answers receives at answers_too_late") && contains(text, "asks calls "));
     es_send_exit(late, es_am_kill);
     EXPECT(got(ES_TUPLE(es_am_DOWN, ref, ES_ANY, ES_ANY, ES_ANY)));
     EXPECT(es_deadlock(text, sizeof text) == 0);
@@ -130,7 +131,7 @@ STORY(places_where_many_wait_are_counted, "")
         count = es_chan_waiters(0, places, 3);
     }
     EXPECT(count == 2 && places[0].count == HERE && places[1].count == THERE);
-    EXPECT(says(places[0].where, "waits_here") && says(places[1].where, "waits_there"));
+    EXPECT(contains(places[0].where, "waits_here") && contains(places[1].where, "waits_there"));
     EXPECT(es_chan_waiters(3600 * 1000, places, 3) == 0);
     es_chan_close(es_out(c));
 }
@@ -184,8 +185,8 @@ static void takes_part(member *m)
         }
 }
 
-enum { RING_MOST = 70 };
-static member ring[RING_MOST];
+enum { RING_MAX = 70 };
+static member ring[RING_MAX];
 
 /* Starts `count` processes of which each waits for the next. Returns the first, which waits as `how` says. */
 static es_pid ring_of(int count, enum how how)
@@ -208,7 +209,7 @@ static void break_ring(es_pid first)
     let_all_come_to_rest();
 }
 
-SIMULATED_STORY(a_circle_is_stuck_only_if_nothing_else_can_end_a_wait, "")
+SIMULATED_STORY(a_cycle_is_stuck_only_if_nothing_else_can_end_a_wait, "")
 {
     static const int64_t stuck[] = {[RECEIVES] = 3, [SENDS] = 3, [CHOOSES] = 3, [HAS_A_WAY_OUT] = 0};
     for (enum how how = RECEIVES; how <= HAS_A_WAY_OUT; how++) {
@@ -226,10 +227,10 @@ SIMULATED_STORY(any_process_may_serve_a_shared_end, "")
     break_ring(first);
 }
 
-SIMULATED_STORY(all_members_of_a_large_circle_are_counted, "")
+SIMULATED_STORY(all_members_of_a_large_cycle_are_counted, "")
 {
-    es_pid first = ring_of(RING_MOST, RECEIVES);
-    EXPECT(es_deadlock(NULL, 0) == RING_MOST);
+    es_pid first = ring_of(RING_MAX, RECEIVES);
+    EXPECT(es_deadlock(NULL, 0) == RING_MAX);
     break_ring(first);
 }
 
@@ -247,7 +248,7 @@ LOGGED_STORY(the_text_has_a_line_for_each_member_and_none_for_a_process_that_wai
     es_pid first = ring_of(3, SENDS);
     es_spawn(asks, first);
     let_all_come_to_rest();
-    EXPECT(es_deadlock(text, sizeof text) == 4 && !says(text, "asks"));
+    EXPECT(es_deadlock(text, sizeof text) == 4 && !contains(text, "asks"));
     EXPECT(count_of(text, "\n") == 3 && count_of(text, " sends at ") == 3);
     es_print(pid, sizeof pid, es_lend(first));
     snprintf(line_end, sizeof line_end, " to %s\n", pid);
@@ -302,12 +303,12 @@ LOGGED_STORY(a_process_with_two_guards_is_counted_once)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_circle_of_channels_is_found),
-        cmocka_unit_test(a_circle_with_a_call_is_found),
+        cmocka_unit_test(a_cycle_of_channels_is_found),
+        cmocka_unit_test(a_cycle_with_a_call_is_found),
         cmocka_unit_test(places_where_many_wait_are_counted),
-        cmocka_unit_test(a_circle_is_stuck_only_if_nothing_else_can_end_a_wait),
+        cmocka_unit_test(a_cycle_is_stuck_only_if_nothing_else_can_end_a_wait),
         cmocka_unit_test(any_process_may_serve_a_shared_end),
-        cmocka_unit_test(all_members_of_a_large_circle_are_counted),
+        cmocka_unit_test(all_members_of_a_large_cycle_are_counted),
         cmocka_unit_test(the_text_has_a_line_for_each_member_and_none_for_a_process_that_waits_for_them),
         cmocka_unit_test(a_place_has_the_number_of_its_processes_and_the_longest_time),
         cmocka_unit_test(a_process_with_two_guards_is_counted_once),

@@ -1,5 +1,6 @@
-/* chan.c - processes that meet at channels, by es_chan_send(), es_chan_recv(), es_chan_give() and es_alt (src/chan): each value arrives once, nobody
- * waits although a partner waits too, and nobody touches the memory of a process that is gone. */
+/* chan.c - processes that meet at channels, by es_chan_send(), es_chan_recv(), es_chan_give() and es_alt
+ * (src/chan): each value arrives once, nobody waits although a partner waits too, and nobody touches the
+ * memory of a process that is gone. */
 #include "explorer.h"
 #include "stage.h"
 
@@ -22,7 +23,7 @@ static void *objects;
 static es_pid maker, player[PLAYERS];
 static int64_t blocks;
 
-/* What became of each player: it writes to its own alone. */
+/* The result of each player. A player writes only its own. */
 static struct {
     int sent, received, value;
     es_err error;
@@ -229,7 +230,7 @@ static void set_up_three_choose(void)
     play(2, chooses_2_of_3);
 }
 
-/* 0 sends to 2, 1 to 0, and 2 to 1. Who is left hears that the other two have ended. */
+/* 0 sends to 2, 1 to 0, and 2 to 1. The remaining one finds that the other two have ended. */
 static void one_exchange_of_two(void)
 {
     int exchanges = 0;
@@ -343,7 +344,7 @@ static void set_up_close(void)
     play(2, closes_for_senders);
 }
 
-static void received_or_was_told(void)
+static void received_or_was_notified(void)
 {
     all_ended();
     explore_expect(did[0].error == did[1].error && (did[0].error == ES_OK || did[0].error == ES_ECLOSED));
@@ -472,11 +473,11 @@ static void set_up_killed_giver(void)
     own(0, objects, ESI_CHAN_OUT);
 }
 
-/* A contract by which the client moves one thing. Its send meets a usual clause without a claim. */
+/* A contract by which the client moves one thing. Its send meets a fast-path clause without a claim. */
 typedef struct {
     _Alignas(8) uint32_t number;
     _Alignas(8) thing *object;
-} parcel;
+} packet;
 
 static const struct es_contract_field parcel_fields[] = {
     {"object", 0, sizeof(thing *), ESI_FIELD_OBJECT, &thing_has_no_ES_STRUCT}};
@@ -487,13 +488,13 @@ static const struct es_contract_state parcel_states[] = {{"Open", parcel_steps, 
 static const struct es_contract_level parcel_levels[] = {{"post", 1, 1}};
 static const struct es_contract post = {
     "post", parcel_messages, {parcel_states, parcel_states},  parcel_levels, 1, {1, 1},
-    1,      {1, 1},          {sizeof(parcel), sizeof(parcel)}};
+    1,      {1, 1},          {sizeof(packet), sizeof(packet)}};
 static const struct es_contract_place sender = {&post, ESI_CLIENT, 0}, receiver = {&post, ESI_SERVER, 0};
 static void *client, *server;
 
 static void receives_parcel(void)
 {
-    parcel p;
+    packet p;
     void *next;
     if (esi_talk_recv(server, &receiver, &p, &next, ES_INFINITY) == 0)
         es_free(p.object);
@@ -501,7 +502,7 @@ static void receives_parcel(void)
 
 static void kills_and_sends_parcel(void)
 {
-    parcel p = {.object = es_new(thing)};
+    packet p = {.object = es_new(thing)};
     es_send_exit(player[0], es_am_kill);
     explore_expect(esi_talk_send(client, &sender, 0, &p) == NULL);
     is_done();
@@ -543,7 +544,7 @@ static void set_up_taken_end(void)
 
 /* ------------------------------------------------------------ the reason of the end */
 
-static void asks_why(void)
+static void reads_the_reason(void)
 {
     es_drop(esi_chan_reason(c[0]));
 }
@@ -559,7 +560,7 @@ static void set_up_reason(void)
     stage_become(0, esi_process_slot(maker.id));
     es_chan_close_with(es_out(c[0]), ES_TUPLE(hello, 7));
     esi_worker_become(NULL);
-    play(0, asks_why);
+    play(0, reads_the_reason);
     play(1, closes_for_receivers);
 }
 
@@ -582,10 +583,10 @@ static const struct explore_script scripts[] = {
      {run_0, run_1, run_2},
      had_one_of_them,
      0},
-    {"who waits at a channel that is closed is told",
+    {"a process that waits at a channel is notified when it closes",
      set_up_close,
      {run_0, run_1, run_2},
-     received_or_was_told,
+     received_or_was_notified,
      0},
     {"a receiver has what was sent before it hears of the end", set_up_end, {run_0, run_1}, had_all, 0},
     {"an old handle does not reach the next channel",

@@ -1,5 +1,6 @@
-/* par.c - es_par and barriers (src/chan/par.c, barrier.c; proc/schedule/worker.c, leave.c; proc/process/end.c): the branches use the stack of their
- * starter, which goes on, or leaves its stack, when the last of them has ended. */
+/* par.c - es_par and barriers (src/chan/par.c, barrier.c; proc/schedule/worker.c, leave.c;
+ * proc/process/end.c): the branches use the stack of their starter, which goes on, or leaves its stack, when
+ * the last of them has ended. */
 #include "explorer.h"
 #include "stage.h"
 
@@ -162,7 +163,7 @@ static void set_up_crash(void)
 /* ------------------------------------------------------------ the starter ends */
 
 /* Runs at the top of the starter's stack. Races with a branch that still writes there. */
-static void looks_at_the_frame(void *place)
+static void checks_the_frame(void *place)
 {
     (void)*(volatile int64_t *)place;
 }
@@ -177,7 +178,7 @@ static void uses_the_frame(int64_t *number)
 static void starts_one(void)
 {
     int64_t number = 0;
-    explore_expect(es_own(&number, looks_at_the_frame) == ES_OK);
+    explore_expect(es_own(&number, checks_the_frame) == ES_OK);
     es_par
         es_branch(uses_the_frame, &number);
     es_disown(&number);
@@ -222,7 +223,7 @@ static bool terminate_hook(struct esi_process *self, es_term reason)
 {
     (void)self;
     has_ended_well = es_is(reason, broken);
-    looks_at_the_frame(frame);
+    checks_the_frame(frame);
     return false;
 }
 

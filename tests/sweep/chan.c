@@ -118,7 +118,7 @@ SWEEP(esi_ends_argument, 0)
     EXPECT(es_chan_close(c) == ES_OK);
 }
 
-/* Waits for two channels and a time-out. */
+/* Waits for two channels and a timeout. */
 static int chooses(es_chan(int) a, es_chan(int) b, int *value)
 {
     int chosen = 0;
@@ -138,7 +138,7 @@ SWEEP(esi_alt_next, MAY_END)
     EXPECT(es_chan_close(a) == ES_OK && es_chan_close(b) == ES_OK);
 }
 
-/* More guards than have room in the block. */
+/* More guards than fit into the block. */
 static int chooses_among_many(es_chan(int) a, int *value)
 {
     int chosen = 0;
@@ -169,13 +169,13 @@ SWEEP(esi_alt_end, TAKES_NOTHING)
 
 typedef struct {
     int64_t number;
-} parcel;
-ES_STRUCT(parcel, number);
+} packet;
+ES_STRUCT(packet, number);
 
 SWEEP(es_chan_give, TAKES_NOTHING)
 {
-    es_chan(parcel *) c = es_chan_new(parcel *, 1);
-    parcel *given = es_new(parcel), *back = NULL;
+    es_chan(packet *) c = es_chan_new(packet *, 1);
+    packet *given = es_new(packet), *back = NULL;
     EXPECT(TRY(es_chan_give(c, given)) == NULL);
     EXPECT(es_chan_recv(c, &back) == ES_OK);
     es_free(back);
@@ -184,8 +184,8 @@ SWEEP(es_chan_give, TAKES_NOTHING)
 
 SWEEP(es_chan_give_wait, MAY_END)
 {
-    es_chan(parcel *) c = es_chan_new(parcel *, 0);
-    parcel *given = es_new(parcel), *rest = TRY(es_chan_give_wait(c, given, 1));
+    es_chan(packet *) c = es_chan_new(packet *, 0);
+    packet *given = es_new(packet), *rest = TRY(es_chan_give_wait(c, given, 1));
     EXPECT(rest != NULL && es_chan_close(c) == ES_OK);
     es_free(rest);
 }
@@ -268,7 +268,7 @@ SWEEP(es_barrier_resign, TAKES_NOTHING)
 
 /* ---- conversations ---- */
 
-/* The client tells a term, again and again. */
+/* The client sends a term, again and again. */
 typedef struct {
     _Alignas(8) uint32_t number;
     _Alignas(8) es_term term;
@@ -286,7 +286,7 @@ static const struct es_contract telling_contract = {
 static const struct es_contract_place teller = {&telling_contract, ESI_CLIENT, 0},
                                       listener = {&telling_contract, ESI_SERVER, 0};
 
-static void *new_talk(void **server)
+static void *new_conversation(void **server)
 {
     void *client;
     esi_talk_new(&telling_contract, &client, server);
@@ -295,14 +295,14 @@ static void *new_talk(void **server)
 
 SWEEP(esi_talk_new, MAY_END)
 {
-    void *server, *client = TRY(new_talk(&server));
+    void *server, *client = TRY(new_conversation(&server));
     esi_talk_close(client);
     esi_talk_close(server);
 }
 
 SWEEP(esi_talk_post, MAY_END)
 {
-    void *server, *client = new_talk(&server);
+    void *server, *client = new_conversation(&server);
     telling t = {.term = es_lend(ES_TUPLE(ask, "a text"))};
     client = TRY(esi_talk_send(client, &teller, 0, &t));
     esi_talk_close(client);
@@ -311,7 +311,7 @@ SWEEP(esi_talk_post, MAY_END)
 
 SWEEP(esi_talk_recv, TAKES_NOTHING)
 {
-    void *server, *client = new_talk(&server), *next;
+    void *server, *client = new_conversation(&server), *next;
     telling t = {.term = es_lend(ES_TUPLE(ask, "a text"))};
     client = esi_talk_send(client, &teller, 0, &t);
     EXPECT(TRY(esi_talk_recv(server, &listener, &t, &next, 0)) == 0);
@@ -323,12 +323,12 @@ SWEEP(esi_talk_recv, TAKES_NOTHING)
 
 SWEEP(esi_talk_close, TAKES_NOTHING)
 {
-    void *server, *client = new_talk(&server);
+    void *server, *client = new_conversation(&server);
     TRY_VOID(esi_talk_close(client));
     esi_talk_close(server);
 }
 
-static void ends_the_talk(void *client)
+static void ends_the_conversation(void *client)
 {
     (void)client;
     es_exit(ES_TUPLE(ask, 1));
@@ -336,9 +336,9 @@ static void ends_the_talk(void *client)
 
 SWEEP(es_peer_reason, 0)
 {
-    void *server, *client = new_talk(&server), *next;
+    void *server, *client = new_conversation(&server), *next;
     telling t;
-    es_spawn(ends_the_talk, client);
+    es_spawn(ends_the_conversation, client);
     EXPECT(esi_talk_recv(server, &listener, &t, &next, ES_INFINITY) == ESI_TALK_GONE);
     es_drop(TRY(es_peer_reason()));
 }
@@ -350,7 +350,7 @@ SWEEP(esi_given, TAKES_NOTHING)
 
 SWEEP(esi_talk_knows, TAKES_NOTHING)
 {
-    void *server, *client = new_talk(&server);
+    void *server, *client = new_conversation(&server);
     EXPECT(TRY(esi_talk_knows(client, &teller, 0)));
     esi_talk_close(client);
     esi_talk_close(server);
@@ -366,7 +366,7 @@ SWEEP(esi_talk_new_in, MAY_END)
 
 SWEEP(esi_talk_narrow, TAKES_NOTHING)
 {
-    void *server, *client = new_talk(&server);
+    void *server, *client = new_conversation(&server);
     EXPECT(TRY(esi_talk_narrow(client, &telling_contract)) == client);
     esi_talk_close(client);
     esi_talk_close(server);
@@ -374,8 +374,8 @@ SWEEP(esi_talk_narrow, TAKES_NOTHING)
 
 SWEEP(esi_talk_is_peer_gone, 0)
 {
-    void *server, *client = new_talk(&server);
-    wait_for_end(es_spawn(ends_the_talk, server));
+    void *server, *client = new_conversation(&server);
+    wait_for_end(es_spawn(ends_the_conversation, server));
     EXPECT(TRY(esi_talk_is_peer_gone(client)));
     esi_talk_close(client);
 }

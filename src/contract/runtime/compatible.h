@@ -1,4 +1,5 @@
-/* contract/runtime/compatible.h - compares two tables of a contract, as two versions of a module have them. */
+/* contract/runtime/compatible.h - compares two tables of a contract, as two versions of a module have
+ * them. */
 #ifndef CONTRACT_RUNTIME_COMPATIBLE_H
 #define CONTRACT_RUNTIME_COMPATIBLE_H
 
@@ -10,8 +11,8 @@ bool esi_contract_is_same(const struct es_contract *a, const struct es_contract 
 /* Is `base` the contract `derived`, or one that it extends? Its states and messages have the same numbers. */
 bool esi_contract_extends(const struct es_contract *derived, const struct es_contract *base);
 
-/* Has the name of an argument, or of a field of one, another position in `b`? The hashes leave these names out.
- * The first `level_count` levels are compared, whose hashes must be equal. */
+/* Has the name of an argument, or of a field of one, another position in `b`? The hashes leave these names
+ * out. The first `level_count` levels are compared, whose hashes must be equal. */
 bool esi_contract_moves_a_name(const struct es_contract *a, const struct es_contract *b,
                                unsigned level_count);
 

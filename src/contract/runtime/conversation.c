@@ -45,7 +45,7 @@ static es_term breach_atom(const char *name)
     return es_from_atom(atom);
 }
 
-void esi_talk_breach(const struct es_contract_place *place, es_term got)
+void esi_conversation_breach(const struct es_contract_place *place, es_term got)
 {
     const struct es_contract *contract = place->contract;
     const struct es_contract_state *state = state_of(place);
@@ -58,7 +58,7 @@ void esi_talk_breach(const struct es_contract_place *place, es_term got)
                      es_builder_finish(expected), got));
 }
 
-/* The end of the caller, which follows, is a crash: a report names the place. Leaves the runtime. */
+/* The end of the caller, which follows, is a crash: a report names the call site. Leaves the runtime. */
 static void leave_to_crash(void)
 {
     struct esi_process *self = enter();
@@ -72,16 +72,16 @@ static __attribute__((noinline)) ES_NORETURN void breach(const struct es_contrac
                                                          const char *got)
 {
     leave_to_crash();
-    esi_talk_breach(place, breach_atom(got));
+    esi_conversation_breach(place, breach_atom(got));
 }
 
-static ES_NORETURN void talk_stale(void)
+static ES_NORETURN void conversation_stale(void)
 {
     leave_to_crash();
     es_exit(ES_TUPLE(es_am_protocol, es_am_stale_state));
 }
 
-void esi_talk_badarg(void)
+void esi_conversation_badarg(void)
 {
     if (!es_pid_is_none(es_self()))
         leave_to_crash();
@@ -96,17 +96,19 @@ static __attribute__((noinline)) void endpoint_check_form(const void *endpoint)
 }
 
 /* Does the caller use the endpoint as one of a contract that its own extends? */
-static __attribute__((noinline)) bool talk_is_derived(const struct esi_chan *in,
-                                                      const struct es_contract *base)
+static __attribute__((noinline)) bool conversation_is_derived(const struct esi_chan *in,
+                                                              const struct es_contract *base)
 {
     return in->payload.contract->level_count > base->level_count &&
            esi_contract_extends(in->payload.contract, base);
 }
 
-/* The endpoint is not at `place` by the address of its table. Returns if the caller has the same contract from
- * another version of a module. The endpoint then has the caller's table, and holds the other version no more. */
-static __attribute__((noinline)) void talk_rebind(struct esi_process *self, const void *endpoint,
-                                                  const struct es_contract_place *place, const char *got)
+/* The endpoint is not at `place` by the address of its table. Returns if the caller has the same contract
+ * from another version of a module. The endpoint then has the caller's table, and holds the other version no
+ * more. */
+static __attribute__((noinline)) void conversation_rebind(struct esi_process *self, const void *endpoint,
+                                                          const struct es_contract_place *place,
+                                                          const char *got)
 {
     struct esi_chan *in = esi_chan_of(endpoint);
     const struct es_contract_place actual = {in->payload.contract, place->side,
@@ -134,47 +136,47 @@ static inline struct esi_chan *check(struct esi_process *self, const void *endpo
     if (__builtin_expect(
             (uint16_t)esi_endpoint_stage(in) != place->state || in->payload.contract != place->contract, 0)) {
         endpoint_check_form(endpoint);
-        if (talk_is_derived(in, place->contract))
+        if (conversation_is_derived(in, place->contract))
             return NULL;
-        talk_rebind(self, endpoint, place, got);
+        conversation_rebind(self, endpoint, place, got);
     }
     return in;
 }
 
 /* ---- the time of a state ---- */
 
-static inline const struct es_contract_state *talk_state(const struct esi_chan *in)
+static inline const struct es_contract_state *conversation_state(const struct esi_chan *in)
 {
     return &in->payload.contract->states[in->side][(uint16_t)esi_endpoint_stage(in)];
 }
 
-/* struct esi_chan has no space for the deadline, so it stands behind the values. Only the owner of the endpoint
- * uses it. */
-static inline uint64_t *talk_deadline_slot(const struct esi_chan *in)
+/* struct esi_chan has no space for the deadline, so it stands behind the values. Only the owner of the
+ * endpoint uses it. */
+static inline uint64_t *conversation_deadline_slot(const struct esi_chan *in)
 {
     return (uint64_t *)(void *)(in->values + (size_t)in->capacity * in->plain_size);
 }
 
-static inline void talk_start_timer(struct esi_chan *in)
+static inline void conversation_start_timer(struct esi_chan *in)
 {
-    const int64_t timeout_ms = talk_state(in)->timeout_ms;
+    const int64_t timeout_ms = conversation_state(in)->timeout_ms;
     if (__builtin_expect(timeout_ms != 0, 0))
-        *talk_deadline_slot(in) = esi_deadline_in_ms(timeout_ms);
+        *conversation_deadline_slot(in) = esi_deadline_in_ms(timeout_ms);
 }
 
-static inline uint64_t talk_deadline(const struct esi_chan *in, const struct es_contract_state *state)
+static inline uint64_t conversation_deadline(const struct esi_chan *in, const struct es_contract_state *state)
 {
-    return __builtin_expect(state->timeout_ms != 0, 0) ? *talk_deadline_slot(in) : ESI_NO_DEADLINE;
+    return __builtin_expect(state->timeout_ms != 0, 0) ? *conversation_deadline_slot(in) : ESI_NO_DEADLINE;
 }
 
-/* ---- the functions of the written code ---- */
+/* ---- the functions that the generated code calls ---- */
 
 /* The next endpoint; NULL: the conversation is over, and the side closed. */
-static inline void *go_on(struct esi_chan *in, uint16_t next)
+static inline void *conversation_advance(struct esi_chan *in, uint16_t next)
 {
     if (__builtin_expect(next != ESI_CONTRACT_END, 1)) {
         void *endpoint = esi_endpoint_enter(in, next);
-        talk_start_timer(in);
+        conversation_start_timer(in);
         return endpoint;
     }
     esi_endpoint_close(in, es_from_atom(es_am_normal));
@@ -182,13 +184,13 @@ static inline void *go_on(struct esi_chan *in, uint16_t next)
 }
 
 /* The channel to `side`. */
-static struct esi_chan *make_way(const struct es_contract *contract, int side)
+static struct esi_chan *conversation_make_channel(const struct es_contract *contract, int side)
 {
     struct esi_chan *chan = esi_chan_make(contract->size[side], contract->room[side] + 1);
     if (!chan)
         return NULL;
     esi_spin_lock(&chan->lock);
-    chan->capacity--; /* talk_deadline_slot() */
+    chan->capacity--; /* conversation_deadline_slot() */
     chan->side = (uint8_t)side;
     chan->payload = (struct esi_payload){&esi_payload_message, {contract}};
     esi_chan_unlock(chan);
@@ -202,7 +204,7 @@ void esi_talk_new_in(const struct es_contract *contract, uint16_t state, void **
     struct esi_chan *to[2] = {0};
     es_err error = ES_ENOMEM;
     for (int side = 0; waiter && side < 2; side++) {
-        to[side] = make_way(contract, side);
+        to[side] = conversation_make_channel(contract, side);
         error = to[side] ? esi_chan_waiter_take_both(to[side], waiter) : ES_ENOMEM;
         if (error != ES_OK)
             break; /* the other one, if there is one, closes with the process */
@@ -216,8 +218,8 @@ void esi_talk_new_in(const struct es_contract *contract, uint16_t state, void **
     }
     esi_chan_unlock(to[0]);
     esi_chan_unlock(to[1]);
-    *client = go_on(to[ESI_CLIENT], state);
-    *server = go_on(to[ESI_SERVER], state);
+    *client = conversation_advance(to[ESI_CLIENT], state);
+    *server = conversation_advance(to[ESI_SERVER], state);
     esi_charge(self, 1);
     esi_leave_here();
 }
@@ -232,8 +234,8 @@ void *esi_given(void *moved)
     return moved;
 }
 
-/* Why the message cannot go to another node; NULL: it can. */
-static const char *bound_here(const struct es_contract_message *type, void *message)
+/* Returns the cause for which the message cannot go to another node; NULL: it can. */
+static const char *message_local_only_cause(const struct es_contract_message *type, void *message)
 {
     for (int i = 0; i < type->field_count; i++) {
         if (type->fields[i].kind == ESI_FIELD_ENDPOINT)
@@ -266,7 +268,7 @@ static __attribute__((noinline, cold)) es_err post_at_bound(struct esi_process *
     struct esi_transfer t = {.chan = in->back,
                              .generation = in->back->generation,
                              .end = ESI_CHAN_OUT,
-                             .place = caller,
+                             .call_site = caller,
                              .has_payload = true,
                              .is_boxed = true};
     esi_endpoint_enter(in, (uint16_t)esi_endpoint_stage(in)); /* no copy of the handle can take `in` away */
@@ -298,9 +300,9 @@ void *esi_talk_post(void *endpoint, const struct es_contract_place *place,
                     const struct es_contract_step *taken, const struct es_contract_message *sent,
                     void *message)
 {
-    esi_chan_look_at(endpoint, message);
+    esi_chan_probe(endpoint, message);
     if (__builtin_expect(sent->has_moved, 0))
-        esi_payload_look_at_message(sent, message);
+        esi_payload_probe_message(sent, message);
     struct esi_process *self = enter();
     struct esi_chan *in = check(self, endpoint, place, sent->name);
     if (__builtin_expect(!in, 0))
@@ -309,9 +311,11 @@ void *esi_talk_post(void *endpoint, const struct es_contract_place *place,
     bool is_known = sent->level < in->level;
     esi_endpoint_use(self, endpoint);
     write_number(message, out->size, taken->message);
-    const char *why = __builtin_expect(in->is_far && sent->has_moved, 0) ? bound_here(sent, message) : NULL;
-    if (why)
-        breach(place, why);
+    const char *cause = __builtin_expect(in->is_remote && sent->has_moved, 0)
+                            ? message_local_only_cause(sent, message)
+                            : NULL;
+    if (cause)
+        breach(place, cause);
     if (__builtin_expect(sent->has_moved, 0))
         esi_payload_load_message(self, sent, message, (uintptr_t)__builtin_return_address(0));
     struct esi_process *woken = NULL;
@@ -329,7 +333,7 @@ void *esi_talk_post(void *endpoint, const struct es_contract_place *place,
         esi_wake_sleeper(woken);
     if (error != ES_OK && sent->has_moved)
         esi_payload_free((struct esi_payload){&esi_payload_message, {place->contract}}, message);
-    void *next = go_on(in, taken->next);
+    void *next = conversation_advance(in, taken->next);
     esi_charge(self, 1);
     esi_leave_here();
     return next;
@@ -364,7 +368,7 @@ ESI_FAST_PATH es_err take_message(struct esi_process *self, struct esi_chan *in,
         error = esi_fast_path_transfer(self, in, generation, ESI_CHAN_IN, message, caller, payload);
     if (__builtin_expect(error != ES_EBUSY, 1))
         return error;
-    struct esi_transfer t = {.chan = in, .generation = generation, .end = ESI_CHAN_IN, .place = caller};
+    struct esi_transfer t = {.chan = in, .generation = generation, .end = ESI_CHAN_IN, .call_site = caller};
     error = esi_transfer(self, &t, message, deadline_ns);
     *payload = t.payload;
     return error;
@@ -397,7 +401,7 @@ ESI_FAST_PATH es_err receive(struct esi_process *self, struct esi_chan *in,
 }
 
 /* For es_peer_reason(). */
-static void note_reason(struct esi_process *self, struct esi_chan *in)
+static void conversation_keep_reason(struct esi_process *self, struct esi_chan *in)
 {
     struct esi_chan_waiter *waiter = self->extra->chan_waiter;
     esi_spin_lock(&in->lock);
@@ -444,7 +448,7 @@ static __attribute__((noinline, cold)) unsigned recv_as_base(void *endpoint,
 unsigned esi_talk_recv(void *endpoint, const struct es_contract_place *place, void *message, void **next,
                        int64_t timeout_ms)
 {
-    esi_chan_look_at(endpoint, message);
+    esi_chan_probe(endpoint, message);
     struct esi_process *self = enter();
     struct esi_chan *in = check(self, endpoint, place, "receive");
     if (__builtin_expect(!in, 0))
@@ -452,20 +456,20 @@ unsigned esi_talk_recv(void *endpoint, const struct es_contract_place *place, vo
     const struct es_contract_state *state = state_of(place);
     const struct es_contract_step *step = NULL;
     esi_endpoint_use(self, endpoint);
-    const uint64_t own_ns = deadline_of(self, timeout_ms), state_ns = talk_deadline(in, state);
-    es_err error = receive(self, in, place, message, own_ns < state_ns ? own_ns : state_ns, &step,
+    const uint64_t caller_ns = deadline_of(self, timeout_ms), state_ns = conversation_deadline(in, state);
+    es_err error = receive(self, in, place, message, caller_ns < state_ns ? caller_ns : state_ns, &step,
                            (uintptr_t)__builtin_return_address(0));
     unsigned result;
     if (error == ES_OK) {
         result = (unsigned)(step - state->steps);
-        *next = go_on(in, step->next);
+        *next = conversation_advance(in, step->next);
     } else if (error != ES_ETIMEOUT) {
         result = ESI_TALK_GONE;
-        note_reason(self, in);
-        *next = go_on(in, ESI_CONTRACT_END);
+        conversation_keep_reason(self, in);
+        *next = conversation_advance(in, ESI_CONTRACT_END);
     } else if (state->timeout_ms && esi_clock_now_ns() >= state_ns) {
         result = ESI_TALK_TIMEOUT;
-        *next = go_on(in, state->timeout_next);
+        *next = conversation_advance(in, state->timeout_next);
     } else {
         result = ESI_TALK_NOTHING;
         *next = esi_endpoint_enter(in, place->state); /* its time runs on */
@@ -479,11 +483,11 @@ unsigned esi_talk_recv(void *endpoint, const struct es_contract_place *place, vo
 static struct esi_chan *enter_with(const void *endpoint)
 {
     endpoint_check_form(endpoint);
-    esi_chan_look_at(endpoint, &(const char){0});
+    esi_chan_probe(endpoint, &(const char){0});
     struct esi_process *self = enter();
     struct esi_chan *in = esi_chan_of(endpoint);
     if (!esi_endpoint_is_current(in, endpoint))
-        talk_stale();
+        conversation_stale();
     esi_endpoint_use(self, endpoint);
     return in;
 }
@@ -510,25 +514,25 @@ bool esi_talk_is_peer_gone(const void *endpoint)
     const bool is_gone = in->is_closed[ESI_CHAN_OUT];
     esi_chan_unlock(in);
     if (is_gone)
-        note_reason(enter(), in);
+        conversation_keep_reason(enter(), in);
     esi_leave_here();
     return is_gone;
 }
 
 /* ---- for es_alt ---- */
 
-static void *talk_guard(const void *endpoint, uint64_t *deadline_ns)
+static void *conversation_guard(const void *endpoint, uint64_t *deadline_ns)
 {
     const struct esi_chan *in = enter_with(endpoint);
-    *deadline_ns = talk_deadline(in, talk_state(in));
+    *deadline_ns = conversation_deadline(in, conversation_state(in));
     esi_leave_here();
     return esi_chan_handle(in, ESI_CHAN_IN);
 }
 
-static bool talk_drop_ignored(struct esi_process *self, struct esi_chan *in)
+static bool conversation_drop_ignored(struct esi_process *self, struct esi_chan *in)
 {
     struct esi_chan_waiter *waiter = self->extra->chan_waiter;
-    const struct es_contract_state *state = talk_state(in);
+    const struct es_contract_state *state = conversation_state(in);
     if (esi_chan_waiter_reserve(waiter, 1, in->plain_size) != ES_OK)
         esi_end_with(self, es_from_atom(es_am_system_limit));
     for (;;) {
@@ -542,34 +546,34 @@ static bool talk_drop_ignored(struct esi_process *self, struct esi_chan *in)
             step && step->is_ignored && esi_exchange_recv(in, waiter->values, &woken) == ES_OK;
         esi_chan_unlock(in);
         if (!is_dropped)
-            return is_ready || esi_clock_now_ns() >= talk_deadline(in, state);
+            return is_ready || esi_clock_now_ns() >= conversation_deadline(in, state);
         if (woken)
             esi_wake_sleeper(woken);
         esi_payload_free(in->payload, waiter->values);
     }
 }
 
-__attribute__((constructor(150))) static void talk_register(void)
+__attribute__((constructor(150))) static void conversation_register(void)
 {
     static const struct esi_endpoint_hooks hooks = {esi_endpoint_load, esi_endpoint_take, esi_endpoint_free,
-                                                    talk_guard, talk_drop_ignored};
+                                                    conversation_guard, conversation_drop_ignored};
     esi_endpoint_hooks = &hooks;
 }
 
 /* ---- for conversations that begin by a call (relay.c) ---- */
 
-struct es_contract_place esi_talk_place(const void *endpoint, const struct es_contract *contract,
-                                        uint16_t side)
+struct es_contract_place esi_conversation_place(const void *endpoint, const struct es_contract *contract,
+                                                uint16_t side)
 {
     return (struct es_contract_place){contract, side, (uint16_t)esi_endpoint_stage(esi_chan_of(endpoint))};
 }
 
-const struct es_contract_step *esi_talk_step(const struct es_contract_place *place, unsigned number)
+const struct es_contract_step *esi_conversation_step(const struct es_contract_place *place, unsigned number)
 {
     return find_step(state_of(place), number);
 }
 
-es_err esi_talk_take(void *endpoint, void *message)
+es_err esi_conversation_take(void *endpoint, void *message)
 {
     struct esi_chan *in = enter_with(endpoint);
     struct esi_process *self = enter();
@@ -579,20 +583,20 @@ es_err esi_talk_take(void *endpoint, void *message)
         esi_payload_unload(self, payload, message);
         esi_value_convert_message(self, &payload.contract->messages[*(uint32_t *)message], message);
     } else if (error != ES_ETIMEOUT) {
-        note_reason(self, in);
+        conversation_keep_reason(self, in);
     }
     esi_leave_here();
     return error;
 }
 
-void *esi_talk_go_on(void *endpoint, uint16_t next)
+void *esi_conversation_advance(void *endpoint, uint16_t next)
 {
-    endpoint = go_on(enter_with(endpoint), next);
+    endpoint = conversation_advance(enter_with(endpoint), next);
     esi_leave_here();
     return endpoint;
 }
 
-void esi_talk_drop(const struct es_contract *contract, void *message)
+void esi_conversation_drop(const struct es_contract *contract, void *message)
 {
     struct esi_process *self = enter();
     const struct es_contract_message *type = &contract->messages[*(uint32_t *)message];
@@ -601,7 +605,7 @@ void esi_talk_drop(const struct es_contract *contract, void *message)
     esi_leave_here();
 }
 
-void esi_talk_close_with(void *endpoint, es_term reason)
+void esi_conversation_close_with(void *endpoint, es_term reason)
 {
     es_term kept;
     struct esi_chan *in = enter_with(endpoint);
@@ -611,12 +615,12 @@ void esi_talk_close_with(void *endpoint, es_term reason)
     esi_leave_here();
 }
 
-void esi_talk_agree(void *endpoint, uint16_t level, bool is_far)
+void esi_conversation_agree(void *endpoint, uint16_t level, bool is_remote)
 {
     struct esi_chan *in = esi_chan_of(endpoint);
     in->level = level;
-    in->is_far = is_far;
-    talk_start_timer(in);
+    in->is_remote = is_remote;
+    conversation_start_timer(in);
 }
 
 /* With the lock: the client's table may be for larger messages, or for smaller ones. */
@@ -626,9 +630,9 @@ static void shrink(struct esi_chan *chan, const struct es_contract *contract, in
         chan->size = contract->size[side];
 }
 
-void *esi_talk_adopt(void *endpoint, const struct es_contract *contract, uint16_t level)
+void *esi_conversation_adopt(void *endpoint, const struct es_contract *contract, uint16_t level)
 {
-    esi_chan_look_at(endpoint, &(const char){0});
+    esi_chan_probe(endpoint, &(const char){0});
     struct esi_process *self = enter();
     struct esi_chan *in = esi_chan_of(endpoint);
     void *adopted = NULL;
@@ -647,7 +651,7 @@ void *esi_talk_adopt(void *endpoint, const struct es_contract *contract, uint16_
         esi_spin_lock(&in->back->lock);
         shrink(in->back, contract, ESI_CLIENT);
         esi_chan_unlock(in->back);
-        talk_start_timer(in);
+        conversation_start_timer(in);
         adopted = endpoint;
     }
     esi_leave_here();

@@ -1,17 +1,19 @@
-/* endpoint.c - see endpoint.h. */
+/* endpoint.c - moves the endpoint of a conversation between processes, and closes it. */
 #include "contract/runtime/endpoint.h"
 
+#include "base/assert.h"
 #include "chan/exchange.h"
 #include "proc/process/memory.h"
 
 void esi_endpoint_lock(struct esi_chan *a, struct esi_chan *b)
 {
+    esi_assert(a != b);
     esi_spin_lock(a < b ? &a->lock : &b->lock);
     esi_spin_lock(a < b ? &b->lock : &a->lock);
 }
 
-/* The owner may end at this moment, and its channels may be others then. So the process takes both ends, or
- * none. ES_ECLOSED: the endpoint is over. ES_EBUSY: another process waits there. */
+/* The owner may end at this moment, and the memory of its channels may be reused then. So the process takes
+ * both ends, or none. ES_ECLOSED: the endpoint is over. ES_EBUSY: another process waits there. */
 es_err esi_endpoint_try(const void *endpoint, struct esi_chan_waiter *waiter)
 {
     struct esi_chan *in = esi_chan_of(endpoint);
@@ -71,6 +73,7 @@ static void close_end(struct esi_chan *chan, int end, es_term reason)
 
 void esi_endpoint_close(struct esi_chan *in, es_term reason)
 {
+    esi_assert(in->back);
     esi_endpoint_enter(in, ESI_CONTRACT_END);
     close_end(in->back, ESI_CHAN_OUT, reason);
     close_end(in, ESI_CHAN_IN, es_from_atom(es_am_normal));

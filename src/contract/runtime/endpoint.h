@@ -1,4 +1,4 @@
-/* contract/runtime/endpoint.h - the ends of conversations: who has them, and in which state they are.
+/* contract/runtime/endpoint.h - the ends of conversations: their owners and their states.
  *
  * A conversation has two channels, one for each direction. The handle of an endpoint has the address of the
  * channel from which its side receives, and the number of the step in its high bits. That number
@@ -49,8 +49,8 @@ ES_CHECKED es_err esi_endpoint_try(const void *endpoint, struct esi_chan_waiter 
  * uses it. ES_EBUSY: another process waits there. ES_ENOMEM. */
 ES_CHECKED es_err esi_endpoint_take(const void *endpoint, struct esi_chan_waiter *waiter);
 
-/* `self` uses the endpoint: it has it from now on. Ends `self` if the endpoint is over, or another process waits
- * there. */
+/* `self` uses the endpoint: it has it from now on. Ends `self` if the endpoint is over, or another process
+ * waits there. */
 void esi_endpoint_take_over(struct esi_process *self, const void *endpoint);
 static inline void esi_endpoint_use(struct esi_process *self, const void *endpoint)
 {
@@ -66,7 +66,8 @@ void esi_endpoint_lock(struct esi_chan *a, struct esi_chan *b);
  * it. Returns a new handle in the same state, so that the old one is stale. */
 void *esi_endpoint_load(struct esi_process *self, const void *endpoint, struct esi_chan_waiter *waiter);
 
-/* Closes what the side of `in` has. The other side gets `reason`, which is of esi_keep_outside(). */
+/* Closes both ends of the side that receives from `in`. The other side gets `reason`, which is of
+ * esi_keep_outside(). */
 void esi_endpoint_close(struct esi_chan *in, es_term reason);
 
 /* Closes an endpoint without owner. */

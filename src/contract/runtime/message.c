@@ -11,9 +11,9 @@
 
 /* ---- terms ---- */
 
-static es_term *term_at(void *place)
+static es_term *term_at(void *slot)
 {
-    return place;
+    return slot;
 }
 
 static bool has_block(es_term term)
@@ -31,65 +31,65 @@ static bool is_term(const struct es_contract_field *field)
     return field->kind == ESI_FIELD_TERM || field->kind == ESI_FIELD_BYTES;
 }
 
-static void *place_of(const struct es_contract_field *field, void *value)
+static void *field_slot(const struct es_contract_field *field, void *value)
 {
-    return (uint8_t *)value + ESI_TALK_FIELDS_AT + field->offset;
+    return (uint8_t *)value + ESI_CONTRACT_FIELDS_AT + field->offset;
 }
 
-/* Replaces the terms by copies, each the first thing in its block. After an error the first `*count` fields are
- * copies. */
+/* Replaces the terms by copies, each the first thing in its block. After an error the first `*count` fields
+ * are copies. */
 static es_err copy_terms(const struct es_contract_message *message, void *value, int *count)
 {
     for (*count = 0; *count < message->field_count; ++*count) {
-        es_term *place = place_of(&message->fields[*count], value);
+        es_term *slot = field_slot(&message->fields[*count], value);
         struct esi_message *block;
-        if (!is_term(&message->fields[*count]) || !has_block(*place))
+        if (!is_term(&message->fields[*count]) || !has_block(*slot))
             continue;
-        es_err error = esi_message_copy(*place, &block);
+        es_err error = esi_message_copy(*slot, &block);
         if (error != ES_OK)
             return error;
-        *place = block->term;
+        *slot = block->term;
     }
     return ES_OK;
 }
 
 /* ---- messages of a contract ---- */
 
-enum { FIELDS_MOST = 32 }; /* `engset contract` refuses more */
+enum { FIELDS_MAX = 32 }; /* `engset contract` refuses more */
 
-static void *pointer_at(const void *place)
+static void *pointer_at(const void *slot)
 {
     void *pointer;
-    memcpy(&pointer, place, sizeof pointer);
+    memcpy(&pointer, slot, sizeof pointer);
     return pointer;
 }
 
 void *esi_payload_pointer(const struct es_contract_field *field, void *message)
 {
-    return pointer_at(place_of(field, message));
+    return pointer_at(field_slot(field, message));
 }
 
-void esi_payload_look_at_message(const struct es_contract_message *type, void *message)
+void esi_payload_probe_message(const struct es_contract_message *type, void *message)
 {
     for (int i = 0; i < type->field_count; i++)
         if (type->fields[i].kind == ESI_FIELD_OBJECT || type->fields[i].kind == ESI_FIELD_ENDPOINT) {
             const void *object = esi_payload_pointer(&type->fields[i], message);
             if (object)
-                esi_payload_look_at(object);
+                esi_payload_probe(object);
         }
 }
 
 void esi_payload_load_message(struct esi_process *self, const struct es_contract_message *message,
                               void *value, uintptr_t caller)
 {
-    es_term moved[FIELDS_MOST];
+    es_term moved[FIELDS_MAX];
     int copied;
     for (int i = 0; i < message->field_count; i++) {
-        void *place = place_of(&message->fields[i], value);
-        moved[i] = message->fields[i].kind == ESI_FIELD_BYTES ? *term_at(place) : es_none();
+        void *slot = field_slot(&message->fields[i], value);
+        moved[i] = message->fields[i].kind == ESI_FIELD_BYTES ? *term_at(slot) : es_none();
         if (message->fields[i].kind == ESI_FIELD_OBJECT) {
-            void *object = esi_payload_load_object(self, pointer_at(place), caller);
-            memcpy(place, &object, sizeof object);
+            void *object = esi_payload_load_object(self, pointer_at(slot), caller);
+            memcpy(slot, &object, sizeof object);
         }
     }
     es_err error = copy_terms(message, value, &copied);
@@ -100,16 +100,16 @@ void esi_payload_load_message(struct esi_process *self, const struct es_contract
         if (message->fields[i].kind == ESI_FIELD_ENDPOINT) {
             void *endpoint =
                 esi_payload_load_object(self, esi_payload_pointer(&message->fields[i], value), caller);
-            memcpy(place_of(&message->fields[i], value), &endpoint, sizeof endpoint);
+            memcpy(field_slot(&message->fields[i], value), &endpoint, sizeof endpoint);
         }
     if (error == ES_OK)
         return;
     for (int i = 0; i < message->field_count; i++) {
-        void *place = place_of(&message->fields[i], value);
-        if (is_term(&message->fields[i]) && i < copied && has_block(*term_at(place)))
-            esi_message_free(block_of(*term_at(place)));
+        void *slot = field_slot(&message->fields[i], value);
+        if (is_term(&message->fields[i]) && i < copied && has_block(*term_at(slot)))
+            esi_message_free(block_of(*term_at(slot)));
         else if (message->fields[i].kind == ESI_FIELD_OBJECT)
-            esi_payload_free_object(pointer_at(place));
+            esi_payload_free_object(pointer_at(slot));
     }
     if (error == ES_EINVAL)
         esi_badarg(self, "contract");
@@ -121,11 +121,11 @@ void esi_payload_drop_message(struct esi_process *self, const struct es_contract
 {
     for (int i = 0; i < message->field_count; i++) {
         const struct es_contract_field *field = &message->fields[i];
-        void *place = (uint8_t *)value + ESI_TALK_FIELDS_AT + field->offset;
+        void *slot = (uint8_t *)value + ESI_CONTRACT_FIELDS_AT + field->offset;
         if (field->kind == ESI_FIELD_TERM || field->kind == ESI_FIELD_BYTES) {
-            esi_memory_drop(self, *term_at(place));
+            esi_memory_drop(self, *term_at(slot));
         } else if (field->kind == ESI_FIELD_OBJECT || field->kind == ESI_FIELD_ENDPOINT) {
-            esi_payload_free_object(esi_payload_load_object(self, pointer_at(place), 0));
+            esi_payload_free_object(esi_payload_load_object(self, pointer_at(slot), 0));
         }
     }
 }
@@ -135,18 +135,18 @@ static const struct es_contract_message *message_of(struct esi_payload payload, 
     return &payload.contract->messages[*(const uint32_t *)value];
 }
 
-/* Calls one of the two functions for each thing that the value has. */
+/* Calls one of the two functions for each object and term that the value owns. */
 static void each(struct esi_payload payload, void *value, void *context, void (*object)(void *, void *),
                  void (*term)(void *, es_term))
 {
     const struct es_contract_message *message = message_of(payload, value);
     for (int i = 0; message->has_moved && i < message->field_count; i++) {
         const struct es_contract_field *field = &message->fields[i];
-        void *place = (uint8_t *)value + ESI_TALK_FIELDS_AT + field->offset;
+        void *slot = (uint8_t *)value + ESI_CONTRACT_FIELDS_AT + field->offset;
         if (field->kind == ESI_FIELD_TERM || field->kind == ESI_FIELD_BYTES)
-            term(context, *term_at(place));
+            term(context, *term_at(slot));
         else if (field->kind == ESI_FIELD_OBJECT || field->kind == ESI_FIELD_ENDPOINT)
-            object(context, pointer_at(place));
+            object(context, pointer_at(slot));
     }
 }
 
@@ -192,6 +192,6 @@ void esi_value_convert_message(struct esi_process *self, const struct es_contrac
     for (int i = 0; esi_code_hooks.has_versions && i < type->field_count; i++) {
         const struct es_contract_field *field = &type->fields[i];
         if (field->kind == ESI_FIELD_OBJECT && esi_payload_pointer(field, message))
-            esi_value_convert(self, field->type, (uint8_t *)message + ESI_TALK_FIELDS_AT + field->offset);
+            esi_value_convert(self, field->type, (uint8_t *)message + ESI_CONTRACT_FIELDS_AT + field->offset);
     }
 }

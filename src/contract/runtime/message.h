@@ -7,17 +7,17 @@
 
 extern const struct esi_payload_kind esi_payload_message;
 
-enum { ESI_TALK_FIELDS_AT = 8 }; /* in a message: behind its number */
+enum { ESI_CONTRACT_FIELDS_AT = 8 }; /* in a message: behind its number */
 
-void esi_payload_look_at_message(const struct es_contract_message *type, void *message);
+void esi_payload_probe_message(const struct es_contract_message *type, void *message);
 
 /* The object or endpoint in a field of a message. */
 void *esi_payload_pointer(const struct es_contract_field *field, void *message);
 
-/* `self` gives away what the message at `value` has, and copies its terms. It ends as above, and with
- * system_limit if there is no memory. */
+/* `self` gives away what the message at `value` has, and copies its terms. It ends as by
+ * esi_payload_load_object(), and with system_limit if there is no memory. */
 void esi_payload_load_message(struct esi_process *self, const struct es_contract_message *message,
-                              void *value, uintptr_t place);
+                              void *value, uintptr_t call_site);
 
 /* `self` frees what it has received with a message. */
 void esi_payload_drop_message(struct esi_process *self, const struct es_contract_message *message,

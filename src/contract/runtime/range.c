@@ -28,7 +28,7 @@ void esi_contract_too_long(const char *argument, size_t length, size_t size_byte
     es_log(ES_LOG_ERROR,
            "%s: the string has %zu bytes, but a string[%zu] holds %zu. Shorten it, or declare a longer one",
            argument, length, size_bytes, size_bytes - 1);
-    esi_talk_badarg();
+    esi_conversation_badarg();
 }
 
 /* As deep as types are nested. */
@@ -50,7 +50,7 @@ static void range_check(const char *contract, const char *message, const struct 
     if (number > max) {
         es_log(ES_LOG_ERROR, "%s: '%s' of %s has the %s %u, but the contract allows at most %u", contract,
                field->name, message, what, number, max);
-        esi_talk_badarg();
+        esi_conversation_badarg();
     }
     for (uint32_t i = 0; field->kind > ESI_FIELD_ENUM && i < number; i++) {
         const struct es_contract_field part = esi_range_part(field, i);
@@ -62,5 +62,6 @@ void esi_contract_check_ranges(const struct es_contract *contract, unsigned numb
 {
     const struct es_contract_message *type = &contract->messages[number];
     for (int i = 0; i < type->field_count; i++)
-        range_check(contract->name, type->name, &type->fields[i], (const char *)message + ESI_TALK_FIELDS_AT);
+        range_check(contract->name, type->name, &type->fields[i],
+                    (const char *)message + ESI_CONTRACT_FIELDS_AT);
 }

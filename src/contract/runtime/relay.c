@@ -5,13 +5,13 @@
  * Hash}, the oldest first; both sides use those that they have in common. The answer is {ok, Count, Server},
  * or {error, Reason}.
  *
- * In one node the server takes its end from the client's offer, and nothing stands between the two.
- * Between nodes each side has a relay: a process that talks to its own side as the other side would, and
- * sends the messages as terms (wire.h) to the other relay: Client and Server are their pids. An Erlang
- * process can stand for one of them. Each relay monitors the other, and ends with it. An Erlang process lives
- * on when it closes its end, and sends {Name, Ref, '$closed'}.
+ * In one node the server takes its end from the client's offer, and nothing stands between the two. Between
+ * nodes each side has a relay: a process that acts as the remote side towards the local one, and sends the
+ * messages as terms (wire.h) to the other relay: Client and Server are their pids. An Erlang process can
+ * stand for one of them. Each relay monitors the other, and ends with it. An Erlang process lives on when it
+ * closes its end, and sends {Name, Ref, '$closed'}.
  *
- * A monitor that comes after the end tells `noproc` in place of the reason. So the server answers only when
+ * A monitor that comes after the end reports `noproc` in place of the reason. So the server answers only when
  * its relay monitors the client. The client's monitor follows that answer, so the server's relay also sends
  * its reason in a message: {Name, Ref, '$closed', Reason}.
  *
@@ -32,6 +32,7 @@
 #include <pthread.h>
 #include <string.h>
 #include "base/alloc.h"
+#include "base/assert.h"
 #include "base/list.h"
 #include "base/uninterrupted.h"
 #include "contract/runtime/conversation.h"
@@ -54,11 +55,12 @@ static int common_levels(const struct es_contract *contract, es_term levels)
     int count = 0;
     es_term level;
     while (count < contract->level_count && es_get_cons(levels, &level, &levels)) {
-        const struct es_contract_level *own = &contract->levels[count];
+        const struct es_contract_level *local = &contract->levels[count];
         es_bin name;
         uint64_t version, hash;
-        if (!es_match(level, ES_TUPLE(&name, &version, &hash)) || name.size != strlen(own->name) ||
-            memcmp(name.data, own->name, name.size) != 0 || version != own->version || hash != own->hash)
+        if (!es_match(level, ES_TUPLE(&name, &version, &hash)) || name.size != strlen(local->name) ||
+            memcmp(name.data, local->name, name.size) != 0 || version != local->version ||
+            hash != local->hash)
             break;
         count++;
     }
@@ -98,14 +100,14 @@ static es_term build_levels(const struct es_contract *contract)
 /* ---- the relay ---- */
 
 struct relay {
-    void *end; /* of the conversation with its own side */
+    void *end; /* of the conversation with the local side */
     const struct es_contract *contract;
     uint16_t side; /* that it stands for */
     es_pid peer;
     es_term ref;          /* of the conversation; kept */
-    void *message;        /* room for one */
+    void *message;        /* a buffer for one */
     es_ref monitor;       /* of the peer */
-    uint32_t run;         /* how many messages it has sent to the peer since it has heard from it */
+    uint32_t run;         /* how many messages it has sent to the peer since the peer's last one */
     bool *may_be_late[2]; /* by sender and message: it can have crossed a message that the relay has passed */
 };
 
@@ -115,15 +117,16 @@ static const struct es_contract_step *relay_step(struct relay *r, unsigned numbe
                                                  bool *can_cross)
 {
     const struct es_contract *contract = r->contract;
+    esi_assert(number < contract->message_count);
     const uint16_t sender = contract->messages[number].sender, receiver = !sender;
-    struct es_contract_place place = esi_talk_place(r->end, contract, receiver);
+    struct es_contract_place place = esi_conversation_place(r->end, contract, receiver);
     const struct es_contract_state *state = &contract->states[receiver][place.state];
-    const struct es_contract_step *step = esi_talk_step(&place, number);
+    const struct es_contract_step *step = esi_conversation_step(&place, number);
     if (step ? step->is_ignored : r->may_be_late[sender][number])
         return NULL;
     place.side = r->side;
     if (!step)
-        esi_talk_breach(&place, name);
+        esi_conversation_breach(&place, name);
     memset(r->may_be_late[sender], 0, contract->message_count);
     for (int i = 0; i < state->step_count; i++)
         if (contract->messages[state->steps[i].message].sender == receiver)
@@ -144,18 +147,18 @@ static bool relay_sync(struct relay *r)
         es_case(ES_TUPLE(ES_ANY, r->ref, closed))
             esi_talk_close(r->end);
         es_case(ES_TUPLE(ES_ANY, r->ref, closed, &reason))
-            esi_talk_close_with(r->end, reason);
+            esi_conversation_close_with(r->end, reason);
         es_case(ES_TUPLE(es_am_DOWN, r->monitor, ES_ANY, ES_ANY, &reason))
-            esi_talk_close_with(r->end, reason);
+            esi_conversation_close_with(r->end, reason);
     }
     return false;
 }
 
-/* Sends a message of its own side to the other node. False: the conversation is over. */
-static bool send_on(struct relay *r)
+/* Sends a message of the local side to the other node. False: the conversation is over. */
+static bool relay_send(struct relay *r)
 {
     es_term term;
-    es_err error = esi_talk_take(r->end, r->message);
+    es_err error = esi_conversation_take(r->end, r->message);
     if (error == ES_ETIMEOUT)
         return true;
     if (error != ES_OK) { /* the other side gets the same reason as in one node */
@@ -164,7 +167,7 @@ static bool send_on(struct relay *r)
         es_exit(es_peer_reason());
     }
     error = esi_wire_write(r->contract, r->ref, r->message, &term);
-    esi_talk_drop(r->contract, r->message);
+    esi_conversation_drop(r->contract, r->message);
     if (error != ES_OK) /* esi_talk_send() has refused endpoints */
         es_exit(es_am_system_limit);
     bool can_cross = false;
@@ -175,36 +178,36 @@ static bool send_on(struct relay *r)
             return false;
         r->run++;
         es_send(r->peer, term);
-        r->end = esi_talk_go_on(r->end, step->next);
+        r->end = esi_conversation_advance(r->end, step->next);
     }
     es_drop(term);
     return r->end != NULL;
 }
 
 /* A message has come from the other node. Waits at the bound of a stream. */
-static bool pass_in(struct relay *r, es_term term)
+static bool relay_deliver(struct relay *r, es_term term)
 {
-    struct es_contract_place place = esi_talk_place(r->end, r->contract, r->side);
+    struct es_contract_place place = esi_conversation_place(r->end, r->contract, r->side);
     const es_term name = es_tuple_get(term, 2);
     int number = esi_wire_number(r->contract, term);
     if (number < 0 || r->contract->messages[number].sender != r->side)
-        esi_talk_breach(&place, name);
+        esi_conversation_breach(&place, name);
     const struct es_contract_step *step = relay_step(r, (unsigned)number, name, &(bool){false});
     if (!step)
         return true;
     if (esi_wire_read(r->contract, number, term, r->message) != ES_OK)
-        esi_talk_breach(&place, name);
+        esi_conversation_breach(&place, name);
     r->run = 0;
     r->end = esi_talk_post(r->end, &place, step, &r->contract->messages[number], r->message);
     return r->end != NULL;
 }
 
-static bool receive_one(struct relay *r)
+static bool relay_receive(struct relay *r)
 {
     es_term message, reason;
     es_receive {
         es_case(ES_TUPLE(es_am_DOWN, r->monitor, ES_ANY, ES_ANY, &reason)) {
-            esi_talk_close_with(r->end, reason);
+            esi_conversation_close_with(r->end, reason);
             return false;
         }
         es_case(ES_TUPLE(ES_ANY, r->ref, sync_request))
@@ -213,9 +216,9 @@ static bool receive_one(struct relay *r)
             if (es_tuple_size(message) < 3 || !es_equal(es_tuple_get(message, 1), r->ref))
                 return true;
             if (!es_is(es_tuple_get(message, 2), closed))
-                return pass_in(r, message);
+                return relay_deliver(r, message);
             if (es_tuple_size(message) > 3)
-                esi_talk_close_with(r->end, es_tuple_get(message, 3));
+                esi_conversation_close_with(r->end, es_tuple_get(message, 3));
             else
                 esi_talk_close(r->end);
             return false;
@@ -228,12 +231,12 @@ static void relay_until_end(struct relay *r)
 {
     bool goes_on = true;
     while (goes_on) {
-        enum { OWN_SIDE = 1, OTHER_NODE } ready = OWN_SIDE;
+        enum { LOCAL_SIDE = 1, OTHER_NODE } ready = LOCAL_SIDE;
         es_alt {
-            ESI_ALT_GUARD(ESI_GUARD_TALK, r->end, NULL, ESI_TALK_ANY_MESSAGE) ready = OWN_SIDE;
+            ESI_ALT_GUARD(ESI_GUARD_CONVERSATION, r->end, NULL, ESI_GUARD_ANY_MESSAGE) ready = LOCAL_SIDE;
             es_alt_message ready = OTHER_NODE;
         }
-        goes_on = ready == OWN_SIDE ? send_on(r) : receive_one(r);
+        goes_on = ready == LOCAL_SIDE ? relay_send(r) : relay_receive(r);
     }
 }
 
@@ -269,7 +272,8 @@ static void relay_main(void *end)
     relay_until_end(&r);
 }
 
-/* Returns when the relay monitors `peer`. A relay that has ended has closed its end, which tells the caller. */
+/* Returns when the relay monitors `peer`. A relay that has ended has closed its end, so the caller gets
+ * PEER_GONE. */
 static void start_relay(es_pid relay, const struct es_contract *contract, int side, es_pid peer, es_term ref)
 {
     es_term answer = es_none();
@@ -339,16 +343,17 @@ static struct offer *make_offer(es_ref ref, void *server)
 
 /* ---- the client ---- */
 
-/* Notes why there is no conversation. `answer` is valid after ES_OK and ES_ECLOSED. */
+/* Records the error for es_last_error(). `answer` is valid after ES_OK and ES_ECLOSED. */
 static void *refused(es_err error, es_term answer)
 {
-    char why[200] = "";
+    char reason[200] = "";
     if (error == ES_OK || error == ES_ECLOSED) {
-        es_print(why, sizeof why, answer);
+        es_print(reason, sizeof reason, answer);
         es_drop(answer);
     }
     struct esi_process *self = esi_enter();
-    esi_fail(self, error == ES_OK ? ES_EPROTO : error, "connect: %s", why[0] ? why : es_strerror(error));
+    esi_fail(self, error == ES_OK ? ES_EPROTO : error, "connect: %s",
+             reason[0] ? reason : es_strerror(error));
     esi_leave();
     return NULL;
 }
@@ -360,7 +365,7 @@ static bool is_accepted(const struct es_contract *contract, es_term answer, uint
 }
 
 /* The server is in this node. */
-static void *connect_here(const struct es_contract *contract, es_term to, es_term levels, int64_t timeout_ms)
+static void *connect_local(const struct es_contract *contract, es_term to, es_term levels, int64_t timeout_ms)
 {
     void *client, *server;
     uint64_t count;
@@ -375,7 +380,7 @@ static void *connect_here(const struct es_contract *contract, es_term to, es_ter
     es_disown(offer);
     withdraw(offer);
     if (error == ES_OK && is_accepted(contract, answer, &count, &peer)) {
-        esi_talk_agree(client, (uint16_t)count, false);
+        esi_conversation_agree(client, (uint16_t)count, false);
         es_drop(answer);
         return client;
     }
@@ -385,7 +390,8 @@ static void *connect_here(const struct es_contract *contract, es_term to, es_ter
     return refused(error, answer);
 }
 
-static void *connect_far(const struct es_contract *contract, es_term to, es_term levels, int64_t timeout_ms)
+static void *connect_remote(const struct es_contract *contract, es_term to, es_term levels,
+                            int64_t timeout_ms)
 {
     void *client, *server;
     uint64_t count;
@@ -398,7 +404,7 @@ static void *connect_far(const struct es_contract *contract, es_term to, es_term
     if (!es_pid_is_none(relay))
         error = es_try_call(to, ES_TUPLE(converse, relay, ref, contract->name, levels), timeout_ms, &answer);
     if (error == ES_OK && is_accepted(contract, answer, &count, &peer)) {
-        esi_talk_agree(client, (uint16_t)count, true);
+        esi_conversation_agree(client, (uint16_t)count, true);
         start_relay(relay, contract, ESI_SERVER, peer, es_lend(ES_T(ref)));
         es_drop(answer);
         return client;
@@ -414,19 +420,20 @@ static void *connect_far(const struct es_contract *contract, es_term to, es_term
 void *esi_talk_connect(const struct es_contract *contract, es_term to, int64_t timeout_ms)
 {
     es_term levels = build_levels(contract);
-    void *client = esi_is_remote(to) ? connect_far(contract, to, levels, timeout_ms)
-                                     : connect_here(contract, to, levels, timeout_ms);
+    void *client = esi_is_remote(to) ? connect_remote(contract, to, levels, timeout_ms)
+                                     : connect_local(contract, to, levels, timeout_ms);
     es_drop(levels);
     return client;
 }
 
 /* ---- the server ---- */
 
-static void *accept_far(const struct es_contract *contract, es_term from, es_pid peer, es_term ref, int count)
+static void *accept_remote(const struct es_contract *contract, es_term from, es_pid peer, es_term ref,
+                           int count)
 {
     void *client, *server;
     esi_talk_new(contract, &client, &server);
-    esi_talk_agree(server, (uint16_t)count, true);
+    esi_conversation_agree(server, (uint16_t)count, true);
     es_pid relay = esi_spawn_unmarked(NULL, relay_main, client);
     if (es_pid_is_none(relay)) {
         es_reply_to(from, ES_TUPLE(es_am_error, es_am_system_limit));
@@ -461,10 +468,10 @@ void *esi_talk_accept(const struct es_contract *contract, es_term from, es_term 
         return NULL;
     }
     if (peer.node != 0)
-        return accept_far(contract, from, peer, ref, count);
+        return accept_remote(contract, from, peer, ref, count);
     void *server = take_offer(offered);
     if (server)
-        server = esi_talk_adopt(server, contract, (uint16_t)count);
+        server = esi_conversation_adopt(server, contract, (uint16_t)count);
     if (server)
         es_reply_to(from, ES_TUPLE(es_am_ok, count, es_self()));
     return server; /* NULL: the client waits no more */

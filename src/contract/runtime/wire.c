@@ -1,4 +1,4 @@
-/* wire.c - see wire.h. */
+/* wire.c - converts the messages of a contract to terms and back. */
 #include "contract/runtime/wire.h"
 
 #include <ctype.h>
@@ -12,13 +12,13 @@
 #include "proc/schedule/schedule.h"
 #include "term/struct.h"
 
-enum { NAME_ROOM = 130, BEFORE_ARGUMENTS = 3 };
+enum { NAME_BYTES = 130, BEFORE_ARGUMENTS = 3 };
 
-/* Writes `name` in Erlang's way. */
-static void wire_name(const char *name, char out[NAME_ROOM])
+/* Writes `name` in lower case with underscores. */
+static void wire_name(const char *name, char out[NAME_BYTES])
 {
     size_t length = 0;
-    for (size_t i = 0; name[i] && length + 2 < NAME_ROOM; i++) {
+    for (size_t i = 0; name[i] && length + 2 < NAME_BYTES; i++) {
         bool begins_word = i > 0 && isupper((unsigned char)name[i]) && name[i - 1] != '_' &&
                            (!isupper((unsigned char)name[i - 1]) || islower((unsigned char)name[i + 1]));
         if (begins_word)
@@ -35,7 +35,7 @@ static struct es_struct_field plain(const struct es_contract_field *field)
 
 static const void *fields_of(const void *message)
 {
-    return (const uint8_t *)message + ESI_TALK_FIELDS_AT;
+    return (const uint8_t *)message + ESI_CONTRACT_FIELDS_AT;
 }
 
 /* An array of such elements is a binary. */
@@ -156,7 +156,7 @@ static es_err add_field(es_builder *b, const struct es_contract_field *field, co
 
 static es_err make_atom(const char *name, es_atom *out)
 {
-    char text[NAME_ROOM];
+    char text[NAME_BYTES];
     wire_name(name, text);
     return es_atom_make(text, strlen(text), out);
 }
@@ -189,7 +189,7 @@ es_err esi_wire_write(const struct es_contract *contract, es_term ref, const voi
 
 int esi_wire_number(const struct es_contract *contract, es_term term)
 {
-    char text[NAME_ROOM];
+    char text[NAME_BYTES];
     es_atom name;
     if (!es_get_atom(es_tuple_get(term, BEFORE_ARGUMENTS - 1), &name))
         return -1;
@@ -329,7 +329,7 @@ es_err esi_wire_read(const struct es_contract *contract, int number, es_term ter
     *(uint32_t *)message = (uint32_t)number;
     if (es_tuple_size(term) != (size_t)BEFORE_ARGUMENTS + type->field_count)
         return ES_EINVAL;
-    void *object = (uint8_t *)message + ESI_TALK_FIELDS_AT;
+    void *object = (uint8_t *)message + ESI_CONTRACT_FIELDS_AT;
     memset(object, 0, type->size);
     for (int i = 0; i < type->field_count && error == ES_OK; i++)
         error = esi_wire_read_field(&type->fields[i], es_tuple_get(term, (size_t)BEFORE_ARGUMENTS + i),

@@ -1,5 +1,5 @@
-/* contract/runtime/wire.h - messages of a contract as terms, for conversations with other nodes and with Erlang
- * processes.
+/* contract/runtime/wire.h - messages of a contract as terms, for conversations with other nodes and with
+ * Erlang processes.
  *
  * Connect(u32 ip, u16 port) of the contract tcp is {tcp, Ref, connect, Ip, Port}; Ref is the reference of
  * the conversation. CouldNot becomes could_not. */
@@ -27,8 +27,8 @@ int esi_wire_number(const struct es_contract *contract, es_term term);
  *   ES_ENOMEM */
 ES_CHECKED es_err esi_wire_read(const struct es_contract *contract, int number, es_term term, void *message);
 
-/* Fills one field of `object`; the errors are those of esi_wire_read(). `is_lent`: an es_term is not copied, but lent
- * from `term`. */
+/* Fills one field of `object`; the errors are those of esi_wire_read(). `is_lent`: an es_term is not copied,
+ * but lent from `term`. */
 ES_CHECKED es_err esi_wire_read_field(const struct es_contract_field *field, es_term term, void *object,
                                       bool is_lent);
 
