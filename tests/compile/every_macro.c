@@ -6,20 +6,6 @@
 
 ES_ATOMS(get, put);
 ES_ATOMS(ok); ES_ATOMS(later); /* two in one line */
-ES_CONVERT_FIELDS(framer, "2");
-
-typedef struct { es_chan_in(int) in; es_chan_out(int) outs[2]; } stage;
-void runs_stage(stage *self);
-
-void starts_stage(stage *s)
-{
-    es_spawn(runs_stage, ES_WITH_ENDS(s, in, outs));
-}
-
-frame *persists(void)
-{
-    return es_persistent_typed(last, frame);
-}
 ES_ATOM(node_down, "node.down");
 
 typedef struct {
@@ -326,4 +312,19 @@ ES_APPLICATION_MAIN(frames);
 ES_MAIN(args)
 {
     (void)args;
+}
+
+ES_CONVERT_FIELDS(framer, "2");
+
+typedef struct { es_chan_in(int) in; es_chan_out(int) outs[2]; } stage;
+void runs_stage(stage *self);
+
+void starts_stage(stage *s)
+{
+    es_spawn(runs_stage, ES_WITH_ENDS(s, in, outs));
+}
+
+frame *persists(void)
+{
+    return es_persistent_typed(last, frame);
 }
