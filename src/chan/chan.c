@@ -1,7 +1,8 @@
-/* chan.c - channels: making, sharing and closing them. */
+/* chan.c - makes, shares and closes channels. */
 #include "chan/chan.h"
 
 #include "base/assert.h"
+#include "chan/misuse.h"
 #include "chan/waiter.h"
 #include "chan/exchange.h"
 #include "chan/boxed_value.h"
@@ -54,13 +55,14 @@ static es_err close_ends(struct esi_chan *chan, const void *handle, es_term *rea
     es_err error = ES_ECLOSED;
     if (!esi_chan_lock(chan, handle))
         return error;
+    if (chan->is_barrier) {
+        esi_chan_unlock(chan);
+        return ES_EINVAL;
+    }
     for (int end = 0; end < 2; end++) {
         if (!includes(handle, end) || chan->is_closed[end])
             continue;
-        if (es_is_none(chan->reason)) {
-            chan->reason = *reason;
-            *reason = es_none();
-        }
+        *reason = esi_chan_swap_reason(chan, *reason);
         esi_exchange_close(chan, end);
         error = ES_OK;
     }
@@ -70,12 +72,9 @@ static es_err close_ends(struct esi_chan *chan, const void *handle, es_term *rea
 
 es_err esi_chan_close(void *handle, es_term reason)
 {
-    esi_chan_look_at(handle, &(const char){0});
-    struct esi_process *self = esi_enter();
+    struct esi_process *self = esi_chan_enter(handle, "chan_close");
     if (!self)
         return ES_ENOPROC;
-    if (esi_handle_kind(handle) == ESI_HANDLE_OTHER)
-        esi_badarg(self, "chan_close");
     es_term kept;
     es_err error = esi_keep_outside(reason, &kept);
     if (error == ES_EINVAL)
@@ -84,36 +83,36 @@ es_err esi_chan_close(void *handle, es_term reason)
         kept = es_from_atom(es_am_system_limit);
     error = close_ends(esi_chan_of(handle), handle, &kept);
     esi_drop_outside(kept);
+    if (error == ES_EINVAL)
+        esi_misuse_badarg(self, "chan_close", "the argument is a barrier. Call es_barrier_resign()");
     esi_leave();
     return error;
 }
 
 es_term esi_chan_reason(void *handle)
 {
-    esi_chan_look_at(handle, &(const char){0});
-    struct esi_process *self = esi_enter();
+    struct esi_process *self = esi_chan_enter(handle, "chan_reason");
     if (!self)
         return es_none();
     struct esi_chan *chan = esi_chan_of(handle);
-    es_term reason = es_from_atom(es_am_normal), own = es_none();
+    es_term reason = es_from_atom(es_am_normal), copy = es_none();
     if (esi_chan_lock(chan, handle)) {
         /* Another process may close the caller's end at any time, and then the reason is freed. */
-        if (esi_keep_outside(chan->reason, &reason) != ES_OK)
+        if (esi_keep_outside(esi_chan_is_open(chan) ? es_none() : chan->reason, &reason) != ES_OK)
             reason = es_from_atom(es_am_system_limit);
         esi_chan_unlock(chan);
     }
-    if (!es_is_none(reason) && esi_keep_begin(self, reason, &own) != ES_OK)
-        own = es_from_atom(es_am_system_limit);
+    if (!es_is_none(reason) && esi_keep_begin(self, reason, &copy) != ES_OK)
+        copy = es_from_atom(es_am_system_limit);
     esi_drop_outside(reason);
-    esi_keep_finish(self, own);
+    esi_keep_finish(self, copy);
     esi_leave();
-    return own;
+    return copy;
 }
 
 es_err esi_chan_share(void *handle)
 {
-    esi_chan_look_at(handle, &(const char){0});
-    struct esi_process *self = esi_enter();
+    struct esi_process *self = esi_chan_enter(handle, "chan_share");
     if (!self)
         return ES_ENOPROC;
     struct esi_chan *chan = esi_chan_of(handle);
@@ -129,8 +128,7 @@ es_err esi_chan_share(void *handle)
 
 es_err esi_chan_close_after_senders(void *handle)
 {
-    esi_chan_look_at(handle, &(const char){0});
-    struct esi_process *self = esi_enter();
+    struct esi_process *self = esi_chan_enter(handle, "chan_close_after_senders");
     if (!self)
         return ES_ENOPROC;
     struct esi_chan *chan = esi_chan_of(handle);
@@ -150,7 +148,9 @@ es_err esi_chan_close_after_senders(void *handle)
         esi_chan_unlock_or_free(chan);
     }
     if (error == ES_EINVAL)
-        esi_badarg(self, "chan_close_after_senders");
+        esi_misuse_badarg(
+            self, "chan_close_after_senders",
+            "the sending end is not shared. Call es_chan_share() first, then start the senders");
     esi_leave();
     return error;
 }

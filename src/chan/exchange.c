@@ -1,11 +1,9 @@
-/* exchange.c - a value goes from a sender to a receiver: straight, or through the values that wait in the
- * channel. */
+/* exchange.c - moves a value from a sender to a receiver, directly or through the buffer, and closes ends. */
 #include "chan/exchange.h"
 
 #include <string.h>
-#include "base/log.h"
+#include "base/assert.h"
 #include "chan/waiter.h"
-#include "proc/call/call.h"
 #include "proc/process/process.h"
 #include "proc/schedule/schedule.h"
 
@@ -22,8 +20,10 @@ static struct esi_clause *claim_first(struct esi_chan *chan, int end)
     return NULL;
 }
 
-static uint8_t *place_of(const struct esi_chan *chan, uint32_t number)
+static uint8_t *buffer_slot(const struct esi_chan *chan, uint32_t number)
 {
+    esi_check(chan->first < chan->capacity);
+    esi_check(number < chan->capacity);
     uint64_t at = (uint64_t)chan->first + number;
     return chan->values + (at < chan->capacity ? at : at - chan->capacity) * chan->size;
 }
@@ -33,9 +33,9 @@ es_err esi_exchange_send(struct esi_chan *chan, const void *value, struct esi_pr
     if (chan->is_closed[ESI_CHAN_IN] || chan->is_closed[ESI_CHAN_OUT])
         return ES_ECLOSED;
     struct esi_clause *receiver = claim_first(chan, ESI_CHAN_IN);
-    if (receiver && receiver->only_looks) {
-        *woken =
-            esi_clause_finish(receiver, ES_OK); /* the value waits for it below: such a channel has room */
+    if (receiver && receiver->only_peeks) {
+        /* The value goes to the buffer, which a conversation always has. */
+        *woken = esi_clause_finish(receiver, ES_OK);
     } else if (receiver) {
         memcpy(receiver->value, value, chan->size);
         *woken = esi_clause_finish(receiver, ES_OK);
@@ -43,7 +43,7 @@ es_err esi_exchange_send(struct esi_chan *chan, const void *value, struct esi_pr
     }
     if (chan->count == chan->capacity)
         return ES_EBUSY;
-    memcpy(place_of(chan, chan->count), value, chan->size);
+    memcpy(buffer_slot(chan, chan->count), value, chan->size);
     chan->count++;
     return ES_OK;
 }
@@ -54,11 +54,11 @@ es_err esi_exchange_recv(struct esi_chan *chan, void *value, struct esi_process 
     if (chan->is_closed[ESI_CHAN_IN])
         return ES_ECLOSED;
     if (chan->count > 0) {
-        memcpy(value, place_of(chan, 0), chan->size);
+        memcpy(value, buffer_slot(chan, 0), chan->size);
         chan->first = chan->first + 1 < chan->capacity ? chan->first + 1 : 0;
         chan->count--;
-        if ((sender = claim_first(chan, ESI_CHAN_OUT))) { /* there is room for what waited longest */
-            memcpy(place_of(chan, chan->count), sender->value, chan->size);
+        if ((sender = claim_first(chan, ESI_CHAN_OUT))) { /* the first sender gets the free slot */
+            memcpy(buffer_slot(chan, chan->count), sender->value, chan->size);
             chan->count++;
             *woken = esi_clause_finish(sender, ES_OK);
         }
@@ -88,29 +88,21 @@ void esi_exchange_close(struct esi_chan *chan, int end)
         esi_exchange_release(chan, !end, ES_ECLOSED);
 }
 
-void esi_exchange_abandon(struct esi_chan *chan, int end)
+/* May values be lost because `end` closes with its owner? */
+static bool end_is_still_needed(const struct esi_chan *chan, int end)
 {
-    chan->is_abandoned |=
-        end == ESI_CHAN_OUT && !chan->is_closed[ESI_CHAN_OUT] && !chan->is_closed[ESI_CHAN_IN];
-    esi_exchange_close(chan, end);
+    if (chan->is_closed[ESI_CHAN_IN])
+        return false;
+    if (end == ESI_CHAN_OUT)
+        return !chan->is_closed[end] && (!chan->is_shared[end] || chan->owner[end] == ESI_OWNED_BY_SENDERS);
+    const bool has_sender =
+        !chan->is_closed[ESI_CHAN_OUT] && esi_chan_owner(chan, ESI_CHAN_OUT) != esi_chan_owner(chan, end);
+    return chan->is_shared[end] && (chan->count > 0 || has_sender);
 }
 
-void esi_exchange_explain_closed(struct esi_chan *chan, uint16_t generation, const struct esi_process *sender)
+void esi_exchange_abandon(struct esi_chan *chan, int end)
 {
-    char whom[96];
-    esi_spin_lock(&chan->lock);
-    /* The receiver may have left, too. The fields stay until the memory is used again. */
-    const bool is_due = chan->is_abandoned && chan->generation == (chan->size ? generation : generation + 1);
-    const bool is_shared = chan->is_shared[ESI_CHAN_OUT];
-    const bool has_no_owner = chan->owner[ESI_CHAN_OUT] == ESI_OWNED_BY_SENDERS;
-    chan->is_abandoned &= !is_due;
-    esi_chan_unlock(chan);
-    if (!is_due || (is_shared && !has_no_owner))
-        return;
-    esi_print_whom(whom, sizeof whom, esi_from_local_pid(sender->id));
-    esi_log(ESI_LOG_WARNING, "a value of %s is lost: its channel was closed %s", whom,
-            is_shared
-                ? "after its last sender. Start each sender with es_out() of the channel, between "
-                  "es_chan_share() and es_chan_close_after_senders()"
-                : "when the process that had the sending end ended. Several senders need es_chan_share()");
+    if (end_is_still_needed(chan, end))
+        chan->abandoned |= (uint8_t)(1 << end);
+    esi_exchange_close(chan, end);
 }

@@ -1,7 +1,8 @@
-/* payload.c - values that own something: who owns it while it is on its way. */
+/* payload.c - moves the ownership of objects and ends from a sender to a receiver. */
 #include "chan/payload.h"
 
 #include <string.h>
+#include "chan/misuse.h"
 #include "chan/waiter.h"
 #include "chan/exchange.h"
 #include "chan/endpoint_hooks.h"
@@ -17,7 +18,7 @@ static bool is_end(const void *object)
     return esi_chan_generation(object) != 0;
 }
 
-/* On the way an end has no owner. Returns its handle, which is new for an endpoint. */
+/* In a channel an end has no owner. Returns its handle, which is new for an endpoint. */
 static void *load_end(struct esi_process *self, void *handle)
 {
     struct esi_chan *chan = esi_chan_of(handle);
@@ -32,8 +33,10 @@ static void *load_end(struct esi_process *self, void *handle)
     if (error == ES_OK && !chan->is_shared[esi_end_of(handle)])
         atomic_store_explicit(&chan->owner[esi_end_of(handle)], 0, memory_order_relaxed);
     esi_chan_unlock(chan);
+    if (error == ES_EBUSY)
+        esi_misuse_not_owner(self, esi_end_of(handle));
     if (error != ES_OK)
-        esi_end_with(self, es_from_atom(error == ES_EBUSY ? es_am_not_owner : es_am_system_limit));
+        esi_end_with(self, es_from_atom(es_am_system_limit));
     return handle;
 }
 
@@ -44,12 +47,13 @@ static void free_end(void *handle)
         esi_endpoint_hooks->free(handle);
     } else if (esi_chan_lock(chan, handle)) {
         int end = esi_end_of(handle);
+        es_term reason = es_from_atom(es_am_normal);
         if (atomic_load_explicit(&chan->owner[end], memory_order_relaxed) == 0) { /* else it is shared */
-            if (es_is_none(chan->reason))
-                chan->reason = es_from_atom(es_am_normal);
+            reason = esi_chan_swap_reason(chan, reason);
             esi_exchange_close(chan, end);
         }
         esi_chan_unlock_or_free(chan);
+        esi_drop_outside(reason);
     }
 }
 
@@ -72,16 +76,16 @@ static void unload_end(struct esi_process *self, void *handle)
 
 /* ---- objects ---- */
 
-void esi_payload_look_at(const void *object)
+void esi_payload_probe(const void *object)
 {
     const void *header = is_end(object) ? (const void *)esi_chan_of(object) : esi_message_of(object);
     (void)*(const volatile uint8_t *)header;
 }
 
-void *esi_payload_load_object(struct esi_process *self, void *object, uintptr_t place)
+void *esi_payload_load_object(struct esi_process *self, void *object, uintptr_t call_site)
 {
     if (object && !is_end(object))
-        return esi_memory_take(self, object, "chan_give", place)->words;
+        return esi_memory_take(self, object, "chan_give", call_site)->words;
     return object ? load_end(self, object) : NULL;
 }
 
