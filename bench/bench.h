@@ -1,4 +1,4 @@
-/* bench/bench.h - what the benchmarks of engset-bench have in common. What each counts: README.md. */
+/* bench/bench.h - what the benchmarks of engset-bench have in common. What each counts: method.md. */
 #ifndef BENCH_BENCH_H
 #define BENCH_BENCH_H
 

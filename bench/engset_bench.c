@@ -1,4 +1,4 @@
-/* engset_bench.c - how fast is Engset? The benchmarks that README.md defines; scripts/bench.sh puts them
+/* engset_bench.c - how fast is Engset? The benchmarks that method.md defines; scripts/bench.sh puts them
  * beside the peers.
  *
  *     engset-bench --list                                               the names, or with --list-more those on demand

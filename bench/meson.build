@@ -1,5 +1,5 @@
 # The benchmark programs; scripts/bench.sh runs them beside the peers in peers/. What each benchmark
-# counts, and how a program is asked for it: README.md.
+# counts, and how a program is asked for it: method.md.
 executable('floor', 'floor.c', 'channel_floor.c', 'echo_floor.c', dependencies: threads)
 executable('steady', 'steady.c', dependencies: threads, build_by_default: false)
 echo_load = executable('echo-load', 'echo_load.c')

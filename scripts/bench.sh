@@ -4,7 +4,7 @@
 #   scripts/bench.sh [--quick] [--only NAME]...
 #
 #   --quick       a twentieth of the operations: shows that everything works, not how fast it is
-#   --only NAME   this benchmark alone; may be given again (names: bench/README.md). 'server_*' is all whose
+#   --only NAME   this benchmark alone; may be given again (names: bench/method.md). 'server_*' is all whose
 #                 names begin so; those on demand run only when they are named
 #   ES_BENCH_REPEAT=5    repetitions; each one is a new OS process, the table shows the medians
 #   ES_BENCH_TIMEOUT=600 seconds after which a program is ended and counts as failed
@@ -523,7 +523,7 @@ END {
     put("Nanoseconds an operation, or what the name says: the median of " repeat (repeat == 1 ? " run" : " runs") \
         ", each a new OS process. 1 and 2 are cores.")
     put("~ marks where the slowest run took more than 1.5 times the fastest. A ratio is their figure divided by ours:")
-    put("above 1.00 Engset is faster or smaller. What each row counts: bench/README.md.")
+    put("above 1.00 Engset is faster or smaller. What each row counts: bench/method.md.")
     put(sprintf("At least: the ratio that bench/goals.tsv asks for, and what was reached: %d met, %d short, %d not measured.",
         verdicts["met"], verdicts["short"], verdicts["not measured"]))
     if (quick)

@@ -159,7 +159,8 @@ struct es_contract_step {
 };
 
 /* The name, offset and size of a field, for the tables. */
-#define ESI_PLACE(type, field) #field, offsetof(type, field), sizeof(((type *)0)->field)
+/* The designator keeps -Wextra silent about members that files of an earlier release do not initialize. */
+#define ESI_PLACE(type, field) .name = #field, offsetof(type, field), sizeof(((type *)0)->field)
 
 /* A state as one side sees it. */
 struct es_contract_state {

@@ -32,7 +32,7 @@ static int unknown(const char *name)
 {
     fprintf(stderr, "error: unknown command '%s'.", name);
     for (int i = 0; i < VERBS; i++)
-        if (esi_is_near(name, verbs[i].name))
+        if (esi_spelling_is_near(name, verbs[i].name))
             fprintf(stderr, " Did you mean '%s'?", verbs[i].name);
     fputs(" engset --help lists them.\n", stderr);
     return ESI_MISUSED;

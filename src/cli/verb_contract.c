@@ -99,15 +99,15 @@ static bool write_one(const struct options *options, const struct esi_file *file
         return false;
     }
     if (what == HEADER)
-        esi_write_header(to, file, stem);
+        esi_emit_header(to, file, stem);
     else if (what == SOURCE)
-        esi_write_source(to, file, stem);
+        esi_emit_source(to, file, stem);
     else if (what == DOT)
-        esi_write_dot(to, file);
+        esi_emit_dot(to, file);
     else if (what == ERLANG)
-        esi_write_erlang(to, contract, stem);
+        esi_emit_erlang(to, contract, stem);
     else
-        esi_write_elixir(to, contract, stem);
+        esi_emit_elixir(to, contract, stem);
     bool is_whole = !ferror(to);
     is_whole &= fclose(to) == 0;
     if (!is_whole)
@@ -149,7 +149,8 @@ static void print_rooms(const struct esi_file *file)
         else
             printf("%s: %u states, %u messages; room for messages: %u to the client, %u to the server\n",
                    contract->name.text, contract->state_count, contract->message_count,
-                   (unsigned)contract->room[ESI_SIDE_CLIENT], (unsigned)contract->room[ESI_SIDE_SERVER]);
+                   (unsigned)contract->capacity[ESI_SIDE_CLIENT],
+                   (unsigned)contract->capacity[ESI_SIDE_SERVER]);
     }
 }
 

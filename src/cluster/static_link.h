@@ -4,7 +4,7 @@
 #ifndef CLUSTER_STATIC_LINK_H
 #define CLUSTER_STATIC_LINK_H
 
-void esi_carry_is_wanted(void);
+void esi_remote_send_is_wanted(void);
 void esi_builtin_is_wanted(void);
 void esi_inspect_is_wanted(void);
 void esi_statistics_is_wanted(void);

@@ -31,7 +31,7 @@ static struct esi_entry *entry_of(struct esi_map_node *node)
     return node ? ESI_CONTAINER_OF(node, struct esi_entry, node) : NULL;
 }
 
-struct esi_entry *esi_dictionary_find(const struct esi_map *map, es_term key)
+struct esi_entry *esi_term_map_find(const struct esi_map *map, es_term key)
 {
     struct esi_key at = {hash_of(key), 0};
     struct esi_entry *entry;
@@ -43,23 +43,23 @@ struct esi_entry *esi_dictionary_find(const struct esi_map *map, es_term key)
     return NULL;
 }
 
-void esi_dictionary_add(struct esi_map *map, struct esi_entry *entry, es_term key)
+void esi_term_map_add(struct esi_map *map, struct esi_entry *entry, es_term key)
 {
-    esi_check(!esi_dictionary_find(map, key));
+    esi_check(!esi_term_map_find(map, key));
     struct esi_key at = {hash_of(key), 1};
     entry->key = es_keep(key);
     while (!esi_map_insert(map, &entry->node, at))
         at.b++;
 }
 
-void esi_dictionary_remove(struct esi_map *map, struct esi_entry *entry)
+void esi_term_map_remove(struct esi_map *map, struct esi_entry *entry)
 {
     esi_check(esi_map_find(map, entry->node.key) == &entry->node);
     esi_map_remove(map, &entry->node);
     es_drop(entry->key);
 }
 
-struct esi_entry *esi_dictionary_first(const struct esi_map *map)
+struct esi_entry *esi_term_map_first(const struct esi_map *map)
 {
     return entry_of(esi_map_first(map));
 }

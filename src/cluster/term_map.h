@@ -14,16 +14,16 @@ struct esi_entry {
 };
 
 /* Returns the entry with that key; NULL: there is none. */
-struct esi_entry *esi_dictionary_find(const struct esi_map *map, es_term key);
+struct esi_entry *esi_term_map_find(const struct esi_map *map, es_term key);
 
 /* Adds `entry` with a copy of `key`, which is not in the map. */
-void esi_dictionary_add(struct esi_map *map, struct esi_entry *entry, es_term key);
+void esi_term_map_add(struct esi_map *map, struct esi_entry *entry, es_term key);
 
 /* Removes `entry`, and frees its key. */
-void esi_dictionary_remove(struct esi_map *map, struct esi_entry *entry);
+void esi_term_map_remove(struct esi_map *map, struct esi_entry *entry);
 
 /* Returns the first entry, and the one after `entry`; NULL: there is none. */
-struct esi_entry *esi_dictionary_first(const struct esi_map *map);
+struct esi_entry *esi_term_map_first(const struct esi_map *map);
 struct esi_entry *esi_term_map_next(const struct esi_map *map, const struct esi_entry *entry);
 
 #endif

@@ -77,7 +77,7 @@ static void isolated_connection(es_term about)
     esi_write_signals(fd, peer, flags, here.id ? &alias : NULL);
     esi_read_end(reader);
     esi_link_table_end_all();
-    esi_route_drop(peer, es_self());
+    esi_conn_table_drop(peer, es_self());
     es_exit(es_am_noconnection);
 }
 

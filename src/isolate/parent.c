@@ -211,7 +211,7 @@ static void flush(struct proxy *p)
 {
     if (p->out.used == 0)
         return;
-    if (esi_carrier_tell(p->conn, ES_TUPLE(signal_, frames, es_bytes(p->out.bytes, p->out.used))) != ES_OK)
+    if (esi_writer_notify(p->conn, ES_TUPLE(signal_, frames, es_bytes(p->out.bytes, p->out.used))) != ES_OK)
         es_exit(es_am_system_limit);
     (void)esi_outgoing_written(&p->out);
 }
@@ -240,7 +240,7 @@ static void pass_exit(struct proxy *p, es_pid from, es_term reason)
     else if (es_pid_equal(from, p->supervisor))
         esi_exit(reason); /* the child is not ready: it is killed */
     else
-        (void)!esi_carrier_tell(
+        (void)!esi_writer_notify(
             p->conn, ES_TUPLE(signal_, ES_TUPLE(ESI_CONTROL_PAYLOAD_EXIT2, from, p->child), reason));
 }
 
@@ -353,7 +353,7 @@ static void proxy_main(es_term about)
 
 static const es_behaviour proxy = {"isolated", proxy_main, 0, NULL};
 
-static void (*const wanted[])(void) __attribute__((used)) = {esi_carry_is_wanted};
+static void (*const wanted[])(void) __attribute__((used)) = {esi_remote_send_is_wanted};
 
 void esi_isolated_is_wanted(void)
 {

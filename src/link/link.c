@@ -357,7 +357,7 @@ static es_err link_to_node(struct esi_process *self, es_pid pid)
 es_err es_link(es_pid pid)
 {
     bool can_reach =
-        pid.node && esi_remote_hooks.carrier && esi_remote_hooks.carrier(esi_atom_of_index(pid.node));
+        pid.node && esi_remote_hooks.connection && esi_remote_hooks.connection(esi_atom_of_index(pid.node));
     struct esi_process *self = esi_enter();
     if (!self)
         return ES_ENOPROC;

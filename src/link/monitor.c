@@ -343,7 +343,8 @@ monitor_object(uint64_t target, struct object object, es_atom unreachable, const
 static __attribute__((noinline)) es_ref monitor_far(es_atom node, struct object object,
                                                     const es_monitor_options *options)
 {
-    uint64_t words[ESI_PID_WORDS], carrier = esi_remote_hooks.carrier ? esi_remote_hooks.carrier(node) : 0;
+    uint64_t words[ESI_PID_WORDS],
+        carrier = esi_remote_hooks.connection ? esi_remote_hooks.connection(node) : 0;
     es_ref ref = monitor_object(carrier, object, es_am_noconnection, options);
     if (carrier && ref.id)
         esi_remote_hooks.monitored(carrier, ref, put_object(words, &object));

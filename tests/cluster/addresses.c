@@ -92,7 +92,7 @@ SHORT_STORY(a_node_that_is_never_the_port_mapper_registers_when_one_comes)
     for (int i = 0; i < 2; i++) {
         es_sleep(5000);
         const int64_t listener = es_listen(&mapper, NULL);
-        const es_pid pid = es_spawn(esi_mapper_main, listener);
+        const es_pid pid = es_spawn(esi_epmd_server_main, listener);
         EXPECT(listener >= 0 && es_fd_give((int)listener, pid) == ES_OK);
         es_sleep(100);
         EXPECT(port_of("node") == PORT);

@@ -10,12 +10,12 @@ ES_ATOMS(engset, admit_node, not_refused);
 
 struct named {
     int fd;
-    char name[ESI_NODE_NAME_MOST + 1];
+    char name[ESI_NODE_NAME_MAX + 1];
     uint32_t creation;
 };
 
 /* Returns the size of the next message of the handshake; 0: the node has closed the connection. */
-static size_t read_step(int fd, uint8_t bytes[ESI_HANDSHAKE_MOST])
+static size_t read_step(int fd, uint8_t bytes[ESI_HANDSHAKE_MAX])
 {
     uint8_t head[2];
     if (es_read_exactly(fd, head, 2, in_ms(1000)) != 2)
@@ -27,12 +27,12 @@ static size_t read_step(int fd, uint8_t bytes[ESI_HANDSHAKE_MOST])
 /* The name is empty if the node gives none. */
 static struct named ask_for_name(const char *host)
 {
-    struct esi_handshake h = {.own_name = host,
+    struct esi_handshake h = {.local_name = host,
                               .cookie = "secret",
-                              .own_flags = PLAIN_FLAGS | ESI_NODE_NAME_ME,
+                              .local_flags = PLAIN_FLAGS | ESI_NODE_NAME_ME,
                               .wanted = "node@127.0.0.1"};
     struct named given = {.fd = (int)call_node()};
-    uint8_t bytes[ESI_HANDSHAKE_MOST];
+    uint8_t bytes[ESI_HANDSHAKE_MAX];
     esi_handshake_begin(&h);
     es_write(given.fd, h.out, h.out_size, in_ms(1000));
     size_t size = read_step(given.fd, bytes);
@@ -67,11 +67,11 @@ SHORT_STORY(nodes_without_a_name_get_different_ones_and_a_free_one_is_used_again
 
 SHORT_STORY(a_host_that_makes_no_name_is_refused)
 {
-    char host[ESI_NODE_NAME_MOST + 1] = "";
-    const size_t max = ESI_NODE_NAME_MOST - sizeof ESI_NODE_UNNAMED;
+    char host[ESI_NODE_NAME_MAX + 1] = "";
+    const size_t max = ESI_NODE_NAME_MAX - sizeof ESI_NODE_UNNAMED;
     join();
     EXPECT(!*ask_for_name("").name && !*ask_for_name("a@b").name);
-    EXPECT(strlen(ask_for_name(memset(host, 'h', max)).name) == ESI_NODE_NAME_MOST);
+    EXPECT(strlen(ask_for_name(memset(host, 'h', max)).name) == ESI_NODE_NAME_MAX);
     EXPECT(!*ask_for_name(memset(host, 'h', max + 1)).name && times_logged("name is malformed") == 3);
 }
 
@@ -124,7 +124,7 @@ SHORT_STORY(a_node_without_a_port_mapper_listens_and_calls_at_its_ports)
     const int listener = (int)es_listen(&other, NULL);
     uint32_t creations[2];
     for (int i = 0; i < 2; i++) {
-        uint8_t bytes[ESI_HANDSHAKE_MOST] = {0};
+        uint8_t bytes[ESI_HANDSHAKE_MAX] = {0};
         join_with((es_join_options){.port = 4370, .peer_port = 4371});
         EXPECT(port_of("node") < 0 && es_close((int)es_connect(&own, in_ms(1000))) == ES_OK);
         es_send(ES_AT(echo, peer_name), hello);

@@ -20,7 +20,7 @@ static void assert_same(const uint8_t *got_bytes, size_t got_size, const uint8_t
 
 CASE(a_node_registers_with_its_port_and_says_whether_it_is_hidden, 1, "")
 {
-    uint8_t out[ESI_EPMD_ASKED_MOST];
+    uint8_t out[ESI_EPMD_ASKED_MAX];
     assert_bytes(esi_epmd_put_register("no", 0x9876, false, out), out, "\0\17x\x98\x76M\0\0\6\0\6\0\2no\0\0");
     assert_bytes(esi_epmd_put_register("no", 0x9876, true, out), out, "\0\17x\x98\x76H\0\0\6\0\6\0\2no\0\0");
     assert_bytes(esi_epmd_put_find("no", out), out, "\0\3zno");
@@ -28,7 +28,7 @@ CASE(a_node_registers_with_its_port_and_says_whether_it_is_hidden, 1, "")
 
 CASE(a_port_mapper_tells_what_a_node_has_registered, 1, "")
 {
-    uint8_t out[ESI_EPMD_LINE_MOST];
+    uint8_t out[ESI_EPMD_LINE_MAX];
     struct esi_epmd_node node;
     assert_int_equal(esi_epmd_take_request(BYTES("x\x98\x76H\0\0\6\0\5\0\2no\0\0"), &node),
                      ESI_EPMD_REGISTER);
@@ -42,7 +42,7 @@ CASE(a_port_mapper_tells_what_a_node_has_registered, 1, "")
 
 CASE(an_old_node_gets_a_creation_from_1_to_3, 1, "")
 {
-    uint8_t out[ESI_EPMD_REGISTERED_MOST];
+    uint8_t out[ESI_EPMD_REGISTERED_MAX];
     struct esi_epmd_node node;
     assert_int_equal(esi_epmd_take_request(BYTES("x\0\1M\0\0\5\0\5\0\2no\0\0"), &node), ESI_EPMD_REGISTER);
     for (uint32_t creation = 4; creation < 10; creation++) {

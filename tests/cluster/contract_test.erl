@@ -73,7 +73,7 @@ a_breach_by_erlang_ends_both_sides(N) ->
 
 a_message_that_c_did_not_expect_ends_both_sides(N) ->
     {S, Pid, Ref} = open(N),
-    {talk, client, 'Ready', Conversation, Peer, _, _} = S,
+    {conversation, client, 'Ready', Conversation, Peer, _, _} = S,
     Peer ! {tcp, Conversation, ok},
     {{peer_gone, Reason}, over} = tcp:recv(tcp:send_connect(S, 1, 80)),
     {protocol, tcp, 'Ready', ['Connect', 'Close'], ok} = Reason,

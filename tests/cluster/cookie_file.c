@@ -8,7 +8,7 @@
 #include "conversation.h"
 #include "cluster/node/cookie.h"
 
-static char home[] = "/tmp/engset-home-XXXXXX", cookie[ESI_COOKIE_MOST + 1];
+static char home[] = "/tmp/engset-home-XXXXXX", cookie[ESI_COOKIE_MAX + 1];
 
 static void put(const char *path, const char *text)
 {

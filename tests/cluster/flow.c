@@ -82,7 +82,7 @@ SIMULATED_STORY(only_long_messages_count_as_bytes_that_wait, "DST-16")
     static const char text[1000];
     begin();
     int fd = meet_and_wait(ESI_NODE_OURS);
-    const es_pid conn = esi_route_find(peer_node());
+    const es_pid conn = esi_conn_table_find(peer_node());
     EXPECT(es_suspend(conn) == ES_OK);
     es_send(ES_AT(hello, peer_node()), ES_TUPLE(hello, 1));
     EXPECT(esi_conn_table_add_bytes(conn.id, 0) == 0);

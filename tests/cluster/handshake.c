@@ -16,11 +16,11 @@ static const uint8_t name_of_a[] = "N\0\0\0\x0d\x07\xdf\x7f\xbd\x5f\0\x02\x02\0\
 
 static struct esi_handshake node_a(void)
 {
-    struct esi_handshake h = {.own_name = "a@127.0.0.1",
+    struct esi_handshake h = {.local_name = "a@127.0.0.1",
                               .cookie = "monster",
-                              .own_flags = 0xd07df7fbd,
-                              .own_creation = 0x5f000202,
-                              .own_challenge = 359049644,
+                              .local_flags = 0xd07df7fbd,
+                              .local_creation = 0x5f000202,
+                              .local_challenge = 359049644,
                               .wanted = "b@127.0.0.1"};
     esi_handshake_begin(&h);
     return h;
@@ -28,11 +28,11 @@ static struct esi_handshake node_a(void)
 
 static struct esi_handshake node_b(void)
 {
-    struct esi_handshake h = {.own_name = "b@127.0.0.1",
+    struct esi_handshake h = {.local_name = "b@127.0.0.1",
                               .cookie = "monster",
-                              .own_flags = 0xd07df7fbd,
-                              .own_creation = 0x5f000101,
-                              .own_challenge = 1842611686};
+                              .local_flags = 0xd07df7fbd,
+                              .local_creation = 0x5f000101,
+                              .local_challenge = 1842611686};
     esi_handshake_begin(&h);
     return h;
 }

@@ -21,7 +21,7 @@ static int listen_as(const char *name)
 
 static bool take_step(int fd, struct esi_handshake *h)
 {
-    uint8_t head[2], bytes[ESI_HANDSHAKE_MOST];
+    uint8_t head[2], bytes[ESI_HANDSHAKE_MAX];
     if (es_read_exactly(fd, head, 2, in_ms(1000)) != 2 ||
         es_read_exactly(fd, bytes, head[1], in_ms(1000)) != head[1])
         return false;
@@ -34,7 +34,7 @@ static int take_call(int listener, es_atom as, struct esi_handshake *h)
 {
     const int fd = (int)es_accept(listener, NULL, in_ms(1000));
     *h = (struct esi_handshake){
-        .own_name = es_atom_text(as), .cookie = "secret", .own_flags = PLAIN_FLAGS, .own_creation = 77};
+        .local_name = es_atom_text(as), .cookie = "secret", .local_flags = PLAIN_FLAGS, .local_creation = 77};
     esi_handshake_begin(h);
     EXPECT(take_step(fd, h) && h->state == ESI_HANDSHAKE_ASKS);
     return fd;
@@ -102,10 +102,10 @@ SHORT_STORY(of_two_calls_at_once_that_of_the_greater_name_goes_on)
 static int begin_call(struct esi_handshake *h)
 {
     const int fd = (int)call_node();
-    *h = (struct esi_handshake){.own_name = "peer@127.0.0.1",
+    *h = (struct esi_handshake){.local_name = "peer@127.0.0.1",
                                 .cookie = "secret",
-                                .own_flags = PLAIN_FLAGS,
-                                .own_creation = 77,
+                                .local_flags = PLAIN_FLAGS,
+                                .local_creation = 77,
                                 .wanted = "node@127.0.0.1"};
     esi_handshake_begin(h);
     es_write(fd, h->out, h->out_size, in_ms(1000));
@@ -175,7 +175,7 @@ SHORT_STORY(the_pause_between_calls_doubles_up_to_its_limit)
     EXPECT(es_discover(&(es_discovery){.nodes = wanted}) == ES_OK);
     for (size_t i = 0; i < sizeof pauses_ms / sizeof *pauses_ms; i++)
         EXPECT(is_called_after(listener, pauses_ms[i]));
-    EXPECT(es_pid_is_none(esi_route_find(es_node_name())) && times_logged("node@127.0.0.1") == 0);
+    EXPECT(es_pid_is_none(esi_conn_table_find(es_node_name())) && times_logged("node@127.0.0.1") == 0);
 }
 
 SHORT_STORY(the_pause_is_short_again_after_a_connection_that_has_lasted)
@@ -247,7 +247,7 @@ SHORT_STORY(a_node_is_called_until_a_file_that_can_be_read_no_longer_names_it)
             unlink(path);
         EXPECT(is_called_after(listener, 1000));
     }
-    EXPECT(times_logged("\"wrong\" is no name") == 1);
+    EXPECT(times_logged("\"wrong\" is not a name") == 1);
     file = fopen(path, "w");
     EXPECT(file && fclose(file) == 0);
     for (int i = 0; i < 8; i++)
@@ -304,7 +304,7 @@ static void has_the_name(es_term time)
 
 SHORT_STORY(a_node_waits_two_seconds_for_its_name)
 {
-    es_spawn(esi_mapper_main, listen_as_mapper());
+    es_spawn(esi_epmd_server_main, listen_as_mapper());
     es_spawn(has_the_name, 3500);
     settle();
     EXPECT(es_node_join("node@127.0.0.1", &(es_join_options){.cookie = "secret"}) == ES_ETAKEN);

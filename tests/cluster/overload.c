@@ -70,7 +70,7 @@ SIMULATED_STORY(a_connection_ends_when_a_million_signals_wait, "")
 {
     const int fd = stall("the connection to peer@127.0.0.1 ends");
     const es_ref ref = es_monitor(ES_AT(hello, peer));
-    const es_pid conn = esi_route_find(peer);
+    const es_pid conn = esi_conn_table_find(peer);
     struct esi_process *p = esi_process_slot(conn.id);
     /* Most of the signals are only counted: real ones would take a hundred megabytes. */
     p->queued += SIGNALS_MAX - 2 - esi_room_count(p->queued);

@@ -46,13 +46,13 @@ STORY(a_long_message_before_the_proof_is_refused, "SEC-06")
  * there is one. Stores the challenge of the node and the reply that was made. */
 static bool is_admitted(const uint8_t *reply, size_t size, struct esi_handshake *h)
 {
-    *h = (struct esi_handshake){.own_name = "peer@127.0.0.1",
+    *h = (struct esi_handshake){.local_name = "peer@127.0.0.1",
                                 .cookie = "secret",
-                                .own_flags = ESI_NODE_OURS,
-                                .own_creation = 77,
-                                .own_challenge = 1234567,
+                                .local_flags = ESI_NODE_OURS,
+                                .local_creation = 77,
+                                .local_challenge = 1234567,
                                 .wanted = "node@127.0.0.1"};
-    uint8_t head[2], message[ESI_HANDSHAKE_MOST];
+    uint8_t head[2], message[ESI_HANDSHAKE_MAX];
     int fd = (int)call_node();
     esi_handshake_begin(h);
     es_write(fd, h->out, h->out_size, in_ms(1000));

@@ -77,16 +77,16 @@ static inline int64_t call_node(void)
 /* Returns the connection after the handshake; -1: the node has refused it. `flags` are those of the peer. */
 static inline int meet_with(const char *name, const char *cookie, uint64_t flags)
 {
-    struct esi_handshake h = {.own_name = name,
+    struct esi_handshake h = {.local_name = name,
                               .cookie = cookie,
-                              .own_flags = flags,
-                              .own_creation = 77,
-                              .own_challenge = 1234567,
+                              .local_flags = flags,
+                              .local_creation = 77,
+                              .local_challenge = 1234567,
                               .wanted = "node@127.0.0.1"};
     int fd = (int)call_node();
     esi_handshake_begin(&h);
     while (h.state < ESI_HANDSHAKE_DONE) {
-        uint8_t head[2], message[ESI_HANDSHAKE_MOST];
+        uint8_t head[2], message[ESI_HANDSHAKE_MAX];
         if ((h.out_size && es_write(fd, h.out, h.out_size, in_ms(5000)) < 0) ||
             es_read_exactly(fd, head, 2, in_ms(9000)) != 2)
             break;

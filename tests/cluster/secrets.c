@@ -21,7 +21,7 @@ static void put_cookie(const char *text, mode_t mode)
 
 CASE(a_cookie_is_made_that_only_the_user_can_read, 1, "SEC-02")
 {
-    char first[ESI_COOKIE_MOST + 1], second[ESI_COOKIE_MOST + 1];
+    char first[ESI_COOKIE_MAX + 1], second[ESI_COOKIE_MAX + 1];
     struct stat info;
     unlink(cookie_path);
     assert_int_equal(esi_cookie_read(NULL, first), ES_OK);
@@ -38,7 +38,7 @@ CASE(a_cookie_is_made_that_only_the_user_can_read, 1, "SEC-02")
 /* The maker ends at its write, by SIGXFSZ. A node that starts at that moment finds the same files. */
 CASE(no_node_reads_a_cookie_that_is_not_written_yet, 1, "")
 {
-    char cookie[ESI_COOKIE_MOST + 1], drafts[80];
+    char cookie[ESI_COOKIE_MAX + 1], drafts[80];
     int status;
     glob_t left;
     unlink(cookie_path);
@@ -60,7 +60,7 @@ CASE(no_node_reads_a_cookie_that_is_not_written_yet, 1, "")
 
 CASE(a_cookie_that_others_can_read_is_refused, 1, "SEC-02")
 {
-    char cookie[ESI_COOKIE_MOST + 1], other[80];
+    char cookie[ESI_COOKIE_MAX + 1], other[80];
     put_cookie("secret\n", 0404);
     assert_int_equal(esi_cookie_read(NULL, cookie), ES_EAUTH);
     assert_has(es_last_detail(), "chmod 400 /tmp/engset-home-");

@@ -38,8 +38,8 @@ SHORT_STORY(the_name_of_a_caller_without_the_cookie_makes_no_atom)
 SHORT_STORY(the_cookie_is_never_sent)
 {
     struct esi_handshake sides[] = {
-        {.own_name = "a@host", .cookie = "secret", .own_flags = ESI_NODE_OURS, .wanted = "b@host"},
-        {.own_name = "b@host", .cookie = "secret", .own_flags = ESI_NODE_OURS}};
+        {.local_name = "a@host", .cookie = "secret", .local_flags = ESI_NODE_OURS, .wanted = "b@host"},
+        {.local_name = "b@host", .cookie = "secret", .local_flags = ESI_NODE_OURS}};
     esi_handshake_begin(&sides[0]);
     esi_handshake_begin(&sides[1]);
     for (int turn = 0; turn < 4; turn++) {

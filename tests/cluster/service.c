@@ -16,7 +16,7 @@ static char home[] = "/tmp/engset-home-XXXXXX", cookie_path[64], ready_path[64],
 
 /* ---- the cookie ---- */
 
-static es_err cookie_in(const char *text, mode_t mode, char out[ESI_COOKIE_MOST + 1])
+static es_err cookie_in(const char *text, mode_t mode, char out[ESI_COOKIE_MAX + 1])
 {
     unlink(cookie_path);
     const int fd = open(cookie_path, O_WRONLY | O_CREAT, 0600);
@@ -27,7 +27,7 @@ static es_err cookie_in(const char *text, mode_t mode, char out[ESI_COOKIE_MOST 
 
 CASE(each_right_of_others_makes_a_cookie_file_unsafe, 1, "")
 {
-    char cookie[ESI_COOKIE_MOST + 1];
+    char cookie[ESI_COOKIE_MAX + 1];
     const int before = descriptors_open();
     const int first_safe = geteuid() == 0 ? 5 : 6; /* our group may read a file of root */
     for (int bit = 0; bit < 8; bit++)
@@ -37,7 +37,7 @@ CASE(each_right_of_others_makes_a_cookie_file_unsafe, 1, "")
 
 CASE(a_cookie_has_1_to_255_characters_without_the_white_space_at_its_end, 1, "")
 {
-    char cookie[ESI_COOKIE_MOST + 1], text[300] = "";
+    char cookie[ESI_COOKIE_MAX + 1], text[300] = "";
     assert_int_equal(cookie_in("a b \t\r\n\n", 0400, cookie), ES_OK);
     assert_string_equal(cookie, "a b");
     assert_int_equal(cookie_in("a", 0400, cookie), ES_OK);
@@ -54,7 +54,7 @@ CASE(a_cookie_has_1_to_255_characters_without_the_white_space_at_its_end, 1, "")
 
 CASE(a_new_cookie_has_256_random_bits, 1, "")
 {
-    char cookie[ESI_COOKIE_MOST + 1];
+    char cookie[ESI_COOKIE_MAX + 1];
     bool is_seen[2][128] = {{false}};
     int same = 0;
     for (int i = 0; i < 30; i++) {
@@ -72,7 +72,7 @@ CASE(a_new_cookie_has_256_random_bits, 1, "")
 
 CASE(without_a_home_there_is_no_cookie, 1, "")
 {
-    char cookie[ESI_COOKIE_MOST + 1];
+    char cookie[ESI_COOKIE_MAX + 1];
     unsetenv("HOME");
     const es_err without = esi_cookie_read(NULL, cookie);
     setenv("HOME", ready_path, 1); /* it does not exist */
@@ -116,7 +116,7 @@ static void expect_join(const char *variable, const char *value, es_err error, c
 
 CASE(a_name_in_the_environment_takes_the_place_of_that_of_the_program, 1, "")
 {
-    char cookie[ESI_COOKIE_MOST + 1];
+    char cookie[ESI_COOKIE_MAX + 1];
     assert_int_equal(cookie_in("of the file", 0400, cookie), ES_OK);
     expect_join("ENGSET_NODE", "node@127.0.0.1", ES_OK, "node@127.0.0.1");
     expect_join("ENGSET_NODE", "", ES_OK, "given@127.0.0.1");
@@ -283,7 +283,8 @@ CASE(a_program_that_has_handed_over_says_nothing_more, 1, "")
 {
     const int fd = manager_at(socket_path);
     setenv("ENGSET_READY_FILE", ready_path, 1);
-    assert_true(es_ready(true) == ES_OK && esi_ready_hand_over(4321) == ES_OK && es_ready(false) == ES_OK);
+    assert_true(es_ready(true) == ES_OK && esi_readiness_hand_over(4321) == ES_OK &&
+                es_ready(false) == ES_OK);
     assert_notified(fd, "READY=1");
     assert_notified(fd, "MAINPID=4321");
     assert_notified(fd, "");

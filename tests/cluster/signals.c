@@ -194,7 +194,7 @@ SHORT_STORY(a_link_to_a_node_that_cannot_be_reached_ends_with_noconnection)
 SHORT_STORY(a_connection_ends_if_a_signal_for_it_was_lost)
 {
     const int fd = join_and_meet();
-    esi_conn_table_fail(esi_route_find(peer_name).id);
+    esi_conn_table_fail(esi_conn_table_find(peer_name).id);
     es_send(pid_there(), hello);
     EXPECT(is_closed_within(fd, 10) && times_logged("there is no memory") >= 1);
 }

@@ -51,10 +51,10 @@ SHORT_STORY(a_group_exists_as_long_as_it_has_members)
     EXPECT(esi_groups_remove(&groups, TERM(red), remote));
     EXPECT(is_like(members_of(&groups, red, false), ES_LIST(remote)));
     EXPECT(esi_groups_remove(&groups, TERM(red), remote));
-    EXPECT(!esi_dictionary_first(&groups.by_name));
+    EXPECT(!esi_term_map_first(&groups.by_name));
     esi_groups_add(&groups, TERM(green), remote);
     esi_groups_remove_node(&groups, remote.node);
-    EXPECT(!esi_dictionary_first(&groups.by_name));
+    EXPECT(!esi_term_map_first(&groups.by_name));
 }
 
 SHORT_STORY(the_local_members_are_those_of_this_node_alone)
@@ -78,11 +78,11 @@ SHORT_STORY(long_keys_that_differ_at_their_end_are_two_keys)
     struct esi_entry entries[2];
     for (int i = 0; i < 2; i++) {
         text[sizeof text - 1] = (char)i;
-        EXPECT(!esi_dictionary_find(&map, TERM(es_bytes(text, sizeof text))));
-        esi_dictionary_add(&map, &entries[i], TERM(es_bytes(text, sizeof text)));
+        EXPECT(!esi_term_map_find(&map, TERM(es_bytes(text, sizeof text))));
+        esi_term_map_add(&map, &entries[i], TERM(es_bytes(text, sizeof text)));
     }
-    esi_dictionary_remove(&map, &entries[0]);
-    EXPECT(esi_dictionary_find(&map, TERM(es_bytes(text, sizeof text))) == &entries[1]);
+    esi_term_map_remove(&map, &entries[0]);
+    EXPECT(esi_term_map_find(&map, TERM(es_bytes(text, sizeof text))) == &entries[1]);
 }
 
 /* ---- locks and names ---- */
@@ -154,7 +154,7 @@ SHORT_STORY(a_process_with_two_names_loses_both_when_it_ends)
     es_send_exit(pid, es_am_kill);
     esi_names_down(&names, next_down());
     esi_names_down(&names, next_down());
-    EXPECT(!esi_dictionary_first(&names.by_name) && !esi_names_has(&names, pid));
+    EXPECT(!esi_term_map_first(&names.by_name) && !esi_names_has(&names, pid));
 }
 
 /* ---- monitors of another node ---- */
@@ -222,17 +222,18 @@ SHORT_STORY(a_node_belongs_to_the_connection_process_that_claimed_it_first)
     const es_pid a = es_spawn(waits), b = es_spawn(waits);
     EXPECT(es_pid_equal(esi_conn_table_claim(peer_name, a), a) &&
            es_pid_equal(esi_conn_table_claim(peer_name, b), a));
-    esi_route_up(peer_name, b, true);
-    esi_route_drop(peer_name, b);
-    EXPECT(!esi_route_is_up(peer_name) && es_nodes(NULL, 0) + es_hidden_nodes(NULL, 0) == 0);
-    EXPECT(es_pid_equal(esi_route_find(peer_name), a));
-    esi_route_drop(peer_name, a);
-    EXPECT(es_pid_is_none(esi_route_find(peer_name)));
-    EXPECT(es_pid_equal(esi_conn_table_claim(peer_name, b), b) && es_pid_equal(esi_route_find(peer_name), b));
-    esi_route_up(peer_name, b, true);
+    esi_conn_table_up(peer_name, b, true);
+    esi_conn_table_drop(peer_name, b);
+    EXPECT(!esi_conn_table_is_up(peer_name) && es_nodes(NULL, 0) + es_hidden_nodes(NULL, 0) == 0);
+    EXPECT(es_pid_equal(esi_conn_table_find(peer_name), a));
+    esi_conn_table_drop(peer_name, a);
+    EXPECT(es_pid_is_none(esi_conn_table_find(peer_name)));
+    EXPECT(es_pid_equal(esi_conn_table_claim(peer_name, b), b) &&
+           es_pid_equal(esi_conn_table_find(peer_name), b));
+    esi_conn_table_up(peer_name, b, true);
     es_send_exit(b, es_am_kill);
     settle();
-    EXPECT(es_nodes(NULL, 0) == 0 && es_pid_is_none(esi_route_find(peer_name)));
+    EXPECT(es_nodes(NULL, 0) == 0 && es_pid_is_none(esi_conn_table_find(peer_name)));
 }
 
 SHORT_STORY(a_new_route_has_nothing_of_the_one_before)
@@ -241,16 +242,16 @@ SHORT_STORY(a_new_route_has_nothing_of_the_one_before)
     esi_conn_table_claim(other_name, b);
     for (int i = 0; i < 2; i++) {
         esi_conn_table_claim(peer_name, a);
-        EXPECT(!esi_route_is_up(peer_name) && !esi_conn_table_is_given_up(peer_name) &&
+        EXPECT(!esi_conn_table_is_up(peer_name) && !esi_conn_table_is_given_up(peer_name) &&
                !esi_conn_table_has_failed(a.id));
         EXPECT(esi_conn_table_add_bytes(a.id, 7) == 7 && esi_conn_table_add_bytes(a.id, -2) == 5 &&
                esi_conn_table_add_bytes(b.id, 0) == 0);
-        esi_route_up(peer_name, a, true);
+        esi_conn_table_up(peer_name, a, true);
         esi_conn_table_give_up(peer_name);
         esi_conn_table_fail(a.id);
         EXPECT(esi_conn_table_is_given_up(peer_name) && esi_conn_table_has_failed(a.id) &&
                !esi_conn_table_has_failed(b.id));
-        esi_route_drop(peer_name, a);
+        esi_conn_table_drop(peer_name, a);
     }
 }
 
@@ -261,20 +262,20 @@ SHORT_STORY(each_of_a_hundred_nodes_has_its_own_route)
     es_pid conns[NODES];
     char name[32];
     esi_conn_table_claim(red, es_self()); /* an isolated child */
-    EXPECT(es_pid_is_none(esi_route_any(&any)));
+    EXPECT(es_pid_is_none(esi_conn_table_any(&any)));
     for (int i = 0; i < NODES; i++) {
         (void)snprintf(name, sizeof name, "n%d@h", i);
         nodes[i] = atom_of(name);
         conns[i] = es_spawn(waits);
         esi_conn_table_claim(nodes[i], conns[i]);
-        esi_route_up(nodes[i], conns[i], i % 4 != 0);
+        esi_conn_table_up(nodes[i], conns[i], i % 4 != 0);
     }
     for (int i = 0; i < 2 * NODES; i++)
-        EXPECT(es_pid_equal(esi_route_find(nodes[i % NODES]), conns[i % NODES]));
+        EXPECT(es_pid_equal(esi_conn_table_find(nodes[i % NODES]), conns[i % NODES]));
     EXPECT(es_nodes(listed, 2) == 75 && listed[1].w && !listed[2].w);
     EXPECT(es_hidden_nodes(NULL, 0) == 25);
-    const es_pid conn = esi_route_any(&any);
-    EXPECT(es_pid_equal(conn, esi_route_find(any)));
+    const es_pid conn = esi_conn_table_any(&any);
+    EXPECT(es_pid_equal(conn, esi_conn_table_find(any)));
 }
 
 static void calls_as(es_term node)

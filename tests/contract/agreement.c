@@ -30,8 +30,8 @@ static void test_the_sides_of_each_example_agree(void **state)
             const struct esi_contract *contract = file->contracts[j];
             struct esi_exploration exploration = esi_explore_contract(contract, &compiler.arena);
             assert_int_equal(exploration.fault, ESI_EXPLORE_OK);
-            assert_int_equal(exploration.capacity[ESI_SIDE_CLIENT], contract->room[ESI_SIDE_CLIENT]);
-            assert_int_equal(exploration.capacity[ESI_SIDE_SERVER], contract->room[ESI_SIDE_SERVER]);
+            assert_int_equal(exploration.capacity[ESI_SIDE_CLIENT], contract->capacity[ESI_SIDE_CLIENT]);
+            assert_int_equal(exploration.capacity[ESI_SIDE_SERVER], contract->capacity[ESI_SIDE_SERVER]);
         }
         esi_compiler_fini(&compiler);
     }

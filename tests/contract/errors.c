@@ -139,10 +139,10 @@ static void test_a_word_is_near_with_one_mistake_and_from_four_letters_with_two(
                  {"READY", "ready", 5, true}, {"", "ab", 2, false}};
     for (size_t i = 0; i < COUNT(pairs); i++) {
         assert_int_equal(esi_spelling_distance(pairs[i].written, pairs[i].known), pairs[i].distance);
-        assert_int_equal(esi_is_near(pairs[i].written, pairs[i].known), pairs[i].is_near);
+        assert_int_equal(esi_spelling_is_near(pairs[i].written, pairs[i].known), pairs[i].is_near);
     }
-    assert_true(esi_is_near(repeated("n", 63), repeated("n", 62)));
-    assert_true(esi_is_near(repeated("n", 62), repeated("n", 63)));
+    assert_true(esi_spelling_is_near(repeated("n", 63), repeated("n", 62)));
+    assert_true(esi_spelling_is_near(repeated("n", 62), repeated("n", 63)));
     assert_true(esi_spelling_distance("n", repeated("n", 64)) > 2 &&
                 esi_spelling_distance(repeated("n", 64), "n") > 2);
 }

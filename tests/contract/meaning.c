@@ -174,8 +174,8 @@ static void test_the_capacity_is_that_of_the_longest_branch_wherever_it_begins(v
     const struct esi_contract *t =
         compiled("contract t { in X(); in Y(); in Z(); out R(); state A { R! -> B; } "
                  "state B { X? -> D; Y? -> C; Z? -> end; } state C { X? -> D; } state D { X? -> end; } }");
-    assert_int_equal(t->room[ESI_SIDE_SERVER], 3);
-    assert_int_equal(t->room[ESI_SIDE_CLIENT], 1);
+    assert_int_equal(t->capacity[ESI_SIDE_SERVER], 3);
+    assert_int_equal(t->capacity[ESI_SIDE_CLIENT], 1);
 }
 
 /* Returns a contract in which the client sends `count` messages in a row, and then one that can cross
@@ -193,8 +193,8 @@ static void test_with_a_race_30_messages_can_wait(void **state)
     char *text = text_of("%s", race_after(29));
     *strchr(text, '^') = ' ';
     const struct esi_contract *t = compiled(text);
-    assert_int_equal(t->room[ESI_SIDE_SERVER], 30);
-    assert_int_equal(t->room[ESI_SIDE_CLIENT], 1);
+    assert_int_equal(t->capacity[ESI_SIDE_SERVER], 30);
+    assert_int_equal(t->capacity[ESI_SIDE_CLIENT], 1);
     expect_first_error(race_after(30),
                        "the races of this contract make too many orders of messages possible");
 }

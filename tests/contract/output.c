@@ -30,12 +30,12 @@ static void write_as(int what, const char *text)
     free(output);
     FILE *to = open_memstream(&output, &length);
     if (what == DOT)
-        esi_write_dot(to, file);
+        esi_emit_dot(to, file);
     else if (what == HEADER || what == SOURCE)
-        (what == HEADER ? esi_write_header : esi_write_source)(to, file, "f");
+        (what == HEADER ? esi_emit_header : esi_emit_source)(to, file, "f");
     else
-        (what == ERLANG ? esi_write_erlang : esi_write_elixir)(to, file->contracts[file->contract_count - 1],
-                                                               "f");
+        (what == ERLANG ? esi_emit_erlang : esi_emit_elixir)(to, file->contracts[file->contract_count - 1],
+                                                             "f");
     assert_int_equal(fclose(to), 0);
     esi_compiler_fini(&compiler);
     squeeze(output);

@@ -120,8 +120,8 @@ static void test_the_capacity_is_the_longest_run_of_messages(void **state)
     struct esi_file *file = esi_compile_text(&compiler, "t.contract", text, strlen(text));
     (void)state;
     assert_non_null(file);
-    assert_int_equal(file->contracts[0]->room[ESI_SIDE_SERVER], 3);
-    assert_int_equal(file->contracts[0]->room[ESI_SIDE_CLIENT], 2);
+    assert_int_equal(file->contracts[0]->capacity[ESI_SIDE_SERVER], 3);
+    assert_int_equal(file->contracts[0]->capacity[ESI_SIDE_CLIENT], 2);
     esi_compiler_fini(&compiler);
 }
 

@@ -9,17 +9,17 @@
 /* Writes all files to nowhere, and finds out whether the contract has one meaning. */
 static void check_right(struct esi_file *file, FILE *nowhere)
 {
-    esi_write_header(nowhere, file, "fuzz");
-    esi_write_source(nowhere, file, "fuzz");
-    esi_write_dot(nowhere, file);
+    esi_emit_header(nowhere, file, "fuzz");
+    esi_emit_source(nowhere, file, "fuzz");
+    esi_emit_dot(nowhere, file);
     for (unsigned i = 0; i < file->contract_count; i++) {
         const struct esi_contract *contract = file->contracts[i];
         bool has_states = contract->state_count > 0 && contract->sides[ESI_SIDE_SERVER];
         if (has_states == contract->is_interface)
             abort();
-        esi_write_erlang(nowhere, contract, "fuzz");
+        esi_emit_erlang(nowhere, contract, "fuzz");
         if (contract->is_interface)
-            esi_write_elixir(nowhere, contract, "fuzz");
+            esi_emit_elixir(nowhere, contract, "fuzz");
     }
 }
 

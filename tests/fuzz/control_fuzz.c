@@ -166,7 +166,7 @@ static void reads(es_term conn)
     struct esi_peer peer = {
         .node = peer_node, .creation = PEER_CREATION, .flags = chosen_flags(), .new_atoms = NEW_ATOMS};
     const char *fault = NULL;
-    es_get_pid(conn, &peer.carrier);
+    es_get_pid(conn, &peer.conn);
     esi_child_may_send_hook = esi_isolated_may_send;
     peer.child = chosen_alias();
     peer.parts = esi_reassembly_new();
@@ -199,7 +199,7 @@ static void runs_connection(void)
     es_spawn_link(reads, es_self());
     esi_write_signals(ends[0], peer_node, chosen_flags(), chosen_alias());
     esi_link_table_end_all();
-    esi_route_drop(peer_node, es_self());
+    esi_conn_table_drop(peer_node, es_self());
 }
 
 /* ---- the node ---- */
@@ -219,7 +219,7 @@ static void node_start(void)
         sigaction(faults[i], NULL, &before[i]);
     es_atom own_node;
     be_quiet();
-    esi_carry_is_wanted();
+    esi_remote_send_is_wanted();
     esi_builtin_is_wanted();
     if (es_node_start(&(es_options){.process_limit = 10000, .is_driven = true}) != ES_OK ||
         es_atom_make("a@127.0.0.1", 11, &peer_node) != ES_OK ||

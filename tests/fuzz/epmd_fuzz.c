@@ -15,12 +15,12 @@ static void check(bool holds)
 /* What a node reads of the port mapper's answers is what `node` has registered. */
 static void check_answers(const struct esi_epmd_node *node)
 {
-    uint8_t *out = malloc(ESI_EPMD_FOUND_MAX), *line = malloc(ESI_EPMD_LINE_MOST);
+    uint8_t *out = malloc(ESI_EPMD_FOUND_MAX), *line = malloc(ESI_EPMD_LINE_MAX);
     uint32_t creation = 0;
     size_t size = esi_epmd_put_found(node, out);
     check(size <= ESI_EPMD_FOUND_MAX && esi_epmd_take_found(out, 2) == 0);
     check(esi_epmd_take_found(out, size) == (node->about[0] << 8 | node->about[1]));
-    check(esi_epmd_put_line(node, line) < ESI_EPMD_LINE_MOST);
+    check(esi_epmd_put_line(node, line) < ESI_EPMD_LINE_MAX);
     check(esi_epmd_put_found(NULL, out) == 2 && esi_epmd_take_found(out, 2) == ES_ENOTFOUND);
     size = esi_epmd_put_registered(node, 0x5f000101, out);
     check(size == 4 || (esi_epmd_take_registered(out, &creation) == ES_OK && creation == 0x5f000101));
@@ -33,8 +33,8 @@ static void check_answers(const struct esi_epmd_node *node)
 /* The port mapper understands what a node of this name asks. */
 static void check_requests(const struct esi_epmd_node *named)
 {
-    uint8_t *out = malloc(ESI_EPMD_ASKED_MOST);
-    char name[ESI_NODE_NAME_MOST + 1] = "";
+    uint8_t *out = malloc(ESI_EPMD_ASKED_MAX);
+    char name[ESI_NODE_NAME_MAX + 1] = "";
     struct esi_epmd_node node;
     memcpy(name, named->name, named->name_length);
     size_t length = strlen(name), size = esi_epmd_put_find(name, out);
@@ -42,7 +42,7 @@ static void check_requests(const struct esi_epmd_node *named)
     check(esi_epmd_take_request(out + 2, size - 2, &node) == ESI_EPMD_FIND && node.name_length == length &&
           memcmp(node.name, name, length) == 0);
     size = esi_epmd_put_register(name, 4370, length % 2, out);
-    check(size <= ESI_EPMD_ASKED_MOST && size == (size_t)(out[0] << 8 | out[1]) + 2);
+    check(size <= ESI_EPMD_ASKED_MAX && size == (size_t)(out[0] << 8 | out[1]) + 2);
     enum esi_epmd_request kind = esi_epmd_take_request(out + 2, size - 2, &node);
     check(kind == (length ? ESI_EPMD_REGISTER : ESI_EPMD_NOTHING));
     check(!length || (node.name_length == length && memcmp(node.name, name, length) == 0));

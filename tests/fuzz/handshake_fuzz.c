@@ -17,12 +17,12 @@ static void check(const struct esi_handshake *h)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct esi_handshake h = {.own_name = "a@127.0.0.1", .cookie = "monster", .own_flags = ESI_NODE_OURS};
+    struct esi_handshake h = {.local_name = "a@127.0.0.1", .cookie = "monster", .local_flags = ESI_NODE_OURS};
     if (size == 0)
         return 0;
     uint8_t choice = *data++;
     size--;
-    h.own_challenge = choice & 1 ? 359049644 : 1842611686; /* those of the recorded messages in the seeds */
+    h.local_challenge = choice & 1 ? 359049644 : 1842611686; /* those of the recorded messages in the seeds */
     h.wanted = choice & 1 ? "b@127.0.0.1" : NULL;
     esi_handshake_begin(&h);
     for (check(&h); size > 0; check(&h)) {

@@ -20,6 +20,7 @@ endforeach
 # With the files that `engset contract` of that release wrote.
 source = files('0.1-so.1/examples/teller.c')
 program = executable('released_teller', source, '0.1-so.1/generated/teller.c', dependencies: engset_dep,
-  include_directories: '0.1-so.1/generated', override_options: unoptimized)
+  include_directories: '0.1-so.1/generated', c_args: '-Werror=missing-field-initializers',
+  override_options: unoptimized)
 test('released/0.1-so.1/teller', example_check, args: [program, source], suite: 'released', env: test_env,
   timeout: 300)

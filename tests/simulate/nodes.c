@@ -190,7 +190,7 @@ static void kills_its_carrier(void *shared)
         if (!is_reached(1))
             w->wrong = "the node cannot be reached again";
         es_ref ref = es_monitor(ES_AT(server, node_of(1)));
-        es_send_exit(esi_route_find(node_of(1)), es_am_kill);
+        es_send_exit(esi_conn_table_find(node_of(1)), es_am_kill);
         es_receive {
             es_case(
                 ES_TUPLE(es_am_DOWN, ref, es_am_process, ES_TUPLE(server, node_of(1)), es_am_noconnection)) {

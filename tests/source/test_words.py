@@ -32,7 +32,7 @@ def faults_of(text, exempt):
         yield 1, 'say what the file does, not only where its header is'
     for number, line in enumerate(text.splitlines(), 1):
         line = re.sub(r'(?:->|\.)room(?=\[| = {)', '', line)  # of struct es_contract, which generated files name
-        line = line.replace('{talk, ', '')  # the record in generated Erlang modules
+        line = re.sub(r'talk/0|-type talk', '', line)  # a type that generated Erlang modules export
         line = re.sub(r'\w+_\w+|[\w/]+\.[ch]\b', lambda name: '' if name[0] in exempt else name[0], line)
         for word, better in BETTER.items():
             found = re.search(f'(?<![a-z])({word})(?![a-z])', line, re.I)

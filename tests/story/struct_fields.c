@@ -269,7 +269,7 @@ ES_STRUCT(new_basket, ES_NESTED(new_item, more), ES_NESTED(new_item, first), ref
 
 static bool converts(new_basket *to, basket from)
 {
-    return esi_layout_convert(ES_STATE(new_basket), to, ES_STATE(basket), &from);
+    return esi_struct_message_convert(ES_STATE(new_basket), to, ES_STATE(basket), &from);
 }
 
 STORY(nested_structs_are_converted_by_the_names_of_their_fields, "")

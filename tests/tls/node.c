@@ -179,15 +179,15 @@ REAL_STORY(the_log_warns_of_a_certificate_that_others_will_refuse_and_of_unused_
 /* Calls the node as `name`, with the certificate of `identity`, and returns whether it is admitted. */
 static bool is_admitted(const char *name, const char *identity, const char *node_host)
 {
-    struct esi_handshake h = {.own_name = name,
+    struct esi_handshake h = {.local_name = name,
                               .cookie = "secret",
-                              .own_flags = ESI_NODE_OURS,
-                              .own_creation = 77,
+                              .local_flags = ESI_NODE_OURS,
+                              .local_creation = 77,
                               .wanted = "node@127.0.0.1"};
     const es_tls_options options =
         identity ? files_of(identity) : (es_tls_options){.ca_file = in_folder("ca.pem")};
     const int64_t context = es_tls_client_context(&options), deadline_ns = in_ms(STORY_PATIENCE_MS);
-    uint8_t head[4], message[ESI_HANDSHAKE_MOST];
+    uint8_t head[4], message[ESI_HANDSHAKE_MAX];
     es_tls *tls;
     if (!EXPECT(es_tls_connect((int)call_node(), node_host, context, deadline_ns, &tls) == ES_OK))
         return false;

@@ -41,7 +41,7 @@ static bool converts(uint32_t to_kind, uint32_t to_size, uint32_t from_kind, uin
     const struct es_struct_descriptor to_type = {"s", to_size, 1, &a, NULL},
                                       from_type = {"s", from_size, 1, &b, NULL};
     memset(converted, 0, sizeof converted);
-    return esi_layout_convert(&to_type, converted, &from_type, from);
+    return esi_struct_message_convert(&to_type, converted, &from_type, from);
 }
 
 static void test_an_integer_is_converted_exactly_if_it_fits(void **state)
@@ -101,9 +101,9 @@ static void test_a_struct_that_does_not_match_is_logged_once(void **state)
     static const struct es_struct_descriptor one = {"s", 4, 1, &a, NULL}, other = {"s", 4, 1, &b, NULL};
     esi_log_set_sink(count_line);
     for (int i = 0; i < 3; i++)
-        assert_false(esi_layout_convert(&one, converted, &other, "abc"));
+        assert_false(esi_struct_message_convert(&one, converted, &other, "abc"));
     assert_int_equal(lines_logged, 1);
-    assert_false(esi_layout_convert(&other, converted, &one, "abc"));
+    assert_false(esi_struct_message_convert(&other, converted, &one, "abc"));
     assert_int_equal(lines_logged, 2);
     esi_log_set_sink(quiet_line);
 }

@@ -243,7 +243,7 @@ RELEASE_STORY(a_struct_of_another_layout_is_converted_by_its_fields_or_refused, 
 }
 
 #define CONVERT(To, to, From, from) \
-    esi_layout_convert(ES_STATE(To), memset(to, 0, sizeof(To)), ES_STATE(From), from)
+    esi_struct_message_convert(ES_STATE(To), memset(to, 0, sizeof(To)), ES_STATE(From), from)
 
 typedef struct {
     int64_t number;

@@ -1,4 +1,4 @@
-%% peers.erl - the benchmarks of bench/README.md as Erlang/OTP does them, in the plainest Erlang.
+%% peers.erl - the benchmarks of bench/method.md as Erlang/OTP does them, in the plainest Erlang.
 %%
 %% One benchmark a run, one JSON line on stdout. It is a yardstick for Engset and nothing else: no
 %% flags and no tricks that a usual Erlang program would not use. run.sh starts it.

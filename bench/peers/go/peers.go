@@ -1,4 +1,4 @@
-// peers.go - the benchmarks of bench/README.md as Go does them: goroutines and buffered channels.
+// peers.go - the benchmarks of bench/method.md as Go does them: goroutines and buffered channels.
 //
 // One benchmark a run, one JSON line on stdout. It is a yardstick for Engset and nothing else. A
 // process is a goroutine, its mailbox a channel of 128: a sender blocks when it is full, which is

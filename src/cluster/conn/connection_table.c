@@ -55,7 +55,7 @@ static uint64_t recent_find(es_atom node)
 }
 
 /* The caller holds the lock. Also removes the entries of processes that have ended: a process that was
- * killed, or ran out of memory, has not called esi_route_drop(). */
+ * killed, or ran out of memory, has not called esi_conn_table_drop(). */
 static struct entry *entry_of(es_atom node)
 {
     for (size_t i = entry_count; i-- > 0;)
@@ -67,7 +67,7 @@ static struct entry *entry_of(es_atom node)
     return NULL;
 }
 
-es_pid esi_route_find(es_atom node)
+es_pid esi_conn_table_find(es_atom node)
 {
     if (esi_home.w)
         node = esi_home;
@@ -113,7 +113,7 @@ es_pid esi_conn_table_claim(es_atom node, es_pid conn)
     return now;
 }
 
-void esi_route_up(es_atom node, es_pid conn, bool is_visible)
+void esi_conn_table_up(es_atom node, es_pid conn, bool is_visible)
 {
     uint32_t before = esi_uninterrupted_lock(&lock);
     struct entry *entry = entry_of(node);
@@ -124,7 +124,7 @@ void esi_route_up(es_atom node, es_pid conn, bool is_visible)
     esi_uninterrupted_unlock(&lock, before);
 }
 
-bool esi_route_is_up(es_atom node)
+bool esi_conn_table_is_up(es_atom node)
 {
     uint32_t before = esi_uninterrupted_lock(&lock);
     struct entry *entry = entry_of(node);
@@ -142,7 +142,7 @@ void esi_conn_table_set_flags(es_atom node, uint64_t flags)
     esi_uninterrupted_unlock(&lock, before);
 }
 
-uint64_t esi_route_flags(es_atom node)
+uint64_t esi_conn_table_flags(es_atom node)
 {
     uint32_t before = esi_uninterrupted_lock(&lock);
     const struct entry *entry = entry_of(node);
@@ -204,7 +204,7 @@ int64_t esi_conn_table_add_bytes(uint64_t conn, int64_t bytes)
     return queued_bytes;
 }
 
-void esi_route_drop(es_atom node, es_pid conn)
+void esi_conn_table_drop(es_atom node, es_pid conn)
 {
     uint32_t before = esi_uninterrupted_lock(&lock);
     struct entry *entry = entry_of(node);
@@ -215,7 +215,7 @@ void esi_route_drop(es_atom node, es_pid conn)
     esi_uninterrupted_unlock(&lock, before);
 }
 
-es_pid esi_route_any(es_atom *node)
+es_pid esi_conn_table_any(es_atom *node)
 {
     es_pid conn = ES_NO_PID;
     uint32_t before = esi_uninterrupted_lock(&lock);
@@ -229,7 +229,7 @@ es_pid esi_route_any(es_atom *node)
     return conn;
 }
 
-void esi_route_clear(void)
+void esi_conn_table_clear(void)
 {
     for (size_t i = 0; i < sizeof recent / sizeof *recent; i++)
         atomic_store_explicit(&recent[i].node, 0, memory_order_relaxed); /* no other thread runs */
@@ -238,7 +238,7 @@ void esi_route_clear(void)
     entry_count = entry_capacity = 0;
 }
 
-size_t esi_route_list(bool is_visible, es_atom *nodes, es_pid *conns, size_t max)
+size_t esi_conn_table_list(bool is_visible, es_atom *nodes, es_pid *conns, size_t max)
 {
     size_t count = 0;
     uint32_t before = esi_uninterrupted_lock(&lock);

@@ -9,20 +9,20 @@
 
 /* Returns the pid of the connection process to `node`; ES_NO_PID: none. In the OS process of an isolated
  * child this is the connection process to the node that started it, for all nodes. */
-es_pid esi_route_find(es_atom node);
+es_pid esi_conn_table_find(es_atom node);
 
 /* Registers `conn` for `node`, unless another process is registered. Returns the registered process;
  * ES_NO_PID: no memory. */
 es_pid esi_conn_table_claim(es_atom node, es_pid conn);
 
 /* Marks the node as connected. `is_visible`: neither node is hidden. */
-void esi_route_up(es_atom node, es_pid conn, bool is_visible);
-bool esi_route_is_up(es_atom node);
+void esi_conn_table_up(es_atom node, es_pid conn, bool is_visible);
+bool esi_conn_table_is_up(es_atom node);
 
 /* The capability flags that both nodes have sent in the handshake (handshake.h); 0: there is no
  * connection. */
 void esi_conn_table_set_flags(es_atom node, uint64_t flags);
-uint64_t esi_route_flags(es_atom node);
+uint64_t esi_conn_table_flags(es_atom node);
 
 /* Records that the incoming connection from `node` replaces this node's outgoing attempt. */
 void esi_conn_table_give_up(es_atom node);
@@ -39,17 +39,17 @@ bool esi_conn_table_has_failed(uint64_t conn);
 int64_t esi_conn_table_add_bytes(uint64_t conn, int64_t bytes);
 
 /* Removes the entry of `conn`. The next signal to the node makes a new connection. */
-void esi_route_drop(es_atom node, es_pid conn);
+void esi_conn_table_drop(es_atom node, es_pid conn);
 
 /* Returns any connection process to a node of the cluster, and writes that node to `*node`; ES_NO_PID: there
  * is none. */
-es_pid esi_route_any(es_atom *node);
+es_pid esi_conn_table_any(es_atom *node);
 
 /* Frees the table. Call it only when no process exists. */
-void esi_route_clear(void);
+void esi_conn_table_clear(void);
 
 /* Writes at most `max` connected nodes, the visible or the hidden ones, to `nodes`, and their connection
  * processes to `conns`, which may be NULL. Returns the number of all such nodes. */
-size_t esi_route_list(bool is_visible, es_atom *nodes, es_pid *conns, size_t max);
+size_t esi_conn_table_list(bool is_visible, es_atom *nodes, es_pid *conns, size_t max);
 
 #endif

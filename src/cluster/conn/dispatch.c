@@ -130,7 +130,7 @@ static const char *send_to_alias(struct esi_peer *peer, es_term to, bool has_pri
 
 static const char *notify_writer(const struct esi_peer *peer, es_literal message)
 {
-    return error_text(esi_carrier_tell(peer->carrier, message));
+    return error_text(esi_writer_notify(peer->conn, message));
 }
 
 /* ---- control messages ---- */
@@ -169,7 +169,7 @@ static const char *dispatch_between(struct esi_peer *peer, int64_t number, es_te
     bool has_pid = es_get_pid(object, &to), has_ref = es_get_ref(es_tuple_get(control, 3), &ref);
     if (number == ESI_CONTROL_MONITOR)
         return has_ref && (has_pid || es_is_atom(object))
-                   ? error_text(esi_attach_monitor(peer->carrier, from, object, ref))
+                   ? error_text(esi_deliver_monitor(peer->conn, from, object, ref))
                    : invalid;
     if (number == ESI_CONTROL_DEMONITOR)
         return has_ref ? notify_writer(peer, ES_TUPLE(forgotten, ref)) : invalid;
@@ -179,7 +179,7 @@ static const char *dispatch_between(struct esi_peer *peer, int64_t number, es_te
         return notify_writer(peer,
                              ES_TUPLE(signal_, ES_TUPLE(ESI_CONTROL_PAYLOAD_EXIT, to, from), es_am_noproc));
     if (number == ESI_CONTROL_LINK)
-        return error_text(esi_attach_link(peer->carrier, from, to.id));
+        return error_text(esi_deliver_link(peer->conn, from, to.id));
     if (number == ESI_CONTROL_OLD_UNLINK) /* any id serves: signal/old_peer.c drops the answer */
         return to.node ? NULL : error_text(esi_deliver_unlink(from, to.id, 1));
     if (number == ESI_CONTROL_EXIT || number == ESI_CONTROL_EXIT2)
@@ -188,8 +188,8 @@ static const char *dispatch_between(struct esi_peer *peer, int64_t number, es_te
         fault = read_payload(peer, payload, &reason);
     bool is_of_link = number == ESI_CONTROL_EXIT || number == ESI_CONTROL_PAYLOAD_EXIT;
     if (!fault && !to.node && (is_of_link || !(esi_remote_only_messages || peer->child)))
-        fault = error_text(is_of_link ? esi_deliver_exit(peer->carrier, from, to.id, reason)
-                                      : esi_attach_exit_sent(from, to.id, reason));
+        fault = error_text(is_of_link ? esi_deliver_exit(peer->conn, from, to.id, reason)
+                                      : esi_deliver_exit_sent(from, to.id, reason));
     es_drop(reason);
     return fault;
 }
@@ -218,7 +218,7 @@ static es_err exit_alternative(unsigned flags, es_pid from, es_term to, es_term 
         pid.id = esi_id_by_name(name);
     else if (!es_get_pid(to, &pid))
         return ES_EINVAL;
-    return pid.node || !pid.id ? ES_OK : esi_attach_exit_sent(from, pid.id, reason);
+    return pid.node || !pid.id ? ES_OK : esi_deliver_exit_sent(from, pid.id, reason);
 }
 
 /* {37, Flags, From, To}: a message or an exit signal, maybe with priority. */
@@ -279,7 +279,7 @@ static const char *dispatch_unlink(struct esi_peer *peer, int64_t number, es_ter
         !es_get_pid(es_tuple_get(control, 3), &to))
         return invalid;
     if (number == ESI_CONTROL_UNLINK_ACK)
-        return to.node ? NULL : error_text(esi_deliver_unlink_ack(peer->carrier, from, to.id, id));
+        return to.node ? NULL : error_text(esi_deliver_unlink_ack(peer->conn, from, to.id, id));
     if (!to.node)
         return error_text(esi_deliver_unlink(from, to.id, id));
     return notify_writer(peer, ES_TUPLE(signal_, ES_TUPLE(ESI_CONTROL_UNLINK_ACK, id, to, from)));
@@ -373,7 +373,7 @@ static const char *dispatch_spawned(struct esi_peer *peer, int64_t number, es_te
     if (to.node)
         return NULL; /* of an earlier incarnation of this node */
     bool is_started = es_get_pid(result, &pid) && pid.node == esi_atom_index(peer->node);
-    es_err error = is_started && (flags & IS_LINKED) ? esi_attach_link(peer->carrier, pid, to.id) : ES_OK;
+    es_err error = is_started && (flags & IS_LINKED) ? esi_deliver_link(peer->conn, pid, to.id) : ES_OK;
     if (error == ES_OK)
         error = es_send(to, ES_TUPLE(spawn_reply, ref, result));
     return error_text(error);

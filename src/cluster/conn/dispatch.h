@@ -12,7 +12,7 @@ enum { ESI_FRAME_HEAD_MAX = 112 };
 /* The reader's state for one connection. */
 struct esi_peer {
     es_atom node;
-    es_pid carrier;
+    es_pid conn; /* the connection process */
     uint32_t creation;
     uint64_t flags;             /* those that both nodes have sent in the handshake */
     uint32_t new_atoms;         /* the remaining atom quota */

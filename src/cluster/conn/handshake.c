@@ -66,7 +66,7 @@ enum { DIGEST = ESI_MD5_BYTES };
 /* MD5 of the cookie and the challenge in decimal. */
 static void digest_of(const struct esi_handshake *h, uint32_t challenge, uint8_t out[DIGEST])
 {
-    char text[ESI_NODE_NAME_MOST + 16];
+    char text[ESI_NODE_NAME_MAX + 16];
     int length = snprintf(text, sizeof text, "%s%u", h->cookie, challenge);
     esi_md5(text, (size_t)length, out);
     explicit_bzero(text, sizeof text);
@@ -76,7 +76,7 @@ static void digest_of(const struct esi_handshake *h, uint32_t challenge, uint8_t
 static bool is_proof(const struct esi_handshake *h, const uint8_t *digest)
 {
     uint8_t right[DIGEST], differs = 0;
-    digest_of(h, h->own_challenge, right);
+    digest_of(h, h->local_challenge, right);
     for (int i = 0; i < DIGEST; i++)
         differs |= right[i] ^ digest[i];
     return differs == 0;
@@ -87,7 +87,7 @@ static bool is_proof(const struct esi_handshake *h, const uint8_t *digest)
 bool esi_node_name_is_valid(const char *name, size_t length)
 {
     const char *at = memchr(name, '@', length);
-    return at && at > name && at + 1 < name + length && length <= ESI_NODE_NAME_MOST &&
+    return at && at > name && at + 1 < name + length && length <= ESI_NODE_NAME_MAX &&
            !memchr(at + 1, '@', (size_t)(name + length - at - 1)) && !memchr(name, '\0', length);
 }
 
@@ -117,12 +117,12 @@ static bool take_name(struct esi_handshake *h, const uint8_t *at, size_t size)
 
 static void send_name(struct esi_handshake *h)
 {
-    size_t length = strlen(h->own_name);
+    size_t length = strlen(h->local_name);
     put_head(h, 'N', 1 + 8 + 4 + 2 + length);
-    put_number(h, h->own_flags, 8);
-    put_number(h, h->own_creation, 4);
+    put_number(h, h->local_flags, 8);
+    put_number(h, h->local_creation, 4);
     put_number(h, length, 2);
-    put(h, h->own_name, length);
+    put(h, h->local_name, length);
 }
 
 static void take_status(struct esi_handshake *h, const uint8_t *message, size_t size)
@@ -171,7 +171,7 @@ static void take_challenge(struct esi_handshake *h, const uint8_t *message, size
     }
     digest_of(h, h->peer_challenge, digest);
     put_head(h, 'r', 1 + 4 + DIGEST);
-    put_number(h, h->own_challenge, 4);
+    put_number(h, h->local_challenge, 4);
     put(h, digest, DIGEST);
     handshake_set_state(h, ESI_HANDSHAKE_ACK);
 }
@@ -190,9 +190,9 @@ static void take_ack(struct esi_handshake *h, const uint8_t *message, size_t siz
 static bool take_host(struct esi_handshake *h, const uint8_t *at, size_t size)
 {
     static const char start[] = ESI_NODE_UNNAMED "@";
-    char name[ESI_NODE_NAME_MOST + 1];
+    char name[ESI_NODE_NAME_MAX + 1];
     size_t before = sizeof start - 1, length = size < 2 ? 0 : number_at(at, 2);
-    if (size < 2 || length > size - 2 || before + length > ESI_NODE_NAME_MOST)
+    if (size < 2 || length > size - 2 || before + length > ESI_NODE_NAME_MAX)
         return false;
     memcpy(name, start, before);
     memcpy(name + before, at + 2, length);
@@ -235,14 +235,14 @@ static void take_caller(struct esi_handshake *h, const uint8_t *message, size_t 
 
 static void send_challenge(struct esi_handshake *h)
 {
-    size_t length = strlen(h->own_name);
+    size_t length = strlen(h->local_name);
     put_head(h, 'N', 1 + 8 + 4 + 4 + 2 + length);
     /* Erlang accepts the assigned name only if the flag is echoed. */
-    put_number(h, h->own_flags | (h->wants_name ? ESI_NODE_NAME_ME : 0), 8);
-    put_number(h, h->own_challenge, 4);
-    put_number(h, h->own_creation, 4);
+    put_number(h, h->local_flags | (h->wants_name ? ESI_NODE_NAME_ME : 0), 8);
+    put_number(h, h->local_challenge, 4);
+    put_number(h, h->local_creation, 4);
     put_number(h, length, 2);
-    put(h, h->own_name, length);
+    put(h, h->local_name, length);
     handshake_set_state(h, ESI_HANDSHAKE_REPLY);
 }
 

@@ -11,7 +11,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum { ESI_NODE_NAME_MOST = 255, ESI_HANDSHAKE_MOST = 2 + 1 + 8 + 4 + 4 + 2 + ESI_NODE_NAME_MOST };
+enum { ESI_NODE_NAME_MAX = 255, ESI_HANDSHAKE_MAX = 2 + 1 + 8 + 4 + 4 + 2 + ESI_NODE_NAME_MAX };
 
 /* The capability flags of a node. A connection has those that both sides have. */
 #define ESI_NODE_PUBLISHED    UINT64_C(1)           /* visible to others in nodes() */
@@ -58,10 +58,10 @@ enum esi_handshake_status {
 
 struct esi_handshake {
     /* Set by the caller of esi_handshake_begin(). The strings are lent. */
-    const char *own_name, *cookie;
-    uint64_t own_flags;
-    uint32_t own_creation, own_challenge; /* the challenge cannot be guessed */
-    const char *wanted;                   /* the name of the node that is called; NULL: this node is called */
+    const char *local_name, *cookie;
+    uint64_t local_flags;
+    uint32_t local_creation, local_challenge; /* the challenge cannot be guessed */
+    const char *wanted; /* the name of the node that is called; NULL: this node is called */
 
     /* The calling node sets this before each esi_handshake_take(). True: it has admitted an incoming
      * connection from the peer, which replaces this one. */
@@ -73,11 +73,11 @@ struct esi_handshake {
     /* The calling node has sent only its host. Before esi_handshake_admit() the called node replaces
      * ESI_NODE_UNNAMED in peer_name, and sets peer_creation. */
     bool wants_name;
-    char peer_name[ESI_NODE_NAME_MOST + 1];
+    char peer_name[ESI_NODE_NAME_MAX + 1];
     uint64_t peer_flags;
     uint32_t peer_creation, peer_challenge;
 
-    uint8_t out[2 * ESI_HANDSHAKE_MOST]; /* messages to send, with their lengths */
+    uint8_t out[2 * ESI_HANDSHAKE_MAX]; /* messages to send, with their lengths */
     size_t out_size;
 };
 

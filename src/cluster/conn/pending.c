@@ -113,7 +113,7 @@ bool esi_pending_remove(void)
     return is_found;
 }
 
-void esi_callers_clear(void)
+void esi_pending_clear(void)
 {
     esi_free(callers);
     callers = NULL;

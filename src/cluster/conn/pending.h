@@ -28,6 +28,6 @@ es_pid esi_pending_add(es_pid process);
 bool esi_pending_remove(void);
 
 /* Frees the list. No process exists. */
-void esi_callers_clear(void);
+void esi_pending_clear(void);
 
 #endif

@@ -66,7 +66,7 @@ static const char *take_frames(struct esi_peer *peer, uint8_t *in, size_t *used)
             fault = esi_dispatch_frame(peer, in + at + 4, size);
             count_atoms(peer, before);
         } else {
-            (void)!esi_carrier_tell(peer->carrier, ES_T(tick));
+            (void)!esi_writer_notify(peer->conn, ES_T(tick));
         }
         if (fault)
             return fault;
@@ -189,7 +189,7 @@ static bool writer_is_behind(const struct esi_process *conn)
 /* A read has left no bytes in the socket. Returns when it is time for the next one. */
 static void read_gather(struct gathering *g, int fd, const struct esi_peer *peer)
 {
-    const struct esi_process *conn = esi_process_slot(peer->carrier.id);
+    const struct esi_process *conn = esi_process_slot(peer->conn.id);
     /* relaxed: a hint. */
     int64_t reductions = atomic_load_explicit(&conn->reductions, memory_order_relaxed);
     int64_t now_ns = es_now_ns();
@@ -259,7 +259,7 @@ void esi_read_frames(es_term about)
     int fd = 0;
     es_pid here;
     es_term names;
-    if (!es_match(about, ES_TUPLE(&fd, &peer.node, &peer.creation, &peer.carrier, &peer.flags, &names)))
+    if (!es_match(about, ES_TUPLE(&fd, &peer.node, &peer.creation, &peer.conn, &peer.flags, &names)))
         return;
     if (es_match(names, ES_TUPLE(&alias.node, &here, &alias.there)) && here.id) {
         alias.here = here.id;

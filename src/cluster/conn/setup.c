@@ -110,9 +110,9 @@ static void admit(struct connection *c)
         h->peer_creation = esi_creation_new();
     /* The name becomes an atom only after the peer has proved the cookie. */
     if (h->wants_name || es_atom_find(h->peer_name, strlen(h->peer_name), &c->node) != ES_OK ||
-        es_pid_is_none(esi_route_find(c->node)))
+        es_pid_is_none(esi_conn_table_find(c->node)))
         status = ESI_HANDSHAKE_OK;
-    else if (esi_route_is_up(c->node))
+    else if (esi_conn_table_is_up(c->node))
         status = ESI_HANDSHAKE_IS_ALIVE;
     else /* both are connecting: the call of the greater name goes on */
         status =
@@ -126,14 +126,15 @@ static void admit(struct connection *c)
 static const char *shake_hands(struct connection *c, const char *wanted)
 {
     struct esi_handshake *h = &c->handshake;
-    uint8_t message[ESI_HANDSHAKE_MOST + 256];
+    uint8_t message[ESI_HANDSHAKE_MAX + 256];
     uint32_t challenge;
     esi_secret_bytes(&challenge, sizeof challenge);
-    *h = (struct esi_handshake){.own_name = esi_self()->name,
+    *h = (struct esi_handshake){.local_name = esi_self()->name,
                                 .cookie = esi_self()->cookie,
-                                .own_flags = ESI_NODE_OURS | (esi_self()->is_hidden ? 0 : ESI_NODE_PUBLISHED),
-                                .own_creation = esi_self()->creation,
-                                .own_challenge = challenge,
+                                .local_flags =
+                                    ESI_NODE_OURS | (esi_self()->is_hidden ? 0 : ESI_NODE_PUBLISHED),
+                                .local_creation = esi_self()->creation,
+                                .local_challenge = challenge,
                                 .wanted = wanted};
     esi_handshake_begin(h);
     while (h->state != ESI_HANDSHAKE_DONE && h->state != ESI_HANDSHAKE_FAILED) {
@@ -154,7 +155,7 @@ static const char *shake_hands(struct connection *c, const char *wanted)
     }
     (void)send_out(c); /* a connection that fails here is found lost at the next read */
     c->creation = h->peer_creation;
-    c->flags = h->own_flags & h->peer_flags;
+    c->flags = h->local_flags & h->peer_flags;
     esi_assert((h->state == ESI_HANDSHAKE_FAILED) == (h->error != NULL));
     return h->state == ESI_HANDSHAKE_DONE ? NULL : h->error;
 }
@@ -233,7 +234,7 @@ static int64_t reach_by_record(const struct esi_addresses *addresses, const char
 /* Returns a connection to the node; < 0: an es_err. */
 static int64_t reach(const char *node)
 {
-    char name[ESI_NODE_NAME_MOST + 1];
+    char name[ESI_NODE_NAME_MAX + 1];
     const char *host = strchr(node, '@') + 1;
     struct esi_addresses addresses;
     es_err error = esi_addresses_of_host(host, &addresses, step_deadline());
@@ -294,7 +295,7 @@ static void caller(es_term node)
         es_after(SETUP_MS) { /* the process that started this one may have been killed */
         }
     }
-    if (!es_pid_equal(esi_route_find(c.node), es_self()))
+    if (!es_pid_equal(esi_conn_table_find(c.node), es_self()))
         return;
     if (is_called_instead(&c)) {
         connection_run(&c);
@@ -306,41 +307,41 @@ static void caller(es_term node)
     if (fd < 0 && !*detail)
         snprintf(detail, sizeof detail, "%s", es_strerror((es_err)fd));
     c.fd = (int)fd;
-    const char *error = fd < 0                       ? detail
-                        : esi_quota_is_spent(c.node) ? too_many_atoms
-                                                     : shake_hands(&c, es_atom_text(c.node));
+    const char *error = fd < 0                            ? detail
+                        : esi_atom_quota_is_spent(c.node) ? too_many_atoms
+                                                          : shake_hands(&c, es_atom_text(c.node));
     if (error && fd >= 0)
         es_close(c.fd);
     if (!error || take_over(&c, c.handshake.is_refused_as_busy ? SETUP_MS : 0)) {
         connection_run(&c);
         return;
     }
-    esi_route_drop(c.node, es_self());
+    esi_conn_table_drop(c.node, es_self());
     es_log(ES_LOG_WARNING, "cannot connect to %s: %s", es_atom_text(c.node), error);
     es_exit(es_am_noconnection);
 }
 
 es_pid esi_connection_to(es_atom node)
 {
-    es_pid conn = esi_route_find(node), spawned;
+    es_pid conn = esi_conn_table_find(node), spawned;
     if (!es_pid_is_none(conn) || !esi_is_member ||
         !esi_node_name_is_valid(es_atom_text(node), es_atom_length(node)))
         return conn;
     spawned = es_spawn_opt(ES_WITH(.message_limit = ESI_WRITER_CAPACITY), caller, node);
     conn = es_pid_is_none(spawned) ? ES_NO_PID : esi_conn_table_claim(node, spawned);
     if (es_pid_is_none(spawned) ||
-        (es_pid_equal(conn, spawned) && esi_carrier_tell(spawned, ES_T(go)) == ES_OK))
+        (es_pid_equal(conn, spawned) && esi_writer_notify(spawned, ES_T(go)) == ES_OK))
         return conn;
     es_send_exit(spawned, es_am_kill); /* another process was faster, or there is no memory */
     if (!es_pid_equal(conn, spawned))
         return conn;
-    esi_route_drop(node, spawned);
+    esi_conn_table_drop(node, spawned);
     return ES_NO_PID;
 }
 
 es_err es_disconnect_node(es_atom node)
 {
-    es_pid conn = esi_route_find(node);
+    es_pid conn = esi_conn_table_find(node);
     return es_pid_is_none(conn) ? ES_OK : es_send_exit(conn, es_am_shutdown);
 }
 
@@ -352,7 +353,7 @@ static bool hand_over(const struct connection *c, es_pid to)
 {
     esi_conn_table_give_up(c->node);
     return es_fd_give(c->fd, to) == ES_OK &&
-           esi_carrier_tell(to, ES_TUPLE(take, c->fd, c->creation, c->flags)) == ES_OK;
+           esi_writer_notify(to, ES_TUPLE(take, c->fd, c->creation, c->flags)) == ES_OK;
 }
 
 /* Ends the old connection process, and waits until it has notified its links. No signal of the new connection
@@ -366,7 +367,7 @@ static void connection_end_old(es_atom node, es_pid conn)
         }
     while (!esi_process_has_ended(conn.id)) /* it may not have notified the others yet */
         es_yield();
-    esi_route_drop(node, conn);
+    esi_conn_table_drop(node, conn);
 }
 
 /* Puts an accepted connection into service. If another process is connecting to the peer, that process gets
@@ -375,17 +376,17 @@ static void connection_use(struct connection *c)
 {
     esi_assert(c->handshake.state == ESI_HANDSHAKE_DONE);
     for (es_pid before; !es_pid_equal(before = esi_conn_table_claim(c->node, es_self()), es_self());) {
-        if (es_pid_is_none(before) || (!esi_route_is_up(c->node) && hand_over(c, before)))
+        if (es_pid_is_none(before) || (!esi_conn_table_is_up(c->node) && hand_over(c, before)))
             return;
         connection_end_old(c->node, before);
     }
     esi_pending_name_remove(); /* the connection table has the node now */
     /* This node may have left the cluster during the handshake. After the claim, es_node_leave() finds this
      * process. */
-    if (esi_is_member && c->handshake.own_creation == esi_self()->creation)
+    if (esi_is_member && c->handshake.local_creation == esi_self()->creation)
         connection_run(c);
     else
-        esi_route_drop(c->node, es_self());
+        esi_conn_table_drop(c->node, es_self());
 }
 
 /* Replaces `c->fd` by an encrypted connection. A caller that sends nothing gets no state of TLS. */
@@ -424,7 +425,7 @@ static void called(es_term unused)
         return;
     if (!error && es_atom_make(c.handshake.peer_name, strlen(c.handshake.peer_name), &c.node) != ES_OK)
         error = "the table of atoms is full";
-    if (!error && esi_quota_is_spent(c.node))
+    if (!error && esi_atom_quota_is_spent(c.node))
         error = too_many_atoms;
     if (!error)
         connection_use(&c);

@@ -75,7 +75,7 @@ static void writer_push(es_pid conn, struct esi_message *message)
     esi_send_uncounted(conn.id, message);
 }
 
-es_err esi_carrier_tell(es_pid conn, es_literal message)
+es_err esi_writer_notify(es_pid conn, es_literal message)
 {
     struct esi_message *block;
     struct esi_process *self = esi_enter();
@@ -91,9 +91,9 @@ es_err esi_carrier_tell(es_pid conn, es_literal message)
     return error;
 }
 
-es_err esi_carrier_send(es_pid conn, es_atom name, es_literal message)
+es_err esi_writer_send(es_pid conn, es_atom name, es_literal message)
 {
-    return esi_carrier_tell(
+    return esi_writer_notify(
         conn, ES_TUPLE(signal_, ES_TUPLE(ESI_CONTROL_REG_SEND, es_self(), nothing, name), message));
 }
 

@@ -25,11 +25,11 @@ enum { ESI_WRITER_CAPACITY = 1024 };
 
 /* Sends one of these messages without waiting, even if the mailbox is full. ES_ENOMEM. Any thread, outside
  * the runtime. */
-es_err esi_carrier_tell(es_pid conn, es_literal message);
+es_err esi_writer_notify(es_pid conn, es_literal message);
 
 /* Sends a message to the process `name` of the other node, over this connection only, and without a wait.
  * Process only. */
-es_err esi_carrier_send(es_pid conn, es_atom name, es_literal message);
+es_err esi_writer_send(es_pid conn, es_atom name, es_literal message);
 
 /* The fast path of es_send_wait() from the calling process to the remote process `to`. False: nothing was
  * sent, for example because the mailbox of `conn` is full. Any thread, outside the runtime. */

@@ -60,7 +60,7 @@ static void find_node(void *state, const char *name, uint16_t srv_port)
     es_atom atom;
     if (!esi_node_name_is_valid(name, strlen(name))) {
         if (!d->has_wrong_name)
-            es_log(ES_LOG_WARNING, "discover: \"%s\" is no name of the form name@host", name);
+            es_log(ES_LOG_WARNING, "discover: \"%s\" is not a name of the form name@host", name);
         d->has_wrong_name = true;
         return;
     }
@@ -113,7 +113,7 @@ static void forget_unlisted(struct discovery *d)
 static void poll_sources(struct discovery *d)
 {
     es_bin name;
-    char text[ESI_NODE_NAME_MOST + 1];
+    char text[ESI_NODE_NAME_MAX + 1];
     for (int64_t i = 0; i < d->count; i++)
         d->known[i].is_listed = false;
     for (es_term first, rest = d->nodes; es_get_cons(rest, &first, &rest) && es_get_bin(first, &name);) {
@@ -142,7 +142,7 @@ static int64_t count_attempts(struct discovery *d, int64_t now_ns)
     for (int64_t i = 0; i < d->count; i++) {
         struct known *node = &d->known[i];
         esi_assert(!node->is_connecting || node->is_monitored);
-        if (node->is_connecting && checks && esi_route_is_up(node->name)) {
+        if (node->is_connecting && checks && esi_conn_table_is_up(node->name)) {
             node->is_connecting = false;
             node->is_tried = true;
         }

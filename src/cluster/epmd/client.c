@@ -41,7 +41,7 @@ static int64_t ask(int fd, const uint8_t *request, size_t length, uint8_t *answe
 int64_t esi_epmd_register(const char *name, uint16_t port, bool is_hidden, uint32_t *creation,
                           int64_t deadline_ns)
 {
-    uint8_t request[ESI_EPMD_ASKED_MOST], answer[6] = {0};
+    uint8_t request[ESI_EPMD_ASKED_MAX], answer[6] = {0};
     const es_address mapper = esi_epmd_local();
     int64_t fd = es_connect(&mapper, deadline_ns);
     if (fd < 0)
@@ -61,7 +61,7 @@ int64_t esi_epmd_register(const char *name, uint16_t port, bool is_hidden, uint3
 
 int64_t esi_epmd_find(es_address address, const char *name, int64_t deadline_ns)
 {
-    uint8_t request[ESI_EPMD_ASKED_MOST], answer[4] = {0};
+    uint8_t request[ESI_EPMD_ASKED_MAX], answer[4] = {0};
     esi_address_set_port(&address, esi_epmd_port());
     int64_t fd = es_connect(&address, deadline_ns);
     if (fd < 0)

@@ -36,7 +36,7 @@ static enum esi_epmd_request take_register(const uint8_t *about, size_t size, st
 {
     const uint8_t *name = about + ESI_EPMD_ABOUT + 2;
     size_t length = size < ESI_EPMD_ABOUT + 2 ? 0 : number_at(about + ESI_EPMD_ABOUT);
-    if (length == 0 || length > ESI_NODE_NAME_MOST || length > size - ESI_EPMD_ABOUT - 2 ||
+    if (length == 0 || length > ESI_NODE_NAME_MAX || length > size - ESI_EPMD_ABOUT - 2 ||
         memchr(name, 0, length))
         return ESI_EPMD_NOTHING;
     memcpy(node->about, about, ESI_EPMD_ABOUT);
@@ -52,7 +52,7 @@ enum esi_epmd_request esi_epmd_take_request(const uint8_t *request, size_t size,
         return take_register(request + 1, size - 1, node);
     if (request[0] != PORT_PLEASE2)
         return request[0] == NAMES ? ESI_EPMD_LIST : ESI_EPMD_NOTHING;
-    node->name_length = size - 1 < ESI_NODE_NAME_MOST ? size - 1 : ESI_NODE_NAME_MOST;
+    node->name_length = size - 1 < ESI_NODE_NAME_MAX ? size - 1 : ESI_NODE_NAME_MAX;
     memcpy(node->name, request + 1, node->name_length);
     return ESI_EPMD_FIND;
 }
@@ -88,15 +88,15 @@ size_t esi_epmd_put_found(const struct esi_epmd_node *node, uint8_t *out)
 
 size_t esi_epmd_put_line(const struct esi_epmd_node *node, uint8_t *out)
 {
-    return (size_t)snprintf((char *)out, ESI_EPMD_LINE_MOST, "name %.*s at port %zu\n",
-                            (int)node->name_length, (const char *)node->name, number_at(node->about));
+    return (size_t)snprintf((char *)out, ESI_EPMD_LINE_MAX, "name %.*s at port %zu\n", (int)node->name_length,
+                            (const char *)node->name, number_at(node->about));
 }
 
 /* ---- the node's side ---- */
 
 size_t esi_epmd_put_register(const char *name, uint16_t port, bool is_hidden, uint8_t *out)
 {
-    size_t length = strnlen(name, ESI_NODE_NAME_MOST);
+    size_t length = strnlen(name, ESI_NODE_NAME_MAX);
     uint8_t *at = put_number(out, 1 + ESI_EPMD_ABOUT + 2 + length + 2);
     *at++ = ALIVE2;
     at = put_number(at, port);
@@ -109,7 +109,7 @@ size_t esi_epmd_put_register(const char *name, uint16_t port, bool is_hidden, ui
 
 size_t esi_epmd_put_find(const char *name, uint8_t *out)
 {
-    size_t length = strnlen(name, ESI_NODE_NAME_MOST);
+    size_t length = strnlen(name, ESI_NODE_NAME_MAX);
     uint8_t *at = put_number(out, 1 + length);
     *at++ = PORT_PLEASE2;
     memcpy(at, name, length);

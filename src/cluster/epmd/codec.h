@@ -13,17 +13,17 @@
 #include "cluster/conn/handshake.h"
 
 enum {
-    ESI_EPMD_ABOUT = 8,                                       /* Port:2 Type:1 Proto:1 High:2 Low:2 */
-    ESI_EPMD_REQUEST_MAX = 1 + 12 + ESI_NODE_NAME_MOST + 255, /* without its length */
-    ESI_EPMD_ASKED_MOST = 2 + 1 + ESI_EPMD_ABOUT + 4 + ESI_NODE_NAME_MOST, /* what this node sends */
-    ESI_EPMD_FOUND_MAX = 2 + ESI_EPMD_ABOUT + 4 + ESI_NODE_NAME_MOST,
-    ESI_EPMD_REGISTERED_MOST = 6,
-    ESI_EPMD_LINE_MOST = ESI_NODE_NAME_MOST + 32
+    ESI_EPMD_ABOUT = 8,                                      /* Port:2 Type:1 Proto:1 High:2 Low:2 */
+    ESI_EPMD_REQUEST_MAX = 1 + 12 + ESI_NODE_NAME_MAX + 255, /* without its length */
+    ESI_EPMD_ASKED_MAX = 2 + 1 + ESI_EPMD_ABOUT + 4 + ESI_NODE_NAME_MAX, /* what this node sends */
+    ESI_EPMD_FOUND_MAX = 2 + ESI_EPMD_ABOUT + 4 + ESI_NODE_NAME_MAX,
+    ESI_EPMD_REGISTERED_MAX = 6,
+    ESI_EPMD_LINE_MAX = ESI_NODE_NAME_MAX + 32
 };
 
 /* A node, as it has registered. */
 struct esi_epmd_node {
-    uint8_t about[ESI_EPMD_ABOUT], name[ESI_NODE_NAME_MOST];
+    uint8_t about[ESI_EPMD_ABOUT], name[ESI_NODE_NAME_MAX];
     size_t name_length;
 };
 
@@ -44,7 +44,7 @@ size_t esi_epmd_put_line(const struct esi_epmd_node *node, uint8_t *out);
 
 /* ---- the node's side ---- */
 
-/* These encode a request with its length, and return its size. `out` holds ESI_EPMD_ASKED_MOST bytes. A name
+/* These encode a request with its length, and return its size. `out` holds ESI_EPMD_ASKED_MAX bytes. A name
  * is truncated to 255 bytes. */
 size_t esi_epmd_put_register(const char *name, uint16_t port, bool is_hidden, uint8_t *out);
 size_t esi_epmd_put_find(const char *name, uint8_t *out);

@@ -51,7 +51,7 @@ static bool start_mapper(void)
     int64_t fd = es_listen(&first, NULL);
     if (fd < 0)
         return false;
-    const es_pid pid = es_spawn_link(esi_mapper_main, fd);
+    const es_pid pid = es_spawn_link(esi_epmd_server_main, fd);
     if (es_pid_is_none(pid) || es_fd_give((int)fd, pid) != ES_OK) {
         es_close((int)fd);
         return false;
@@ -146,7 +146,7 @@ void esi_registration_end(void)
 
 void esi_registration_main(es_term argument)
 {
-    char name[ESI_NODE_NAME_MOST + 1] = "";
+    char name[ESI_NODE_NAME_MAX + 1] = "";
     es_bin text;
     int port = 0;
     es_pid caller;

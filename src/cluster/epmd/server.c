@@ -119,7 +119,7 @@ static uint32_t entry_add_for_caller(const struct esi_epmd_node *node)
  * port. */
 static void register_node(int fd, const struct esi_epmd_node *node)
 {
-    uint8_t answer[ESI_EPMD_REGISTERED_MOST];
+    uint8_t answer[ESI_EPMD_REGISTERED_MAX];
     struct esi_addresses addresses = {0};
     struct esi_epmd_listeners listeners;
     uint32_t creation = entry_add_for_caller(node);
@@ -152,7 +152,7 @@ static size_t list_names(uint8_t *out, size_t capacity)
     size_t size = 4;
     memcpy(out, (uint8_t[]){0, 0, (uint8_t)(port >> 8), (uint8_t)port}, 4);
     uint32_t before = esi_uninterrupted_lock(&lock);
-    for (struct esi_list *at = names.next; at != &names && capacity - size >= ESI_EPMD_LINE_MOST;
+    for (struct esi_list *at = names.next; at != &names && capacity - size >= ESI_EPMD_LINE_MAX;
          at = at->next)
         size += esi_epmd_put_line(&ESI_CONTAINER_OF(at, struct entry, in_names)->node, out + size);
     esi_uninterrupted_unlock(&lock, before);
@@ -229,7 +229,7 @@ static void mapper_accept(int listener, bool is_proxy)
     }
 }
 
-void esi_mapper_main(es_term listener)
+void esi_epmd_server_main(es_term listener)
 {
     int64_t fd = 0;
     es_get_int64(listener, &fd);

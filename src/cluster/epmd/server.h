@@ -16,7 +16,7 @@
 
 /* The main function of the port mapper's process. `fd` is its listener, which the process owns. When the
  * process is killed, its connections end. */
-void esi_mapper_main(es_term fd);
+void esi_epmd_server_main(es_term fd);
 
 /* Processes that serve one address each. */
 struct esi_epmd_listeners {

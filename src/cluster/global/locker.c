@@ -76,7 +76,7 @@ static void send_all(es_term nodes, es_term message)
     es_term node;
     es_name at = {.name = global_name_server};
     while (es_get_cons(nodes, &node, &nodes))
-        if (es_get_atom(node, &at.node) && esi_route_is_up(at.node))
+        if (es_get_atom(node, &at.node) && esi_conn_table_is_up(at.node))
             ESI_RETRY(es_send(at, ES_TUPLE(es_am_gen_cast, message)));
 }
 

@@ -24,7 +24,7 @@ _Static_assert(offsetof(struct lock, resource) == 0, "an entry is cast to its lo
 
 static struct lock *lock_of(const struct esi_locks *locks, es_term resource)
 {
-    return (struct lock *)(void *)esi_dictionary_find(&locks->by_resource, resource);
+    return (struct lock *)(void *)esi_term_map_find(&locks->by_resource, resource);
 }
 
 bool esi_locks_admit(const struct esi_locks *locks, es_term id)
@@ -53,7 +53,7 @@ bool esi_locks_set(struct esi_locks *locks, es_term id, es_pid pid)
     if (!lock) {
         lock = es_alloc(sizeof *lock);
         lock->requester = es_keep(es_tuple_get(id, 1));
-        esi_dictionary_add(&locks->by_resource, &lock->resource, es_tuple_get(id, 0));
+        esi_term_map_add(&locks->by_resource, &lock->resource, es_tuple_get(id, 0));
     }
     if (*holder_slot(lock, pid))
         return true;
@@ -86,7 +86,7 @@ static void holder_remove(struct esi_locks *locks, struct holder **at)
     es_free(holder);
     if (lock->holders)
         return;
-    esi_dictionary_remove(&locks->by_resource, &lock->resource);
+    esi_term_map_remove(&locks->by_resource, &lock->resource);
     es_drop(lock->requester);
     es_free(lock);
 }

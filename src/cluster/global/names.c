@@ -31,7 +31,7 @@ static struct esi_key key_of_pid(es_pid pid)
 static void name_remove(struct esi_names *names, struct name *name)
 {
     esi_check(name->is_by_pid == (esi_map_find(&names->by_pid, key_of_pid(name->pid)) == &name->pid_node));
-    esi_dictionary_remove(&names->by_name, &name->entry);
+    esi_term_map_remove(&names->by_name, &name->entry);
     esi_map_remove(&names->by_monitor, &name->monitor_node);
     if (name->is_by_pid)
         esi_map_remove(&names->by_pid, &name->pid_node);
@@ -49,21 +49,21 @@ void esi_names_insert(struct esi_names *names, es_term key, es_pid pid, es_term 
     name->pid = pid;
     name->method = es_keep(method);
     name->monitor = es_monitor(pid);
-    esi_dictionary_add(&names->by_name, &name->entry, key);
+    esi_term_map_add(&names->by_name, &name->entry, key);
     esi_map_insert(&names->by_monitor, &name->monitor_node, key_of_ref(name->monitor));
     name->is_by_pid = esi_map_insert(&names->by_pid, &name->pid_node, key_of_pid(pid));
 }
 
 void esi_names_delete(struct esi_names *names, es_term key)
 {
-    struct name *name = (struct name *)(void *)esi_dictionary_find(&names->by_name, key);
+    struct name *name = (struct name *)(void *)esi_term_map_find(&names->by_name, key);
     if (name)
         name_remove(names, name);
 }
 
 es_pid esi_names_find(const struct esi_names *names, es_term key, es_term *method)
 {
-    const struct name *name = (const struct name *)(const void *)esi_dictionary_find(&names->by_name, key);
+    const struct name *name = (const struct name *)(const void *)esi_term_map_find(&names->by_name, key);
     if (name && method)
         *method = name->method;
     return name ? name->pid : ES_NO_PID;
@@ -84,7 +84,7 @@ void esi_names_down(struct esi_names *names, es_ref monitor)
 void esi_names_build(const struct esi_names *names, es_builder *b)
 {
     es_build_list(b);
-    for (const struct esi_entry *e = esi_dictionary_first(&names->by_name); e;
+    for (const struct esi_entry *e = esi_term_map_first(&names->by_name); e;
          e = esi_term_map_next(&names->by_name, e)) {
         const struct name *name = (const struct name *)(const void *)e;
         es_build(b, ES_TUPLE(e->key, name->pid, name->method));

@@ -109,7 +109,7 @@ static void partner_free(struct esi_sync *s, struct esi_partner *partner)
 static void partner_send(const struct esi_partner *partner, es_literal message)
 {
     if (!es_pid_is_none(partner->connection))
-        ESI_RETRY(esi_carrier_send(partner->connection, global_name_server, message));
+        ESI_RETRY(esi_writer_send(partner->connection, global_name_server, message));
 }
 
 static void cast(const struct esi_partner *partner, es_literal message)
@@ -309,7 +309,7 @@ bool esi_sync_is_done(const struct esi_sync *s)
     for (const struct esi_partner *p = s->partners; p; p = p->next) {
         if (p->local_tag)
             return false;
-        known += p->is_known && esi_route_is_up(p->node);
+        known += p->is_known && esi_conn_table_is_up(p->node);
     }
     return known >= es_nodes(NULL, 0); /* a `nodeup` may still be on its way */
 }

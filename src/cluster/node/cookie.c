@@ -110,17 +110,17 @@ static const char *cookie_difference(const char *text, size_t size, size_t lengt
 }
 
 /* `text` has the `size` bytes of the file, and becomes the cookie. */
-static es_err cookie_trim(const char *path, char text[ESI_COOKIE_MOST + 1], size_t size)
+static es_err cookie_trim(const char *path, char text[ESI_COOKIE_MAX + 1], size_t size)
 {
-    esi_assert(size <= ESI_COOKIE_MOST + 1);
+    esi_assert(size <= ESI_COOKIE_MAX + 1);
     size_t length = size;
     while (length > 0 && strchr(" \t\r\n", text[length - 1]))
         length--;
     if (length == 0) /* for Erlang blanks alone are a cookie */
         while (length < size && text[length] == ' ')
             length++;
-    if (length == 0 || length > ESI_COOKIE_MOST)
-        return es_fail(ES_EINVAL, "join: %s has no cookie of 1 to %d characters", path, ESI_COOKIE_MOST);
+    if (length == 0 || length > ESI_COOKIE_MAX)
+        return es_fail(ES_EINVAL, "join: %s has no cookie of 1 to %d characters", path, ESI_COOKIE_MAX);
     const char *difference = cookie_difference(text, size, length);
     if (difference)
         es_log(ES_LOG_WARNING, "join: %s %s", path, difference);
@@ -128,7 +128,7 @@ static es_err cookie_trim(const char *path, char text[ESI_COOKIE_MOST + 1], size
     return ES_OK;
 }
 
-es_err esi_cookie_read(const char *path, char out[ESI_COOKIE_MOST + 1])
+es_err esi_cookie_read(const char *path, char out[ESI_COOKIE_MAX + 1])
 {
     char default_path[PATH_MAX];
     es_err error = path ? ES_OK : cookie_find(default_path);
@@ -139,7 +139,7 @@ es_err esi_cookie_read(const char *path, char out[ESI_COOKIE_MOST + 1])
     if (fd < 0)
         return es_fail(ES_EOS, "join: %s: %s", path, strerror(errno));
     error = cookie_check_mode(path, fd);
-    const ssize_t size = error == ES_OK ? read(fd, out, ESI_COOKIE_MOST + 1) : 0;
+    const ssize_t size = error == ES_OK ? read(fd, out, ESI_COOKIE_MAX + 1) : 0;
     (void)close(fd); /* the file was only read */
     return error == ES_OK ? cookie_trim(path, out, size > 0 ? (size_t)size : 0) : error;
 }

@@ -4,7 +4,7 @@
 
 #include <engset/base.h>
 
-enum { ESI_COOKIE_MOST = 255 };
+enum { ESI_COOKIE_MAX = 255 };
 
 /* Reads the cookie from `path`; NULL: .erlang.cookie in the home directory, or in Erlang's folder of
  * settings. If neither exists, the first is made, with 256 random bits. White space at the end does not
@@ -12,7 +12,7 @@ enum { ESI_COOKIE_MOST = 255 };
  *   ES_EAUTH   others can read the file; es_last_detail() has the command that repairs it
  *   ES_EINVAL  it is empty, or too long
  *   ES_EOS     it cannot be read or made */
-ES_CHECKED es_err esi_cookie_read(const char *path, char out[ESI_COOKIE_MOST + 1]);
+ES_CHECKED es_err esi_cookie_read(const char *path, char out[ESI_COOKIE_MAX + 1]);
 
 /* Returns true if another machine could find the cookie by brute force: it is short, or it has the 20 capital
  * letters of a cookie that Erlang has generated, of which there are at most 2^36. */

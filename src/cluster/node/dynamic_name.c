@@ -27,7 +27,7 @@ static bool is_in_use(const char *name)
 {
     es_atom node;
     return es_atom_find(name, strlen(name), &node) == ES_OK &&
-           (!es_pid_is_none(esi_route_find(node)) || esi_quota_is_spent(node));
+           (!es_pid_is_none(esi_conn_table_find(node)) || esi_atom_quota_is_spent(node));
 }
 
 bool esi_dynamic_name_choose(char *name)

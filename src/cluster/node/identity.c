@@ -14,8 +14,8 @@ enum { PAGE = 65536 }; /* the largest of the kernels that Engset runs on */
 static struct {
     char before[PAGE];
     struct esi_self all[ESI_IDENTITIES];
-    char next_cookie[ESI_COOKIE_MOST + 1];
-    char kept_cookie[ESI_COOKIE_MOST + 1];
+    char next_cookie[ESI_COOKIE_MAX + 1];
+    char kept_cookie[ESI_COOKIE_MAX + 1];
     char after[PAGE];
 } identities;
 static _Atomic(unsigned) generation;

@@ -17,8 +17,8 @@ enum { ESI_TICK_MS = 60000, ESI_BUSY_BYTES = 1 << 20 }; /* defaults of es_join_o
 
 /* This node in the cluster. */
 struct esi_self {
-    char name[ESI_NODE_NAME_MOST + 1];
-    char cookie[ESI_COOKIE_MOST + 1]; /* not in core files */
+    char name[ESI_NODE_NAME_MAX + 1];
+    char cookie[ESI_COOKIE_MAX + 1]; /* not in core files */
     uint32_t creation;
     uint64_t token; /* authenticates a request to net_sup: no other node knows it */
     bool allows_cleartext;

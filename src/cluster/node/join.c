@@ -50,9 +50,9 @@ static const char no_line[] =
 
 /* The process node_environment writes this before it answers the call `joined`. */
 static struct {
-    char name[ESI_NODE_NAME_MOST + 2]; /* fits a name that is too long; "": the line was malformed */
-    const char *cookie;                /* NULL: read the default file */
-    bool has_failed;                   /* the automatic join has failed */
+    char name[ESI_NODE_NAME_MAX + 2]; /* fits a name that is too long; "": the line was malformed */
+    const char *cookie;               /* NULL: read the default file */
+    bool has_failed;                  /* the automatic join has failed */
 } environment;
 
 static _Atomic(int) joins_running; /* calls of es_node_join() */

@@ -131,7 +131,7 @@ static es_err end_connections(int64_t deadline_ns)
 {
     es_atom node;
     es_err error = ES_OK;
-    for (es_pid connection; !es_pid_is_none(connection = esi_route_any(&node));) {
+    for (es_pid connection; !es_pid_is_none(connection = esi_conn_table_any(&node));) {
         es_ref ref = es_monitor(connection);
         es_send_exit(connection, es_am_shutdown);
         es_receive {
@@ -142,7 +142,7 @@ static es_err end_connections(int64_t deadline_ns)
                 error = ES_ETIMEOUT;
             }
         }
-        esi_route_drop(node, connection);
+        esi_conn_table_drop(node, connection);
     }
     return error;
 }
@@ -158,16 +158,16 @@ static void membership_ended(void *unused)
                "again",
                esi_self()->name);
     forget_membership();
-    for (es_pid connection; !es_pid_is_none(connection = esi_route_any(&node));
-         esi_route_drop(node, connection))
+    for (es_pid connection; !es_pid_is_none(connection = esi_conn_table_any(&node));
+         esi_conn_table_drop(node, connection))
         (void)!es_send_exit(connection, es_am_kill);
 }
 
 static void without_processes(void)
 {
     forget_membership();
-    esi_route_clear();
-    esi_callers_clear();
+    esi_conn_table_clear();
+    esi_pending_clear();
 }
 
 static struct esi_node_hooks hooks = {.without_processes = without_processes};
@@ -182,7 +182,7 @@ __attribute__((constructor(150))) static void node_register(void)
 /* Stores the options that es_node_join() has sent in esi_self(), and joins. */
 static es_err join_as(es_term options)
 {
-    char name[ESI_NODE_NAME_MOST + 1] = "", listen_address[ESI_NODE_NAME_MOST + 1] = "";
+    char name[ESI_NODE_NAME_MAX + 1] = "", listen_address[ESI_NODE_NAME_MAX + 1] = "";
     es_bin text, address;
     int port = 0;
     uint64_t encrypt = 0;
@@ -290,8 +290,8 @@ static void node_supervise(es_term unused)
 /* ---- the public functions ---- */
 
 static void (*const wanted[])(void) __attribute__((used)) = {
-    esi_carry_is_wanted,   esi_builtin_is_wanted,   esi_observer_is_wanted, esi_appmon_is_wanted,
-    esi_tracing_is_wanted, esi_dashboard_is_wanted, esi_inspect_is_wanted,  esi_statistics_is_wanted};
+    esi_remote_send_is_wanted, esi_builtin_is_wanted,   esi_observer_is_wanted, esi_appmon_is_wanted,
+    esi_tracing_is_wanted,     esi_dashboard_is_wanted, esi_inspect_is_wanted,  esi_statistics_is_wanted};
 /* A static program that joins a cluster gets isolated children, too. Nothing calls that higher layer. */
 __asm__(".globl esi_isolated_is_wanted");
 
@@ -299,7 +299,7 @@ es_err esi_node_join(const char *name, const es_join_options *options, esi_encry
 {
     static const es_join_options defaults;
     const es_join_options *o = options ? options : &defaults;
-    char cookie[ESI_COOKIE_MOST + 1] = "";
+    char cookie[ESI_COOKIE_MAX + 1] = "";
     es_term answer = es_none();
     int error = ES_OK;
     es_bin detail;
@@ -311,7 +311,7 @@ es_err esi_node_join(const char *name, const es_join_options *options, esi_encry
             name);
     if (o->port < 0 || o->port > UINT16_MAX || o->peer_port < 0 || o->peer_port > UINT16_MAX)
         return es_fail(ES_EINVAL, "join: .port and .peer_port must be from 0 to 65535");
-    if (o->listen_address && (!*o->listen_address || strlen(o->listen_address) > ESI_NODE_NAME_MOST))
+    if (o->listen_address && (!*o->listen_address || strlen(o->listen_address) > ESI_NODE_NAME_MAX))
         return es_fail(ES_EINVAL,
                        "join: .listen_address is empty or too long: give an address or a host name");
     if (!o->peer_port && esi_epmd_port() == 0)

@@ -64,7 +64,7 @@ static struct subscriber *connection_is_up(es_atom node, bool is_visible, size_t
         uint32_t before = esi_uninterrupted_lock(&lock);
         *count = subscriber_count;
         if (*count <= capacity) {
-            esi_route_up(node, es_self(), is_visible);
+            esi_conn_table_up(node, es_self(), is_visible);
             if (*count > 0)
                 memcpy(copy, subscribers, *count * sizeof *copy);
         }
@@ -105,7 +105,7 @@ static es_err subscribe(bool is_on, bool wants_connection)
     else if (changes)
         subscribers[slot] = subscribers[--subscriber_count];
     if (changes && has_memory)
-        count = esi_route_list(true, nodes, connections, NODES_MAX);
+        count = esi_conn_table_list(true, nodes, connections, NODES_MAX);
     esi_uninterrupted_unlock(&lock, before);
     es_err error = has_memory ? ES_OK : ES_ENOMEM;
     for (size_t i = 0; i < count && i < NODES_MAX && error == ES_OK; i++)

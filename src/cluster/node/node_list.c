@@ -21,10 +21,10 @@ es_atom es_node_name(void)
 
 size_t es_nodes(es_atom *out, size_t capacity)
 {
-    return esi_route_list(true, out, NULL, capacity);
+    return esi_conn_table_list(true, out, NULL, capacity);
 }
 
 size_t es_hidden_nodes(es_atom *out, size_t capacity)
 {
-    return esi_route_list(false, out, NULL, capacity);
+    return esi_conn_table_list(false, out, NULL, capacity);
 }

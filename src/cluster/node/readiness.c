@@ -53,7 +53,7 @@ static es_err notify_by_file(bool is_ready)
 
 static _Atomic(bool) is_handed_over;
 
-es_err esi_ready_hand_over(int pid)
+es_err esi_readiness_hand_over(int pid)
 {
     char text[32];
     snprintf(text, sizeof text, "MAINPID=%d", pid);

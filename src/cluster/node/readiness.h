@@ -6,6 +6,6 @@
 
 /* The OS process `pid` is the service from now on: es_ready() has no effect here any more. ES_EOS. Any
  * thread. */
-es_err esi_ready_hand_over(int pid);
+es_err esi_readiness_hand_over(int pid);
 
 #endif

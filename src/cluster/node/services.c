@@ -62,7 +62,7 @@ static void services_accept(es_term listener)
 
 es_pid esi_services_start_registrar(const char *name)
 {
-    char alive[ESI_NODE_NAME_MOST + 1];
+    char alive[ESI_NODE_NAME_MAX + 1];
     (void)snprintf(alive, sizeof alive, "%.*s", (int)(strchr(name, '@') - name), name);
     return pids[REGISTRAR] =
                es_spawn_link(esi_registration_main, ES_TUPLE(alive, listeners->port, es_self()));

@@ -39,10 +39,10 @@ static struct member *member_after(const struct group *group, es_pid pid)
 
 void esi_groups_add(struct esi_groups *groups, es_term name, es_pid pid)
 {
-    struct group *group = (struct group *)(void *)esi_dictionary_find(&groups->by_name, name);
+    struct group *group = (struct group *)(void *)esi_term_map_find(&groups->by_name, name);
     if (!group) {
         group = es_alloc(sizeof *group);
-        esi_dictionary_add(&groups->by_name, &group->entry, name);
+        esi_term_map_add(&groups->by_name, &group->entry, name);
     }
     struct member *member = member_of(esi_map_find(&group->members, key_of(pid)));
     if (!member) {
@@ -63,13 +63,13 @@ static void group_free_if_empty(struct esi_groups *groups, struct group *group)
 {
     if (esi_map_first(&group->members))
         return;
-    esi_dictionary_remove(&groups->by_name, &group->entry);
+    esi_term_map_remove(&groups->by_name, &group->entry);
     es_free(group);
 }
 
 bool esi_groups_remove(struct esi_groups *groups, es_term name, es_pid pid)
 {
-    struct group *group = (struct group *)(void *)esi_dictionary_find(&groups->by_name, name);
+    struct group *group = (struct group *)(void *)esi_term_map_find(&groups->by_name, name);
     struct member *member = group ? member_of(esi_map_find(&group->members, key_of(pid))) : NULL;
     if (!member)
         return false;
@@ -83,7 +83,7 @@ bool esi_groups_remove(struct esi_groups *groups, es_term name, es_pid pid)
 
 void esi_groups_remove_node(struct esi_groups *groups, uint32_t node)
 {
-    struct esi_entry *entry = esi_dictionary_first(&groups->by_name);
+    struct esi_entry *entry = esi_term_map_first(&groups->by_name);
     while (entry) {
         struct group *group = (struct group *)(void *)entry;
         const es_pid first = {.node = node};
@@ -106,14 +106,13 @@ static void build_members(const struct group *group, bool is_local, es_builder *
 
 void esi_groups_build_members(const struct esi_groups *groups, es_term name, bool is_local, es_builder *b)
 {
-    build_members((const struct group *)(const void *)esi_dictionary_find(&groups->by_name, name), is_local,
-                  b);
+    build_members((const struct group *)(const void *)esi_term_map_find(&groups->by_name, name), is_local, b);
 }
 
 void esi_groups_build_local(const struct esi_groups *groups, es_builder *b)
 {
     es_build_list(b);
-    for (const struct esi_entry *e = esi_dictionary_first(&groups->by_name); e;
+    for (const struct esi_entry *e = esi_term_map_first(&groups->by_name); e;
          e = esi_term_map_next(&groups->by_name, e)) {
         const struct group *group = (const struct group *)(const void *)e;
         const struct member *first = member_of(esi_map_first(&group->members));

@@ -95,7 +95,7 @@ static void join_here(struct scope *s, es_term from, es_term group, es_pid pid)
 
 static void local_free(struct scope *s, struct local *local)
 {
-    esi_assert(!esi_dictionary_first(&local->groups.by_name));
+    esi_assert(!esi_term_map_first(&local->groups.by_name));
     es_demonitor(local->monitor, ES_DEMONITOR_FLUSH);
     esi_map_remove(&s->locals, &local->node);
     es_free(local);
@@ -109,7 +109,7 @@ static void leave_here(struct scope *s, es_term from, es_term group, es_pid pid)
         return;
     }
     esi_groups_remove(&s->groups, group, pid);
-    if (!esi_dictionary_first(&local->groups.by_name))
+    if (!esi_term_map_first(&local->groups.by_name))
         local_free(s, local);
     scope_send(s->keeper, ES_TUPLE(leave, group, pid));
     broadcast_leave(s, pid, es_lend(ES_LIST(group)));
@@ -219,7 +219,7 @@ static void discovered(struct scope *s, es_pid peer, int64_t version)
 /* A scope of OTP 25 crashes on a message with a version, so only a node with the flag of OTP 28 gets one. */
 static void discover_at(const struct scope *s, es_atom node)
 {
-    const bool takes_version = esi_route_flags(node) & ESI_NODE_ALTERNATIVE;
+    const bool takes_version = esi_conn_table_flags(node) & ESI_NODE_ALTERNATIVE;
     ESI_RETRY(es_send(ES_AT(s->name, node),
                       takes_version ? ES_TUPLE(discover, es_self(), 1) : ES_TUPLE(discover, es_self())));
 }

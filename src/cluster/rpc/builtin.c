@@ -296,9 +296,9 @@ static es_term admit_refused(es_term arguments)
         (void)!es_atom_find((const char *)text.data, text.size, &node);
     else if (!es_get_atom(first_of(arguments), &node))
         es_exit(es_am_badarg);
-    if (!node.w || !esi_quota_is_spent(node))
+    if (!node.w || !esi_atom_quota_is_spent(node))
         return es_keep(ES_TUPLE(es_am_error, not_refused));
-    if (esi_route_is_up(node))
+    if (esi_conn_table_is_up(node))
         return es_keep(ES_TUPLE(es_am_error, es_am_connected));
     es_admit_node(node);
     es_log(ES_LOG_NOTICE, "%s is admitted again, at the request of another node", es_atom_text(node));

@@ -160,7 +160,7 @@ static void reply_state_main(es_term argument)
         ESI_RETRY(es_reply_to(from, state));
 }
 
-void esi_rex_tell_state(es_term from, es_term state)
+void esi_rpc_reply_state(es_term from, es_term state)
 {
     es_spawn(reply_state_main, ES_TUPLE(from, state));
 }

@@ -7,6 +7,6 @@
 void esi_rpc_server_main(es_term unused);
 
 /* This is esi_remote_hooks.tell_state. */
-void esi_rex_tell_state(es_term from, es_term state);
+void esi_rpc_reply_state(es_term from, es_term state);
 
 #endif

@@ -22,8 +22,8 @@ ES_ATOMS(signal_, spawn_reply, user);
 static void spawn_link_fail(es_atom node, es_pid *out)
 {
     *out = (es_pid){es_random() >> 32, esi_atom_index(node), 0};
-    (void)!esi_attach_exit_sent(*out, es_self().id,
-                                es_from_atom(es_am_noconnection)); /* without memory the caller ends, too */
+    (void)!esi_deliver_exit_sent(*out, es_self().id,
+                                 es_from_atom(es_am_noconnection)); /* without memory the caller ends, too */
 }
 
 static es_err spawn_link_ask(es_pid connection, es_ref request, es_atom module, es_atom function,
@@ -31,7 +31,7 @@ static es_err spawn_link_ask(es_pid connection, es_ref request, es_atom module, 
 {
     es_pid leader = es_whereis(user);
     es_literal what = ES_TUPLE(module, function, es_list_length(arguments));
-    return esi_carrier_tell(
+    return esi_writer_notify(
         connection, ES_TUPLE(signal_,
                              ES_TUPLE(ESI_CONTROL_SPAWN_REQUEST, request, es_self(),
                                       es_pid_is_none(leader) ? es_self() : leader, what, ES_LIST(es_am_link)),

@@ -59,8 +59,8 @@ static int flags_of(es_term options)
 
 static const char *answer(const struct esi_peer *peer, es_ref ref, es_pid to, int flags, es_literal result)
 {
-    es_err error = esi_carrier_tell(
-        peer->carrier, ES_TUPLE(signal_, ES_TUPLE(ESI_CONTROL_SPAWN_REPLY, ref, to, flags, result)));
+    es_err error = esi_writer_notify(
+        peer->conn, ES_TUPLE(signal_, ES_TUPLE(ESI_CONTROL_SPAWN_REPLY, ref, to, flags, result)));
     return error == ES_OK ? NULL : "no memory";
 }
 
@@ -84,9 +84,9 @@ const char *esi_spawn_requested(struct esi_peer *peer, es_term control, es_term 
     es_pid pid = esi_spawn_unmarked(NULL, spawned, ES_TUPLE(ES_TUPLE(module, function, arguments), leader));
     if (es_pid_is_none(pid))
         return answer(peer, ref, from, 0, ES_T(es_am_system_limit));
-    es_err error = flags & IS_LINKED ? esi_attach_link(peer->carrier, from, pid.id) : ES_OK;
+    es_err error = flags & IS_LINKED ? esi_deliver_link(peer->conn, from, pid.id) : ES_OK;
     if (error == ES_OK && (flags & IS_MONITORED))
-        error = esi_attach_monitor(peer->carrier, from, es_lend(pid), ref);
+        error = esi_deliver_monitor(peer->conn, from, es_lend(pid), ref);
     const char *fault = error == ES_OK ? answer(peer, ref, from, flags, ES_T(pid)) : "no memory";
     es_send(pid, go); /* without memory the process gives up */
     return fault;

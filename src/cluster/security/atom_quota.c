@@ -43,7 +43,7 @@ uint32_t esi_atom_quota_left(es_atom node)
     return left;
 }
 
-bool esi_quota_is_spent(es_atom node)
+bool esi_atom_quota_is_spent(es_atom node)
 {
     uint32_t before = esi_uninterrupted_lock(&lock);
     const struct user *user = user_of(node);

@@ -14,7 +14,7 @@ uint32_t esi_atom_quota_left(es_atom node);
 
 /* Returns true if `node` must be refused. A node that has made no atom is never refused, so that an operator
  * can connect. */
-bool esi_quota_is_spent(es_atom node);
+bool esi_atom_quota_is_spent(es_atom node);
 
 /* Charges `count` atoms to `node`. Logs a warning at 80% of its quota, and at 80% of the common quota. */
 void esi_atom_quota_use(es_atom node, uint32_t count);

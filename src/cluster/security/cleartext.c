@@ -42,7 +42,7 @@ static bool cleartext_is_outside(struct esi_cleartext_cache *cache, es_atom node
 bool esi_cleartext_ignores(struct esi_cleartext_cache *cache, es_atom node)
 {
     if (!cleartext_is_limited() || !esi_node_name_is_valid(es_atom_text(node), es_atom_length(node)) ||
-        !es_pid_is_none(esi_route_find(node)) || !cleartext_is_outside(cache, node))
+        !es_pid_is_none(esi_conn_table_find(node)) || !cleartext_is_outside(cache, node))
         return false;
     if (!atomic_exchange(&esi_self()->has_ignored_outside, true))
         es_log(ES_LOG_WARNING,

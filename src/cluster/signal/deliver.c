@@ -28,7 +28,7 @@ static void leave(struct esi_process *self)
  * the link table when the connection is lost. If the connection process has already ended, its `noconnection`
  * may have arrived before the link, and is sent again. */
 
-es_err esi_attach_link(es_pid conn, es_pid from, uint64_t to)
+es_err esi_deliver_link(es_pid conn, es_pid from, uint64_t to)
 {
     struct esi_process *self = esi_enter();
     esi_link_table_record(conn.id, ESI_REMOTE_LINK, from, to, 0);
@@ -72,7 +72,7 @@ es_err esi_deliver_exit(es_pid conn, es_pid from, uint64_t to, es_term reason)
     return error;
 }
 
-es_err esi_attach_exit_sent(es_pid from, uint64_t to, es_term reason)
+es_err esi_deliver_exit_sent(es_pid from, uint64_t to, es_term reason)
 {
     struct esi_process *self = esi_enter();
     es_err error = esi_remote_exit_sent(from, to, reason);
@@ -90,7 +90,7 @@ es_err esi_deliver_exit_to_alias(es_pid from, es_ref to, es_term reason, bool ha
 
 /* ---- monitors ---- */
 
-es_err esi_attach_monitor(es_pid conn, es_pid from, es_term object, es_ref there)
+es_err esi_deliver_monitor(es_pid conn, es_pid from, es_term object, es_ref there)
 {
     es_pid pid = ES_NO_PID;
     es_atom name = {0};
@@ -101,7 +101,7 @@ es_err esi_attach_monitor(es_pid conn, es_pid from, es_term object, es_ref there
         target = esi_id_by_name(name);
     es_ref here = es_make_ref();
     here.pid = conn.id;
-    es_err error = esi_carrier_tell(conn, ES_TUPLE(watched, here, from, there, object));
+    es_err error = esi_writer_notify(conn, ES_TUPLE(watched, here, from, there, object));
     if (error != ES_OK)
         return error;
     struct esi_process *self = esi_enter();

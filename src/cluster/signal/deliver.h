@@ -7,13 +7,13 @@
 
 #include <engset/term.h>
 
-ES_CHECKED es_err esi_attach_link(es_pid conn, es_pid from, uint64_t to);
+ES_CHECKED es_err esi_deliver_link(es_pid conn, es_pid from, uint64_t to);
 ES_CHECKED es_err esi_deliver_unlink(es_pid from, uint64_t to, uint64_t id);
 ES_CHECKED es_err esi_deliver_unlink_ack(es_pid conn, es_pid from, uint64_t to, uint64_t id);
 
 /* `from`, which is linked to `to`, has ended; or it calls es_send_exit(). */
 ES_CHECKED es_err esi_deliver_exit(es_pid conn, es_pid from, uint64_t to, es_term reason);
-ES_CHECKED es_err esi_attach_exit_sent(es_pid from, uint64_t to, es_term reason);
+ES_CHECKED es_err esi_deliver_exit_sent(es_pid from, uint64_t to, es_term reason);
 
 /* The same through an alias of a local process. `has_priority`: if that process traps exits, the message
  * comes before those that wait. */
@@ -21,6 +21,6 @@ ES_CHECKED es_err esi_deliver_exit_to_alias(es_pid from, es_ref to, es_term reas
 
 /* `object` is a pid of this node, also of an earlier incarnation, or a name; `there` is the other node's
  * reference. */
-ES_CHECKED es_err esi_attach_monitor(es_pid conn, es_pid from, es_term object, es_ref there);
+ES_CHECKED es_err esi_deliver_monitor(es_pid conn, es_pid from, es_term object, es_ref there);
 
 #endif

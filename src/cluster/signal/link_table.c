@@ -200,7 +200,7 @@ void esi_link_table_record(uint64_t conn, enum esi_remote_link what, es_pid from
 void esi_link_table_send(enum esi_remote_link what, uint64_t from, es_pid to, uint64_t id, es_term reason)
 {
     es_pid local = {from, 0, 0};
-    uint64_t conn = esi_route_find(esi_atom_of_index(to.node)).id;
+    uint64_t conn = esi_conn_table_find(esi_atom_of_index(to.node)).id;
     struct note note = {what, from, id, to, false};
     switch (what) {
     case ESI_REMOTE_LINK:

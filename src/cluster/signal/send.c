@@ -98,7 +98,7 @@ static es_err remote_message(uint64_t conn_id, es_literal control, es_term messa
         weight ? ES_TUPLE(signal_, control, message, weight) : ES_TUPLE(signal_, control, message);
     if (!is_exempt && timeout_ms == 0 && esi_conn_table_add_bytes(conn_id, 0) > esi_busy_bytes())
         return ES_EBUSY;
-    es_err error = is_exempt ? esi_carrier_tell(conn, signal) : es_send_wait(conn, signal, timeout_ms);
+    es_err error = is_exempt ? esi_writer_notify(conn, signal) : es_send_wait(conn, signal, timeout_ms);
     if (error == ES_OK && weight && esi_conn_table_add_bytes(conn_id, weight) > esi_busy_bytes() &&
         !is_exempt)
         wait_until_written(conn, timeout_ms);
@@ -168,15 +168,15 @@ static es_err remote_send_exit(es_pid to, es_term reason)
     es_pid conn = {remote_connection(esi_atom_of_index(to.node)), 0, 0};
     if (!conn.id)
         return ES_OK;
-    return esi_carrier_tell(conn,
-                            ES_TUPLE(signal_, ES_TUPLE(ESI_CONTROL_PAYLOAD_EXIT2, es_self(), to), reason));
+    return esi_writer_notify(conn,
+                             ES_TUPLE(signal_, ES_TUPLE(ESI_CONTROL_PAYLOAD_EXIT2, es_self(), to), reason));
 }
 
 /* The control message of a monitor, or of its end. `object` is a pid or {Name, Node}. */
 static es_err remote_monitor(es_pid conn, int control, es_pid watcher, es_ref ref, es_term object)
 {
     es_term name = es_tuple_size(object) == 2 ? es_tuple_get(object, 0) : object;
-    return esi_carrier_tell(conn, ES_TUPLE(signal_, ES_TUPLE(control, watcher, name, ref)));
+    return esi_writer_notify(conn, ES_TUPLE(signal_, ES_TUPLE(control, watcher, name, ref)));
 }
 
 static void remote_monitored(uint64_t conn_id, es_ref ref, es_term object)
@@ -243,10 +243,10 @@ static void remote_refuse_call(es_ref ref, es_term reason)
 {
     es_pid conn = {remote_connection(esi_atom_of_index(ref.node)), 0, 0};
     if (conn.id) /* without memory the caller is notified when this process ends */
-        (void)!esi_carrier_tell(conn, ES_TUPLE(refused, ref, reason));
+        (void)!esi_writer_notify(conn, ES_TUPLE(refused, ref, reason));
 }
 
-void esi_carry_is_wanted(void)
+void esi_remote_send_is_wanted(void)
 {
 }
 
@@ -258,8 +258,8 @@ __attribute__((constructor(150))) static void remote_register(void)
                                                  .send_exit = remote_send_exit,
                                                  .call = remote_call,
                                                  .refuse_call = remote_refuse_call,
-                                                 .tell_state = esi_rex_tell_state,
-                                                 .carrier = remote_connection,
+                                                 .tell_state = esi_rpc_reply_state,
+                                                 .connection = remote_connection,
                                                  .monitored = remote_monitored,
                                                  .demonitored = remote_demonitored,
                                                  .linked = esi_link_table_send};

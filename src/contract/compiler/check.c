@@ -317,7 +317,7 @@ enum { NEW, ON_PATH, DONE };
 /* Returns how many messages a peer that knows only the base can send to `side` without waiting. */
 static uint32_t base_capacity(const struct checker *c, int side)
 {
-    return c->contract->base ? c->contract->base->room[side] : 0;
+    return c->contract->base ? c->contract->base->capacity[side] : 0;
 }
 
 /* All messages to one side wait in one queue, which has one bound. */

@@ -145,7 +145,7 @@ struct esi_contract {
     unsigned level; /* how many contracts it extends, directly or indirectly */
     uint64_t hash;
     struct esi_side_state *sides[2]; /* one for each state */
-    uint32_t room[2];                /* for messages to the client, and to the server */
+    uint32_t capacity[2];            /* for messages to the client, and to the server */
     uint32_t bound[2];               /* of the streams to the client, and to the server; 0: there is none */
 };
 

@@ -51,7 +51,7 @@ static bool not_expected(struct parser *p, const char *expected, const char *kno
 {
     const char *near = NULL;
     for (const char *word = known; word && *word && p->token == ESI_TOKEN_NAME; word += strlen(word) + 1)
-        if (!near && esi_is_near(p->word.text, word))
+        if (!near && esi_spelling_is_near(p->word.text, word))
             near = word;
     if (p->token == ESI_TOKEN_INVALID)
         return false;
@@ -309,10 +309,10 @@ static bool parse_signed(struct parser *p, struct esi_word *name, int *sender)
     if (!take_name(p, name, "a message, 'timeout' or 'race'"))
         return false;
     if (p->token != '?' && p->token != '!' &&
-        (esi_is_near(name->text, "timeout") || esi_is_near(name->text, "race"))) {
+        (esi_spelling_is_near(name->text, "timeout") || esi_spelling_is_near(name->text, "race"))) {
         esi_diagnose(p->report, name,
                      "expected a message, 'timeout' or 'race', but found '%s': did you mean '%s'?",
-                     name->text, esi_is_near(name->text, "race") ? "race" : "timeout");
+                     name->text, esi_spelling_is_near(name->text, "race") ? "race" : "timeout");
         return false;
     }
     if (p->token != '?' && p->token != '!')

@@ -37,7 +37,7 @@ static void report_unknown(struct resolver *r, const struct esi_word *word, cons
 
 static void suggest_if_near(const char **near, const struct esi_word *word, const struct esi_word *known)
 {
-    if (!*near && esi_is_near(word->text, known->text))
+    if (!*near && esi_spelling_is_near(word->text, known->text))
         *near = known->text;
 }
 
@@ -162,7 +162,7 @@ static void find_record_type(struct resolver *r, struct esi_type *type)
     for (unsigned i = 0; i < r->file->record_count; i++)
         suggest_if_near(&near, &type->name, &r->file->records[i]->name);
     for (unsigned i = 0; !near && i < sizeof types / sizeof types[0]; i++)
-        if (esi_is_near(type->name.text, types[i]))
+        if (esi_spelling_is_near(type->name.text, types[i]))
             near = types[i];
     report_unknown(r, &type->name, "type", near, ": declare it with struct NAME { ... }");
 }

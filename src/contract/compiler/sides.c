@@ -219,8 +219,8 @@ static void explore_races(struct projection *m, const struct esi_race *race)
 {
     struct esi_exploration exploration = esi_explore_contract(m->contract, m->arena);
     m->contract->is_explored = true;
-    m->contract->room[ESI_SIDE_CLIENT] = exploration.capacity[ESI_SIDE_CLIENT];
-    m->contract->room[ESI_SIDE_SERVER] = exploration.capacity[ESI_SIDE_SERVER];
+    m->contract->capacity[ESI_SIDE_CLIENT] = exploration.capacity[ESI_SIDE_CLIENT];
+    m->contract->capacity[ESI_SIDE_SERVER] = exploration.capacity[ESI_SIDE_SERVER];
     if (exploration.fault == ESI_EXPLORE_UNKNOWN)
         esi_diagnose(m->report, &race->winner_name,
                      "after a race the %s can get '%s' in '%s', where it is not possible",
@@ -251,7 +251,7 @@ void esi_make_sides(struct esi_contract *contract, struct esi_arena *arena, stru
     if (first && report->errors == errors) {
         explore_races(&m, first);
     } else {
-        contract->room[ESI_SIDE_CLIENT] = capacity_without_race(&m, ESI_SIDE_SERVER);
-        contract->room[ESI_SIDE_SERVER] = capacity_without_race(&m, ESI_SIDE_CLIENT);
+        contract->capacity[ESI_SIDE_CLIENT] = capacity_without_race(&m, ESI_SIDE_SERVER);
+        contract->capacity[ESI_SIDE_SERVER] = capacity_without_race(&m, ESI_SIDE_CLIENT);
     }
 }

@@ -33,7 +33,7 @@ int esi_spelling_distance(const char *a, const char *b)
     return rows[(i - 1) % 3][length];
 }
 
-int esi_is_near(const char *written, const char *known)
+int esi_spelling_is_near(const char *written, const char *known)
 {
     int length = (int)strlen(written), max = length < 4 ? 1 : 2;
     if (abs(length - (int)strlen(known)) > max)

@@ -7,6 +7,6 @@
 int esi_spelling_distance(const char *a, const char *b);
 
 /* Is `known` probably what was meant by `written`? */
-int esi_is_near(const char *written, const char *known);
+int esi_spelling_is_near(const char *written, const char *known);
 
 #endif

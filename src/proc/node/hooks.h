@@ -153,7 +153,7 @@ struct esi_remote_hooks {
     void (*tell_state)(es_term from, es_term state);
     /* Returns the id of the carrier to `node`: the process that has, or makes, the connection. 0: this node
      * is in no cluster. Does not wait. Any thread, outside the runtime. */
-    uint64_t (*carrier)(es_atom node);
+    uint64_t (*connection)(es_atom node);
     /* The calling process monitors `object`, a pid or {Name, Node}, by `ref`: `carrier` has the monitor and
      * ends with `noconnection`. Tells the other node. Outside the runtime. */
     void (*monitored)(uint64_t carrier, es_ref ref, es_term object);

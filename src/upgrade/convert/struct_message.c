@@ -90,8 +90,8 @@ static const char *struct_convert(const struct es_struct_descriptor *to_type, vo
     return NULL;
 }
 
-bool esi_layout_convert(const struct es_struct_descriptor *to_type, void *to,
-                        const struct es_struct_descriptor *from_type, const void *from)
+bool esi_struct_message_convert(const struct es_struct_descriptor *to_type, void *to,
+                                const struct es_struct_descriptor *from_type, const void *from)
 {
     const char *refused = struct_convert(to_type, to, from_type, from);
     if (refused)

@@ -9,7 +9,7 @@
  * have another size, if the value fits. False: a field cannot be copied; that is logged once for the two
  * types. Nested structs are converted in the same way; a term in `to` shares the memory of that in `from`.
  * The types are the library's copies. In the runtime. */
-bool esi_layout_convert(const struct es_struct_descriptor *to_type, void *to,
-                        const struct es_struct_descriptor *from_type, const void *from);
+bool esi_struct_message_convert(const struct es_struct_descriptor *to_type, void *to,
+                                const struct es_struct_descriptor *from_type, const void *from);
 
 #endif

@@ -306,5 +306,5 @@ __attribute__((constructor(150))) static void open_register(void)
     esi_timeout_hook = esi_release_timed_out;
     esi_code_hooks.crashed = esi_release_crashed;
     esi_code_hooks.node_crashes = esi_release_node_crashes;
-    esi_code_hooks.convert_struct = esi_layout_convert;
+    esi_code_hooks.convert_struct = esi_struct_message_convert;
 }

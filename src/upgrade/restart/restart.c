@@ -214,7 +214,7 @@ static es_err restart_go(int socket)
 static void drain_set_successor(pid_t pid)
 {
     drain.successor = pid;
-    if (esi_ready_hand_over(pid) != ES_OK)
+    if (esi_readiness_hand_over(pid) != ES_OK)
         esi_release_log("systemd cannot be notified of the new main process");
 }
 

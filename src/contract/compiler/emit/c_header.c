@@ -662,7 +662,7 @@ static void put_strict_names(FILE *to, const struct esi_file *file, bool defines
     fputs("#endif\n\n", to);
 }
 
-void esi_write_header(FILE *to, const struct esi_file *file, const char *stem)
+void esi_emit_header(FILE *to, const struct esi_file *file, const char *stem)
 {
     assert(!file->is_broken);
     assert(file->contract_count > 0);
@@ -686,10 +686,10 @@ void esi_write_header(FILE *to, const struct esi_file *file, const char *stem)
     for (unsigned i = 0; i < file->contract_count; i++)
         put_state_types(to, file->contracts[i]);
     fputc('\n', to);
-    esi_write_types(to, file);
+    esi_emit_types(to, file);
     for (unsigned i = 0; i < file->contract_count; i++)
         if (file->contracts[i]->is_interface)
-            esi_write_interface_header(to, file->contracts[i]);
+            esi_emit_interface_header(to, file->contracts[i]);
         else
             put_contract(to, file->contracts[i]);
     put_strict_names(to, file, true);

@@ -66,7 +66,7 @@ static void put_fields(FILE *to, const struct esi_contract *contract, const stru
         fprintf(to, "    {ESI_PLACE(%s_%s, %s), ", contract->name.text, message->name.text,
                 message->fields[i].name.text);
         if (esi_has_range(&message->fields[i].type)) {
-            esi_write_field_type(to, message->fields[i].name.text, &message->fields[i].type);
+            esi_emit_field_type(to, message->fields[i].name.text, &message->fields[i].type);
         } else {
             esi_c_put_kind(to, &message->fields[i].type);
             fputs(", ", to);
@@ -183,8 +183,8 @@ static void put_table(FILE *to, const struct esi_contract *contract)
             "    .size = {sizeof(%s_to_client), sizeof(%s_to_server)},\n"
             "};\n\n",
             name, name, name, name, name, name, contract->message_count, contract->state_count,
-            contract->state_count, contract->level + 1, (unsigned)contract->room[ESI_SIDE_CLIENT],
-            (unsigned)contract->room[ESI_SIDE_SERVER], name, name);
+            contract->state_count, contract->level + 1, (unsigned)contract->capacity[ESI_SIDE_CLIENT],
+            (unsigned)contract->capacity[ESI_SIDE_SERVER], name, name);
 }
 
 /* ------------------------ functions */
@@ -382,7 +382,7 @@ static bool has_kind(const struct esi_file *file, enum esi_type_kind kind)
     return false;
 }
 
-void esi_write_source(FILE *to, const struct esi_file *file, const char *stem)
+void esi_emit_source(FILE *to, const struct esi_file *file, const char *stem)
 {
     assert(!file->is_broken);
     fprintf(to,
@@ -407,7 +407,7 @@ void esi_write_source(FILE *to, const struct esi_file *file, const char *stem)
         put_record_table(to, file->records[i]);
     for (unsigned i = 0; i < file->base_record_count; i++)
         put_record_table(to, file->base_records[i]);
-    esi_write_interfaces_source(to, file);
+    esi_emit_interfaces_source(to, file);
     for (unsigned i = 0; i < file->contract_count; i++)
         if (!file->contracts[i]->is_interface)
             put_contract(to, file->contracts[i]);

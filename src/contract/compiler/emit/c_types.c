@@ -5,7 +5,7 @@
 #include "contract/compiler/emit/c_text.h"
 #include "contract/compiler/emit/emit.h"
 
-void esi_write_field_type(FILE *to, const char *name, const struct esi_type *type)
+void esi_emit_field_type(FILE *to, const char *name, const struct esi_type *type)
 {
     const struct esi_c_name c = esi_c_type(type);
     const char *kind = type->enumeration ? "ENUM"
@@ -63,7 +63,7 @@ static void put_record(FILE *to, struct esi_record *record)
     fprintf(to, "static const struct es_contract_field %s_parts_[] = {\n", c.text);
     for (unsigned i = 0; i < record->field_count; i++) {
         fprintf(to, "    {ESI_PLACE(%s, %s), ", c.text, record->fields[i].name.text);
-        esi_write_field_type(to, record->fields[i].name.text, &record->fields[i].type);
+        esi_emit_field_type(to, record->fields[i].name.text, &record->fields[i].type);
         fputs("},\n", to);
     }
     put_type_table(to, c.text, record->name.text, record->field_count, "fields");
@@ -80,12 +80,12 @@ static void put_bounded(FILE *to, const struct esi_type *type)
             "} %s;\nstatic const struct es_contract_field %s_parts_[] = {\n"
             "    {\"items\", offsetof(%s, items), sizeof(((%s *)0)->items[0]), ",
             name, name, name, name);
-    esi_write_field_type(to, "items", type->element);
+    esi_emit_field_type(to, "items", type->element);
     fputs("},\n", to);
     put_type_table(to, name, type->name.text, type->bound, "fields");
 }
 
-void esi_write_types(FILE *to, const struct esi_file *file)
+void esi_emit_types(FILE *to, const struct esi_file *file)
 {
     for (unsigned i = 0; i < file->enum_count; i++)
         put_enum(to, file->enums[i]);

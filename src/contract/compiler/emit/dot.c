@@ -23,7 +23,7 @@ static void put_contract(FILE *to, const struct esi_contract *contract, unsigned
     fputs("  }\n", to);
 }
 
-void esi_write_dot(FILE *to, const struct esi_file *file)
+void esi_emit_dot(FILE *to, const struct esi_file *file)
 {
     fputs("// Written by: engset contract --dot\n"
           "// ? the server receives, ! the server sends\ndigraph contracts {\n  node [shape=box];\n",

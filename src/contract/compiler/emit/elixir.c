@@ -53,7 +53,7 @@ static void put_request(FILE *to, const struct esi_message *request)
     fprintf(to, "%s%s)\n", request->field_count ? "}" : "", request->is_call ? ", timeout_ms" : "");
 }
 
-void esi_write_elixir(FILE *to, const struct esi_contract *interface, const char *stem)
+void esi_emit_elixir(FILE *to, const struct esi_contract *interface, const char *stem)
 {
     assert(interface->is_interface);
     fprintf(to,

@@ -337,7 +337,7 @@ static const char conversation_text[] =
     "-type talk() :: conversation().\n\n"
     "%% A conversation in one state, of the process that has begun it. Each function returns the next one.\n"
     "%% run: how many messages this side has sent since it has heard from the other one.\n"
-    "-opaque conversation() :: {talk, Side :: client | server, State :: atom(), reference(), pid(), "
+    "-opaque conversation() :: {conversation, Side :: client | server, State :: atom(), reference(), pid(), "
     "reference(),\n"
     "                   #{count := pos_integer(), run := non_neg_integer() | gone, entered_ms := "
     "integer()}}.\n"
@@ -385,7 +385,7 @@ static const char conversation_text[] =
     "\n"
     "common([Level | Mine], [Level | Theirs]) -> 1 + common(Mine, Theirs);\n"
     "common(_, _) -> 0.\n\n"
-    "begin_with(Side, Ref, Peer, Count) -> {talk, Side, 'FIRST', Ref, Peer, monitor(process, Peer),\n"
+    "begin_with(Side, Ref, Peer, Count) -> {conversation, Side, 'FIRST', Ref, Peer, monitor(process, Peer),\n"
     "    #{count => Count, run => 0, entered_ms => now_ms()}}.\n\n"
     "%% Waits for the next message: an atom, or {Message, Argument, ...}. With it comes the conversation in "
     "its next state,\n"
@@ -396,14 +396,14 @@ static const char conversation_text[] =
     "-spec recv(conversation()) -> {Message :: atom() | tuple(), conversation() | over}.\n"
     "recv(S) -> recv(S, infinity).\n\n"
     "-spec recv(conversation(), timeout()) -> {Message :: atom() | tuple(), conversation() | over}.\n"
-    "recv({talk, Side, State, _, _, _, #{entered_ms := Entered_ms}} = S, Timeout_ms) ->\n"
+    "recv({conversation, Side, State, _, _, _, #{entered_ms := Entered_ms}} = S, Timeout_ms) ->\n"
     "    Until_ms = if Timeout_ms =:= infinity -> infinity; true -> now_ms() + Timeout_ms end,\n"
     "    case limit(Side, State) of\n"
     "        {Ms, Next} when Entered_ms + Ms =< Until_ms -> recv(S, Entered_ms + Ms, timeout, Next);\n"
     "        _ -> recv(S, Until_ms, nothing, State)\n"
     "    end.\n"
     "\n"
-    "recv({talk, Side, State, Ref, Peer, Monitor, _} = S, Until_ms, Event, AfterThat) ->\n"
+    "recv({conversation, Side, State, Ref, Peer, Monitor, _} = S, Until_ms, Event, AfterThat) ->\n"
     "    Timeout_ms = if Until_ms =:= infinity -> infinity; true -> max(0, Until_ms - now_ms()) end,\n"
     "    Heard = set(run, S, 0),\n"
     "    receive\n"
@@ -426,13 +426,13 @@ static const char conversation_text[] =
     "    end.\n\n"
     "%% Ends the conversation in any state.\n"
     "-spec close(conversation()) -> ok.\n"
-    "close({talk, _, _, Ref, Peer, Monitor, _}) ->\n"
+    "close({conversation, _, _, Ref, Peer, Monitor, _}) ->\n"
     "    demonitor(Monitor, [flush]),\n"
     "    Peer ! {'NAME', Ref, '$closed'},\n"
     "    ok.\n\n"
-    "go_on({talk, _, _, _, _, Monitor, _}, over) -> demonitor(Monitor, [flush]), over;\n"
+    "go_on({conversation, _, _, _, _, Monitor, _}, over) -> demonitor(Monitor, [flush]), over;\n"
     "go_on(S, State) -> set(entered_ms, setelement(3, S, State), now_ms()).\n\n"
-    "send({talk, Side, State, Ref, Peer, _, #{count := Count}} = S, Name, Arguments) ->\n"
+    "send({conversation, Side, State, Ref, Peer, _, #{count := Count}} = S, Name, Arguments) ->\n"
     "    case {lists:keyfind(Name, 1, steps(Side, State)), is_right(Name, Arguments), age(Name)} of\n"
     "        {{_, _, sends, Next}, true, {Level, _}} when Level =< Count ->\n"
     "            Run = wait_at_bound(S),\n"
@@ -445,8 +445,8 @@ static const char conversation_text[] =
     "    end.\n\n"
     "%% At the bound of a stream, waits until the other side has received all. Returns the next Run.\n"
     "%% The message that tells of its end stays for recv/2.\n"
-    "wait_at_bound({talk, _, _, _, _, _, #{run := gone}}) -> gone;\n"
-    "wait_at_bound({talk, Side, State, Ref, Peer, Monitor, #{run := Run}}) ->\n"
+    "wait_at_bound({conversation, _, _, _, _, _, #{run := gone}}) -> gone;\n"
+    "wait_at_bound({conversation, Side, State, Ref, Peer, Monitor, #{run := Run}}) ->\n"
     "    case Run < bound(Side) orelse lists:keymember(gets, 3, steps(Side, State)) of\n"
     "        true -> Run + 1;\n"
     "        false ->\n"
@@ -465,7 +465,7 @@ static const char conversation_text[] =
     "    gone.\n"
     "\n"
     "-spec breach(conversation(), term()) -> no_return().\n"
-    "breach({talk, Side, State, _, _, _, _}, Got) ->\n"
+    "breach({conversation, Side, State, _, _, _, _}, Got) ->\n"
     "    exit({protocol, 'NAME', State, [Own || {_, Own, _, _} <- steps(Side, State)], Got}).\n\n";
 
 /* Prints the text with the contract's name for NAME, and its first state for FIRST. */
@@ -498,14 +498,14 @@ static void write_contract(FILE *to, const struct esi_contract *contract, const 
     fputs("].\n\n", to);
     fprintf(to,
             "%%%% How many messages of this side can wait.\nbound(client) -> %u;\nbound(server) -> %u.\n\n",
-            (unsigned)contract->room[ESI_SIDE_SERVER], (unsigned)contract->room[ESI_SIDE_CLIENT]);
+            (unsigned)contract->capacity[ESI_SIDE_SERVER], (unsigned)contract->capacity[ESI_SIDE_CLIENT]);
     put_steps(to, contract);
     put_timeouts(to, contract);
     put_ages(to, contract);
     put_checks(to, contract);
 }
 
-void esi_write_erlang(FILE *to, const struct esi_contract *contract, const char *stem)
+void esi_emit_erlang(FILE *to, const struct esi_contract *contract, const char *stem)
 {
     if (contract->is_interface)
         write_interface(to, contract, stem);

@@ -159,7 +159,7 @@ static void put_given(FILE *to, const struct esi_contract *interface, const stru
     fputs("    {\n\n", to);
 }
 
-void esi_write_interface_header(FILE *to, const struct esi_contract *interface)
+void esi_emit_interface_header(FILE *to, const struct esi_contract *interface)
 {
     const char *name = interface->name.text;
     fprintf(to, "/* ------------------------ interface %s */\n\n", name);

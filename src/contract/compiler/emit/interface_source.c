@@ -269,7 +269,7 @@ static void put_interface(FILE *to, const struct esi_contract *interface)
     put_readers(to, interface);
 }
 
-void esi_write_interfaces_source(FILE *to, const struct esi_file *file)
+void esi_emit_interfaces_source(FILE *to, const struct esi_file *file)
 {
     bool has_interface = false;
     for (unsigned i = 0; i < file->contract_count; i++)
