@@ -81,7 +81,7 @@ static int64_t waited_ms(uint64_t id)
     if (!es_process_info((es_pid){.id = id}, &info) ||
         (info.state != ES_STATE_WAITING && info.state != ES_STATE_HIBERNATED))
         return -1;
-    return (es_now_ns() - info.since_ns) / (int64_t)ESI_NS_PER_MS;
+    return (es_now_ns() - info.since_ns) / ESI_NS_PER_MS;
 }
 
 /* Counts the processes at each call site into `sites`, which has an element for each wait. */

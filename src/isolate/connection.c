@@ -31,8 +31,7 @@ bool esi_isolated_write(int fd, es_literal term, const struct esi_alias *alias)
     esi_outgoing_init(&out, 0, alias);
     esi_outgoing_add(&out, es_lend(term), es_none(), 0);
     int64_t size = (int64_t)out.used;
-    bool is_written =
-        es_write(fd, out.bytes, out.used, es_now_ns() + FRAME_MS * (int64_t)ESI_NS_PER_MS) == size;
+    bool is_written = es_write(fd, out.bytes, out.used, es_now_ns() + FRAME_MS * ESI_NS_PER_MS) == size;
     es_free(out.bytes);
     return is_written;
 }
@@ -40,7 +39,7 @@ bool esi_isolated_write(int fd, es_literal term, const struct esi_alias *alias)
 bool esi_isolated_read(int fd, unsigned flags, es_term *out)
 {
     uint8_t head[4];
-    const int64_t deadline_ns = es_now_ns() + FRAME_MS * (int64_t)ESI_NS_PER_MS;
+    const int64_t deadline_ns = es_now_ns() + FRAME_MS * ESI_NS_PER_MS;
     if (es_read_exactly(fd, head, sizeof head, deadline_ns) != sizeof head)
         return false;
     size_t size = (size_t)head[0] << 24 | (size_t)head[1] << 16 | (size_t)head[2] << 8 | head[3];

@@ -30,7 +30,7 @@
 
 /* How a DOWN names the watched process. */
 struct object {
-    es_pid pid; /* pid.node is not 0 for any process of another node: then the carrier has the monitor */
+    es_pid pid; /* pid.node is not 0 for any process of another node: then the connection has the monitor */
     es_atom name, node; /* if name.w is not 0, the message has {Name, Node} */
 };
 
@@ -148,14 +148,14 @@ static void down_send(struct esi_message *block, es_term reason, struct esi_mess
 
 /* ------------------------------------------------------------ the watched process's attachment */
 
-/* Is it a process of another node? Then the watched process is its carrier. The names of nodes do not tell
+/* Is it a process of another node? Then the watched process is its connection. The names of nodes do not tell
  * this: that of this node changes when it joins or leaves. */
 static bool is_far(const struct monitor *monitor)
 {
     return monitor->object.pid.node != 0;
 }
 
-/* Whatever ends a carrier, the connection is lost. */
+/* Whatever ends a connection, the connection is lost. */
 static void monitor_watched_ended(struct esi_process *self, struct esi_attachment *attachment, es_term reason)
 {
     if (is_far((const struct monitor *)(const void *)attachment))
@@ -339,15 +339,15 @@ monitor_object(uint64_t target, struct object object, es_atom unreachable, const
     return wanted.ref;
 }
 
-/* Monitors the carrier to `node` in the place of `object`, and tells the other node. */
+/* Monitors the connection to `node` in the place of `object`, and tells the other node. */
 static __attribute__((noinline)) es_ref monitor_far(es_atom node, struct object object,
                                                     const es_monitor_options *options)
 {
     uint64_t words[ESI_PID_WORDS],
-        carrier = esi_remote_hooks.connection ? esi_remote_hooks.connection(node) : 0;
-    es_ref ref = monitor_object(carrier, object, es_am_noconnection, options);
-    if (carrier && ref.id)
-        esi_remote_hooks.monitored(carrier, ref, put_object(words, &object));
+        connection = esi_remote_hooks.connection ? esi_remote_hooks.connection(node) : 0;
+    es_ref ref = monitor_object(connection, object, es_am_noconnection, options);
+    if (connection && ref.id)
+        esi_remote_hooks.monitored(connection, ref, put_object(words, &object));
     return ref;
 }
 
@@ -405,7 +405,7 @@ es_err esi_monitor_spawn(struct esi_process *self, struct esi_process *child, es
     return ES_OK;
 }
 
-/* ------------------------------------------------------------ for the carriers to other nodes */
+/* ------------------------------------------------------------ for the connections to other nodes */
 
 /* The block is the watching process's attachment. */
 static void watch_arrives(struct esi_process *self, struct esi_message *signal)

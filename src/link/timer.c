@@ -125,7 +125,7 @@ static es_err timer_start(struct esi_process *self, struct esi_message *message,
 /* Returns the absolute time; a time that does not fit counts as never. */
 static uint64_t deadline(int64_t time_ms, bool absolute)
 {
-    if (time_ms > INT64_MAX / (int64_t)ESI_NS_PER_MS)
+    if (time_ms > INT64_MAX / ESI_NS_PER_MS)
         return ESI_NO_DEADLINE - 1;
     /* No overflow: the clock, too, stays below 2^63 for 292 years. */
     return (absolute ? 0 : esi_clock_now_ns()) + (uint64_t)time_ms * ESI_NS_PER_MS;

@@ -7,8 +7,8 @@
 
 #include <stdint.h>
 
-#define ESI_NS_PER_MS   UINT64_C(1000000)
-#define ESI_NS_PER_S    UINT64_C(1000000000)
+#define ESI_NS_PER_MS   INT64_C(1000000)
+#define ESI_NS_PER_S    INT64_C(1000000000)
 #define ESI_NO_DEADLINE UINT64_MAX /* for every deadline_ns of this module: wait for ever */
 
 /* Returns nanoseconds since some point in the past; never goes back. Any thread, signal handlers too. */

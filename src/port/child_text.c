@@ -176,9 +176,9 @@ static void override(const es_child_options *options, struct esi_child_request *
 
 static int64_t grace_ns(int64_t grace_ms)
 {
-    if (grace_ms == ES_INFINITY || grace_ms > ESI_CHILD_FOR_EVER_NS / (int64_t)ESI_NS_PER_MS)
+    if (grace_ms == ES_INFINITY || grace_ms > ESI_CHILD_FOR_EVER_NS / ESI_NS_PER_MS)
         return ESI_CHILD_FOR_EVER_NS;
-    return grace_ms < 0 ? 0 : (grace_ms ? grace_ms : GRACE_DEFAULT_MS) * (int64_t)ESI_NS_PER_MS;
+    return grace_ms < 0 ? 0 : (grace_ms ? grace_ms : GRACE_DEFAULT_MS) * ESI_NS_PER_MS;
 }
 
 es_err esi_child_make_request(const es_child_options *options, const char *path,

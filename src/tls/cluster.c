@@ -12,12 +12,13 @@
 #include <sys/epoll.h>
 #include <sys/socket.h>
 #include "cluster/security/encryption.h"
+#include "platform/clock.h"
 #include "tls/certificate.h"
 #include "tls/connection.h"
 
 ES_ATOMS(go, made, failed);
 
-enum { BYTES = 65536, WRITE_MS = 60000, NS_PER_MS = 1000000, PATH = 1024 };
+enum { BYTES = 65536, WRITE_MS = 60000, PATH = 1024 };
 
 /* What es_tls_node_join() got. Each connection reads the files again, so that new certificates are used. */
 struct settings {
@@ -48,7 +49,7 @@ struct tunnel {
 
 static int64_t write_deadline(void)
 {
-    return es_now_ns() + (int64_t)WRITE_MS * NS_PER_MS;
+    return es_now_ns() + WRITE_MS * ESI_NS_PER_MS;
 }
 
 /* Each returns false when the connection has ended. */
@@ -165,7 +166,7 @@ static void tunnel(es_term about)
         pump(&t);
     (void)esi_tls_flush(t.tls,
                         write_deadline()); /* the last signals; without a connection it fails at once */
-    es_tls_close(&t.tls, es_now_ns() + (int64_t)NS_PER_MS * 100);
+    es_tls_close(&t.tls, es_now_ns() + 100 * ESI_NS_PER_MS);
 }
 
 /* After the handshake the tunnel outlives the process of the connection, to send its last signals. */

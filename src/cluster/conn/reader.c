@@ -84,7 +84,7 @@ static const char *read_failed(int64_t got)
 
 static int64_t read_some(int fd, uint8_t *to, size_t size)
 {
-    return es_read(fd, to, size, es_now_ns() + esi_tick_ms() * (int64_t)ESI_NS_PER_MS);
+    return es_read(fd, to, size, es_now_ns() + esi_tick_ms() * ESI_NS_PER_MS);
 }
 
 enum { HEAD = 4 + ESI_FRAGMENT_HEAD };

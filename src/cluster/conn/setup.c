@@ -49,7 +49,7 @@ struct connection {
 /* The deadline of the next step. */
 static int64_t step_deadline(void)
 {
-    return es_now_ns() + SETUP_MS * (int64_t)ESI_NS_PER_MS;
+    return es_now_ns() + SETUP_MS * ESI_NS_PER_MS;
 }
 
 /* ---- the handshake ---- */
@@ -200,7 +200,7 @@ static int64_t reach_at(es_address address, const char *name, int known_port, in
 static int64_t reach_any(const struct esi_addresses *addresses, const char *name, int known_port)
 {
     const int64_t share_ms = SETUP_MS / addresses->count;
-    const int64_t each_ns = (share_ms > ADDRESS_MIN_MS ? share_ms : ADDRESS_MIN_MS) * (int64_t)ESI_NS_PER_MS;
+    const int64_t each_ns = (share_ms > ADDRESS_MIN_MS ? share_ms : ADDRESS_MIN_MS) * ESI_NS_PER_MS;
     es_err error = ES_OK;
     char detail[256] = "";
     for (int i = 0; i < addresses->count; i++) {

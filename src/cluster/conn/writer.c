@@ -227,12 +227,12 @@ static bool write_pieces(struct writer *w, const struct iovec *pieces, size_t co
 {
     size_t done = 0;
     int64_t now_ns = es_now_ns();
-    const int64_t deadline_ns = now_ns + esi_tick_ms() * (int64_t)ESI_NS_PER_MS;
+    const int64_t deadline_ns = now_ns + esi_tick_ms() * ESI_NS_PER_MS;
     esi_assert(!w->is_cut);
     w->written_ns = now_ns;
     for (;;) {
         es_err error =
-            esi_stream_write_pieces(w->fd, pieces, count, &done, now_ns + CHECK_MS * (int64_t)ESI_NS_PER_MS);
+            esi_stream_write_pieces(w->fd, pieces, count, &done, now_ns + CHECK_MS * ESI_NS_PER_MS);
         if (error != ES_ETIMEOUT)
             return error == ES_OK;
         now_ns = es_now_ns();
@@ -267,7 +267,7 @@ static bool write_tick(struct writer *w)
 /* The time until a tick is due. It counts from the last write: not each message leads to one. */
 static int64_t tick_left_ms(const struct writer *w)
 {
-    const int64_t time_ms = esi_tick_ms() / TICKS - (es_now_ns() - w->written_ns) / (int64_t)ESI_NS_PER_MS;
+    const int64_t time_ms = esi_tick_ms() / TICKS - (es_now_ns() - w->written_ns) / ESI_NS_PER_MS;
     return time_ms > 0 ? time_ms : 0;
 }
 
@@ -276,7 +276,7 @@ static bool write_if_due(struct writer *w)
 {
     if (w->written_ns >= w->expire_ns) {
         esi_link_table_expire_unlinks();
-        w->expire_ns = w->written_ns + esi_tick_ms() * (int64_t)ESI_NS_PER_MS;
+        w->expire_ns = w->written_ns + esi_tick_ms() * ESI_NS_PER_MS;
     }
     return tick_left_ms(w) > 0 || write_tick(w);
 }

@@ -129,7 +129,7 @@ static void poll_sources(struct discovery *d)
     for (int64_t i = 0; (file_error != ES_OK || dns_error != ES_OK) && i < d->count; i++)
         d->known[i].is_listed = true; /* a source that cannot be read removes no node */
     forget_unlisted(d);
-    d->poll_ns = es_now_ns() + d->interval_ms * (int64_t)ESI_NS_PER_MS;
+    d->poll_ns = es_now_ns() + d->interval_ms * ESI_NS_PER_MS;
 }
 
 /* ---- the connections ---- */
@@ -150,7 +150,7 @@ static int64_t count_attempts(struct discovery *d, int64_t now_ns)
     }
     esi_assert(attempts <= ATTEMPTS_MAX);
     if (checks)
-        d->check_ns = now_ns + ATTEMPTS_CHECK_MS * (int64_t)ESI_NS_PER_MS;
+        d->check_ns = now_ns + ATTEMPTS_CHECK_MS * ESI_NS_PER_MS;
     return attempts;
 }
 
@@ -199,9 +199,9 @@ static void note_down(struct discovery *d, es_atom name)
         if (!es_atom_equal(node->name, name))
             continue;
         int64_t now = es_now_ns();
-        if (now - node->attempt_ns > d->pause_max_ms * (int64_t)ESI_NS_PER_MS)
+        if (now - node->attempt_ns > d->pause_max_ms * ESI_NS_PER_MS)
             node->pause_ms = PAUSE_MS < d->pause_max_ms ? PAUSE_MS : d->pause_max_ms;
-        int64_t pause_ns = node->pause_ms * (int64_t)ESI_NS_PER_MS;
+        int64_t pause_ns = node->pause_ms * ESI_NS_PER_MS;
         node->next_ns = now + pause_ns - (int64_t)(es_random() % (uint64_t)(pause_ns / 4 + 1));
         node->pause_ms = 2 * node->pause_ms < d->pause_max_ms ? 2 * node->pause_ms : d->pause_max_ms;
         node->is_connecting = node->is_monitored = false;
@@ -216,7 +216,7 @@ static int64_t next_ms(const struct discovery *d)
     for (int64_t i = 0; i < d->count; i++)
         if (d->known[i].is_listed && !d->known[i].is_monitored && d->known[i].next_ns < next_ns)
             next_ns = d->known[i].next_ns;
-    return next_ns > now ? (next_ns - now + (int64_t)ESI_NS_PER_MS - 1) / (int64_t)ESI_NS_PER_MS : 0;
+    return next_ns > now ? (next_ns - now + ESI_NS_PER_MS - 1) / ESI_NS_PER_MS : 0;
 }
 
 static char *discover_text(es_term term)

@@ -91,7 +91,7 @@ static int64_t take_addresses(struct query *q, const es_address *addresses, int6
  * in the name of the local node. */
 static es_err ask_for_addresses(struct query *q)
 {
-    const int64_t deadline_ns = es_now_ns() + DNS_MS * (int64_t)ESI_NS_PER_MS;
+    const int64_t deadline_ns = es_now_ns() + DNS_MS * ESI_NS_PER_MS;
     es_address *addresses = NULL;
     int64_t capacity = 0, count = FIRST_ANSWERS / 2;
     while (count > capacity) {

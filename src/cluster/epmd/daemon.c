@@ -40,7 +40,7 @@ bool esi_epmd_start(void)
         return false;
     es_err error = es_child_start(&options, &child);
     if (error == ES_OK)
-        error = epmd_await(child, es_now_ns() + START_MS * (int64_t)ESI_NS_PER_MS);
+        error = epmd_await(child, es_now_ns() + START_MS * ESI_NS_PER_MS);
     if (error == ES_OK) {
         es_log(ES_LOG_INFO, "no port mapper runs at port %d: this node has started epmd", esi_epmd_port());
     } else if (error != ES_ENOTFOUND) {

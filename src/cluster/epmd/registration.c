@@ -31,7 +31,7 @@ enum {
 
 static int64_t register_deadline(void)
 {
-    return es_now_ns() + REGISTER_MS * (int64_t)ESI_NS_PER_MS;
+    return es_now_ns() + REGISTER_MS * ESI_NS_PER_MS;
 }
 
 /* The port mapper in this node; count 0: it runs elsewhere. */

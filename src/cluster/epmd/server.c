@@ -88,7 +88,7 @@ static void entry_free(void *entry)
 
 static int64_t request_deadline(void)
 {
-    return es_now_ns() + REQUEST_MS * (int64_t)ESI_NS_PER_MS;
+    return es_now_ns() + REQUEST_MS * ESI_NS_PER_MS;
 }
 
 static void wait_for_close(int fd)
@@ -250,7 +250,7 @@ static int listener_await(const es_address *address)
             wait_for_close((int)fd);
             es_close((int)fd);
         }
-        if (es_now_ns() - from_ns > pause_ms * (int64_t)ESI_NS_PER_MS)
+        if (es_now_ns() - from_ns > pause_ms * ESI_NS_PER_MS)
             pause_ms = PAUSE_MIN_MS;
         es_sleep(pause_ms);
         pause_ms = pause_ms < PAUSE_MAX_MS / 2 ? 2 * pause_ms : PAUSE_MAX_MS;

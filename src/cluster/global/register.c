@@ -29,7 +29,7 @@ static bool begin(es_term id, int64_t deadline_ns, es_term *nodes)
         if (esi_transaction_begin(id, (es_atom){0}, nodes))
             return true;
         const int64_t pause_ms = 1 + (int64_t)(es_random() % (uint64_t)backoff_ms),
-                      left_ms = (deadline_ns - es_now_ns()) / (int64_t)ESI_NS_PER_MS;
+                      left_ms = (deadline_ns - es_now_ns()) / ESI_NS_PER_MS;
         es_sleep(pause_ms < left_ms ? pause_ms : left_ms > 0 ? left_ms : 1);
     }
     return false;
@@ -95,9 +95,9 @@ void esi_global_registrar_main(es_term unused)
 static int64_t register_deadline(int64_t timeout_ms)
 {
     const int64_t now_ns = es_now_ns();
-    return timeout_ms == ES_INFINITY || timeout_ms > (INT64_MAX - now_ns) / (int64_t)ESI_NS_PER_MS
+    return timeout_ms == ES_INFINITY || timeout_ms > (INT64_MAX - now_ns) / ESI_NS_PER_MS
                ? INT64_MAX
-               : now_ns + timeout_ms * (int64_t)ESI_NS_PER_MS;
+               : now_ns + timeout_ms * ESI_NS_PER_MS;
 }
 
 /* Sends {Request, DeadlineNs}. */
@@ -105,7 +105,7 @@ static es_err ask(es_atom server, es_term request, int64_t deadline_ns, bool *ma
 {
     const int64_t left_ns = deadline_ns - es_now_ns();
     const int64_t timeout_ms = deadline_ns == INT64_MAX ? ES_INFINITY
-                               : left_ns > 0            ? left_ns / (int64_t)ESI_NS_PER_MS + 1
+                               : left_ns > 0            ? left_ns / ESI_NS_PER_MS + 1
                                                         : 1;
     es_err error = es_try_ask(server, ES_TUPLE(request, deadline_ns), timeout_ms, may);
     if (error == ES_ETIMEOUT)

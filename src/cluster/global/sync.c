@@ -420,7 +420,7 @@ static bool loss_note(struct esi_sync *s, es_atom reporter, es_term life, int64_
     es_drop(loss->life);
     loss->life = es_keep(life);
     loss->number = number;
-    loss->until_ns = now_ns + LOSS_KEPT_S * (int64_t)ESI_NS_PER_S;
+    loss->until_ns = now_ns + LOSS_KEPT_S * ESI_NS_PER_S;
     return true;
 }
 

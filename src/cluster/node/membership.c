@@ -76,7 +76,7 @@ static es_err become_member(const char *name, const char *listen_address, uint16
 {
     es_atom node;
     es_err error = esi_listeners_open(strchr(name, '@') + 1, listen_address, port,
-                                      es_now_ns() + JOIN_MS * (int64_t)ESI_NS_PER_MS, &listeners);
+                                      es_now_ns() + JOIN_MS * ESI_NS_PER_MS, &listeners);
     if (error == ES_OK && esi_self()->is_wide)
         error = check_cookie();
     if (error == ES_OK)
@@ -106,7 +106,7 @@ static int64_t left_ms(int64_t deadline_ns)
 {
     if (deadline_ns == ES_INFINITY)
         return ES_INFINITY;
-    int64_t time_ms = (deadline_ns - es_now_ns()) / (int64_t)ESI_NS_PER_MS;
+    int64_t time_ms = (deadline_ns - es_now_ns()) / ESI_NS_PER_MS;
     return time_ms > 0 ? time_ms : 0;
 }
 
@@ -283,7 +283,7 @@ static void node_supervise(es_term unused)
     char detail[256];
     snprintf(detail, sizeof detail, "%s", es_last_detail());
     forget_membership();
-    unregister(es_now_ns() + JOIN_MS * (int64_t)ESI_NS_PER_MS);
+    unregister(es_now_ns() + JOIN_MS * ESI_NS_PER_MS);
     es_exit(ES_TUPLE(es_am_shutdown, (int)error, detail)); /* the answer to es_node_join() */
 }
 
@@ -346,10 +346,9 @@ es_err es_node_leave(int64_t timeout_ms)
     int error = ES_OK;
     es_term reason = es_none();
     const int64_t now_ns = es_now_ns();
-    const bool has_limit =
-        timeout_ms != ES_INFINITY && timeout_ms <= (INT64_MAX - now_ns) / (int64_t)ESI_NS_PER_MS;
+    const bool has_limit = timeout_ms != ES_INFINITY && timeout_ms <= (INT64_MAX - now_ns) / ESI_NS_PER_MS;
     const int64_t deadline_ns =
-        has_limit ? now_ns + (timeout_ms > 0 ? timeout_ms : 0) * (int64_t)ESI_NS_PER_MS : ES_INFINITY;
+        has_limit ? now_ns + (timeout_ms > 0 ? timeout_ms : 0) * ESI_NS_PER_MS : ES_INFINITY;
     if (es_try_call(net_sup, ES_TUPLE(leave, deadline_ns), ES_INFINITY, &reason) == ES_ECLOSED)
         es_match(reason, ES_TUPLE(es_am_shutdown, &error)); /* otherwise this node had not joined */
     es_drop(reason);

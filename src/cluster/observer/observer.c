@@ -100,7 +100,7 @@ static void build_scheduler_times(es_builder *b)
 {
     es_node_info node;
     es_node_info_get(&node);
-    const int64_t active_ns = (int64_t)clock() * ((int64_t)ESI_NS_PER_S / CLOCKS_PER_SEC) / node.schedulers;
+    const int64_t active_ns = (int64_t)clock() * (ESI_NS_PER_S / CLOCKS_PER_SEC) / node.schedulers;
     es_build(b, ES_LIST(ES_TUPLE(1, active_ns, es_now_ns())));
 }
 

@@ -253,7 +253,7 @@ static int64_t start_ns;
 
 int64_t esi_uptime_ms(void)
 {
-    return (es_now_ns() - start_ns) / (int64_t)ESI_NS_PER_MS;
+    return (es_now_ns() - start_ns) / ESI_NS_PER_MS;
 }
 
 __attribute__((constructor(150))) static void uptime_start(void)

@@ -28,14 +28,14 @@ static int64_t parts_per_second(es_term arguments)
     int64_t parts = 0;
     if (!es_match(arguments, ES_LIST(&unit)) || es_is(unit, nanosecond) || es_is(unit, native) ||
         es_is(unit, perf_counter))
-        return (int64_t)ESI_NS_PER_S;
+        return ESI_NS_PER_S;
     if (es_is(unit, microsecond))
         return MILLION;
     if (es_is(unit, millisecond))
         return THOUSAND;
     if (es_is(unit, second))
         return 1;
-    if (!es_get_int64(unit, &parts) || parts < 1 || parts > (int64_t)ESI_NS_PER_S)
+    if (!es_get_int64(unit, &parts) || parts < 1 || parts > ESI_NS_PER_S)
         es_exit(es_am_badarg);
     return parts;
 }
@@ -43,8 +43,7 @@ static int64_t parts_per_second(es_term arguments)
 static es_term time_in_unit(int64_t time_ns, es_term arguments)
 {
     int64_t parts = parts_per_second(arguments);
-    return es_keep(time_ns / (int64_t)ESI_NS_PER_S * parts +
-                   time_ns % (int64_t)ESI_NS_PER_S * parts / (int64_t)ESI_NS_PER_S);
+    return es_keep(time_ns / ESI_NS_PER_S * parts + time_ns % ESI_NS_PER_S * parts / ESI_NS_PER_S);
 }
 
 static es_term monotonic_time(es_term arguments)

@@ -75,7 +75,7 @@ static es_term relay(es_term arguments)
     if (!has_session && !es_match(arguments, ES_LIST(&parent, &tracer)))
         es_exit(es_am_badarg);
     es_trap_exit(true);
-    const int64_t deadline_ns = es_now_ns() + CONNECT_MS * (int64_t)ESI_NS_PER_MS;
+    const int64_t deadline_ns = es_now_ns() + CONNECT_MS * ESI_NS_PER_MS;
     const int64_t listener = listen_for_etop(port_of_etop(tracer));
     es_send(parent, has_session ? ES_TUPLE(es_am_started, es_self(), es_am_none)
                                 : ES_TUPLE(es_am_started, es_self()));

@@ -32,10 +32,10 @@ static bool cleartext_is_outside(struct esi_cleartext_cache *cache, es_atom node
             return cache->answers[i].is_outside;
     struct esi_addresses addresses;
     const es_err error = esi_addresses_of_host(strchr(es_atom_text(node), '@') + 1, &addresses,
-                                               es_now_ns() + RESOLVE_MS * (int64_t)ESI_NS_PER_MS);
+                                               es_now_ns() + RESOLVE_MS * ESI_NS_PER_MS);
     const bool is_outside = error == ES_OK ? cleartext_has_outside(&addresses) : error != ES_ENOTFOUND;
     cache->answers[cache->next++ % ESI_CLEARTEXT_NODES_MAX] =
-        (struct esi_cleartext_answer){node, es_now_ns() + KEPT_MS * (int64_t)ESI_NS_PER_MS, is_outside};
+        (struct esi_cleartext_answer){node, es_now_ns() + KEPT_MS * ESI_NS_PER_MS, is_outside};
     return is_outside;
 }
 

@@ -220,7 +220,7 @@ static es_err remote_call(es_term label, es_term to, es_term request, int64_t ti
         return error;
     }
     if (timeout_ms != ES_INFINITY)
-        left_ms -= (es_now_ns() - from_ns) / (int64_t)ESI_NS_PER_MS;
+        left_ms -= (es_now_ns() - from_ns) / ESI_NS_PER_MS;
     es_receive {
         es_case(ES_TUPLE(ES_CONS(es_am_alias, ref), &answer)) {
             *out = esi_keep_answer(answer);

@@ -197,15 +197,15 @@ bool esi_sim_node_reach(struct esi_sim_node *node, size_t size)
 void esi_sim_node_stat(const struct esi_sim_node *node, struct stat *out)
 {
     static const mode_t kinds[] = {S_IFREG, S_IFDIR, S_IFSOCK, 0};
-    *out = (struct stat){.st_mode = kinds[node->kind] | node->mode,
-                         .st_size = (off_t)node->size,
-                         .st_dev = DEVICE,
-                         .st_ino = node->inode,
-                         .st_nlink = 1,
-                         .st_uid = geteuid(),
-                         .st_gid = getegid(),
-                         .st_mtim = {.tv_sec = node->modified_ns / (int64_t)ESI_NS_PER_S,
-                                     .tv_nsec = node->modified_ns % (int64_t)ESI_NS_PER_S}};
+    *out = (struct stat){
+        .st_mode = kinds[node->kind] | node->mode,
+        .st_size = (off_t)node->size,
+        .st_dev = DEVICE,
+        .st_ino = node->inode,
+        .st_nlink = 1,
+        .st_uid = geteuid(),
+        .st_gid = getegid(),
+        .st_mtim = {.tv_sec = node->modified_ns / ESI_NS_PER_S, .tv_nsec = node->modified_ns % ESI_NS_PER_S}};
 }
 
 /* Checks that each parent of `path` that the layer has is a directory. */
@@ -261,7 +261,7 @@ int esi_sim_load(const char *path, const struct stat *status, struct esi_sim_nod
     int code = esi_sim_put(path, ESI_SIM_REGULAR, status->st_mode & 07777, &node);
     if (code == 0) {
         node->is_clean = true;
-        node->modified_ns = (int64_t)status->st_mtim.tv_sec * (int64_t)ESI_NS_PER_S + status->st_mtim.tv_nsec;
+        node->modified_ns = (int64_t)status->st_mtim.tv_sec * ESI_NS_PER_S + status->st_mtim.tv_nsec;
         code = read_all(fd, node);
         node->synced = node->size;
         node->has_synced_name = true;

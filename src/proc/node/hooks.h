@@ -151,13 +151,13 @@ struct esi_remote_hooks {
     /* Answers sys:get_state() of the caller `from`, on another node: releases of Erlang differ in what they
      * expect. Outside the runtime. */
     void (*tell_state)(es_term from, es_term state);
-    /* Returns the id of the carrier to `node`: the process that has, or makes, the connection. 0: this node
+    /* Returns the id of the connection to `node`: the process that has, or makes, the connection. 0: this node
      * is in no cluster. Does not wait. Any thread, outside the runtime. */
     uint64_t (*connection)(es_atom node);
-    /* The calling process monitors `object`, a pid or {Name, Node}, by `ref`: `carrier` has the monitor and
+    /* The calling process monitors `object`, a pid or {Name, Node}, by `ref`: `connection` has the monitor and
      * ends with `noconnection`. Tells the other node. Outside the runtime. */
-    void (*monitored)(uint64_t carrier, es_ref ref, es_term object);
-    /* That monitor is gone. On behalf of the carrier `self`. */
+    void (*monitored)(uint64_t connection, es_ref ref, es_term object);
+    /* That monitor is gone. On behalf of the connection `self`. */
     void (*demonitored)(struct esi_process *self, es_ref ref, es_term object);
     /* Tells the other node of a link between the local process `from` and `to`. `id` is that of an unlink,
      * `reason` that of an exit. In the runtime, any thread. */

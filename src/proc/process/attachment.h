@@ -44,13 +44,13 @@ enum {
     ESI_ATTACHMENT_TIMERS,
     ESI_ATTACHMENT_SUSPENDS, /* this process suspends another one */
     ESI_ATTACHMENT_SUSPENDED_BY,
-    ESI_ATTACHMENT_REMOTE_LINK, /* of a carrier: a link to another node, cluster/signal/link_table.h */
+    ESI_ATTACHMENT_REMOTE_LINK, /* of a connection: a link to another node, cluster/signal/link_table.h */
     ESI_ATTACHMENT_MONITORS,    /* this process monitors another one; the key's id is the reference's */
     ESI_ATTACHMENT_ALIAS,
     ESI_ATTACHMENT_MONITORED_BY, /* the key's id is the reference's */
     ESI_ATTACHMENT_CALLER,       /* a process waits for this process's answer to a call */
     ESI_ATTACHMENT_LINK,         /* the key's id is the linked process's pid id, or esi_remote_key() */
-    ESI_ATTACHMENT_NODE_WATCH,   /* of a carrier: who is told of its end, cluster/node/node_monitor.h */
+    ESI_ATTACHMENT_NODE_WATCH,   /* of a connection: who is told of its end, cluster/node/node_monitor.h */
     /* A process waits for room in this mailbox. The key's id is the reference of its request. */
     ESI_ATTACHMENT_ROOM_WAITER,
     ESI_ATTACHMENT_ASKS_FOR_ROOM, /* this process waits for room in another process's mailbox */

@@ -449,7 +449,7 @@ static void shortcut_count(struct esi_side_counts *counts, const struct esi_shor
     if (call->is_answered)
         counts_add(counts, call->answer, call->is_down, time_ns, shortcut->weight);
     else if (result == ES_ETIMEOUT)
-        counts_add(counts, es_nil(), false, shortcut->timeout_ms * (int64_t)ESI_NS_PER_MS, 1);
+        counts_add(counts, es_nil(), false, shortcut->timeout_ms * ESI_NS_PER_MS, 1);
 }
 
 static void shortcut_end(struct esi_process *self, const struct esi_shortcut *shortcut,

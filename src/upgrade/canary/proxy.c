@@ -15,7 +15,7 @@ ES_ATOM(tick, "$proxy_tick");
 ES_ATOMS(engset_proxies);
 
 enum { NO_SIDE = -1 };
-#define UNANSWERED_MAX_NS (INT64_C(3600) * (int64_t)ESI_NS_PER_S) /* then the proxy forgets a call */
+#define UNANSWERED_MAX_NS (INT64_C(3600) * ESI_NS_PER_S) /* then the proxy forgets a call */
 
 struct call {
     struct esi_map_node in_map; /* {the id of the alias, 0} */
@@ -156,7 +156,7 @@ static void proxy_tick(struct proxy *p)
     ESI_LIST_EACH_SAFE(it, &p->by_age)
     {
         struct call *call = ESI_CONTAINER_OF(it, struct call, in_by_age);
-        if (now_ns - call->begun_ns < ESI_TRIAL_TIMEOUT_MS * (int64_t)ESI_NS_PER_MS)
+        if (now_ns - call->begun_ns < ESI_TRIAL_TIMEOUT_MS * ESI_NS_PER_MS)
             break;
         if (!call->has_timed_out)
             esi_conversations_timed_out(p->table, call->side);

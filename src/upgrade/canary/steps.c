@@ -134,7 +134,7 @@ static es_err trial_step(const es_release_proxy *options, int share, int64_t lim
             return es_fail(ES_ETIMEOUT,
                            "the new version has had too few calls for a comparison: lower --step-calls");
         error = trial_poll();
-        passed_ms = (es_now_ns() - begun_ns) / (int64_t)ESI_NS_PER_MS;
+        passed_ms = (es_now_ns() - begun_ns) / ESI_NS_PER_MS;
     }
     if (error == ES_OK) {
         trial_list_side(ESI_OLD, esi_version_current);
@@ -165,7 +165,7 @@ static int64_t trial_old_conversations(void)
 
 static es_err trial_drain(int64_t limit_ms)
 {
-    const int64_t deadline_ns = es_now_ns() + limit_ms * (int64_t)ESI_NS_PER_MS;
+    const int64_t deadline_ns = es_now_ns() + limit_ms * ESI_NS_PER_MS;
     es_err error = ES_OK;
     if (trial_old_conversations() > 0)
         esi_release_log("proxy: %lld old conversations finish", (long long)trial_old_conversations());
@@ -195,7 +195,7 @@ es_err esi_canary_run(const struct esi_release_request *request, struct esi_vers
 void esi_canary_end(bool takes_new)
 {
     const enum esi_side side = takes_new ? ESI_NEW : ESI_OLD, other = takes_new ? ESI_OLD : ESI_NEW;
-    const int64_t deadline_ns = es_now_ns() + ANSWERS_MS * (int64_t)ESI_NS_PER_MS;
+    const int64_t deadline_ns = es_now_ns() + ANSWERS_MS * ESI_NS_PER_MS;
     const bool has_proxy = !es_pid_is_none(trial.proxy);
     if (!trial.runs)
         return;

@@ -82,7 +82,7 @@ static int64_t time_in(int64_t time_ms)
 {
     return time_ms == ES_INFINITY
                ? INT64_MAX
-               : es_now_ns() + (time_ms < PURGE_MAX_MS ? time_ms : PURGE_MAX_MS) * (int64_t)ESI_NS_PER_MS;
+               : es_now_ns() + (time_ms < PURGE_MAX_MS ? time_ms : PURGE_MAX_MS) * ESI_NS_PER_MS;
 }
 
 static void times_reset(struct times *t)
@@ -134,9 +134,8 @@ static int64_t handler_run_due_work(struct times *t)
         t->purge_ns = time_in(esi_purge_unused() ? ES_INFINITY : t->purge_ms);
     }
     const int64_t next_ns = t->trial_ns < t->purge_ns ? t->trial_ns : t->purge_ns;
-    const int64_t running_ms = esi_release_crashes_of(esi_version_current).time_ns / (int64_t)ESI_NS_PER_MS;
-    int64_t wait_ms =
-        next_ns == INT64_MAX ? ES_INFINITY : (next_ns - es_now_ns()) / (int64_t)ESI_NS_PER_MS + 1;
+    const int64_t running_ms = esi_release_crashes_of(esi_version_current).time_ns / ESI_NS_PER_MS;
+    int64_t wait_ms = next_ns == INT64_MAX ? ES_INFINITY : (next_ns - es_now_ns()) / ESI_NS_PER_MS + 1;
     if (esi_release.is_on_trial && wait_ms == ES_INFINITY)
         wait_ms = IDLE_MS;
     if (handler_has_alarm())

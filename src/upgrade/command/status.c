@@ -76,7 +76,7 @@ es_err esi_command_status(const struct esi_release_request *request)
     (void)request;
     esi_release_reply("%s runs version %s since %lld s; the known good version is %s",
                       current->application->name, current->name,
-                      (long long)(esi_release_crashes_of(current).time_ns / (int64_t)ESI_NS_PER_S),
+                      (long long)(esi_release_crashes_of(current).time_ns / ESI_NS_PER_S),
                       esi_release_good());
     status_list_versions();
     for (int i = 0; i < record->refused_count; i++)

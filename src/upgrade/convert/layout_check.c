@@ -78,7 +78,7 @@ static es_err layout_run(const char *program, const struct esi_version *older,
 {
     char paths[2][FILE_BYTES];
     const char *const arguments[] = {layout_path(older, paths[0]), layout_path(newer, paths[1]), NULL};
-    const int64_t deadline_ns = es_now_ns() + RUN_S * (int64_t)ESI_NS_PER_S;
+    const int64_t deadline_ns = es_now_ns() + RUN_S * ESI_NS_PER_S;
     es_child child;
     int status = 0;
     es_err error = es_child_start(&(es_child_options){.program = program,

@@ -176,7 +176,7 @@ es_err esi_probe(const es_release_options *release, const char *version, const c
                                   &child);
     if (error != ES_OK)
         return error;
-    const int64_t deadline_ns = es_now_ns() + limit_ms * (int64_t)ESI_NS_PER_MS;
+    const int64_t deadline_ns = es_now_ns() + limit_ms * ESI_NS_PER_MS;
     probe_read_output(child.output, deadline_ns, output);
     es_close(child.output);
     if (es_child_wait(child, deadline_ns, &status) == ES_OK)

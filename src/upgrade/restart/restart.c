@@ -187,7 +187,7 @@ static es_err restart_await(int socket, char wanted)
 {
     char text[ESI_DETAIL_BYTES] = "";
     const int64_t got =
-        esi_successor_read(socket, text, sizeof text - 1, es_now_ns() + START_MS * (int64_t)ESI_NS_PER_MS);
+        esi_successor_read(socket, text, sizeof text - 1, es_now_ns() + START_MS * ESI_NS_PER_MS);
     const char *application = esi_version_current->application->name;
     if (got > 1 && text[0] == ESI_SUCCESSOR_LOADED &&
         strncmp(text + 1, application, ESI_SUCCESSOR_NAME_LENGTH) != 0)
@@ -311,7 +311,7 @@ static es_err restart_check(const struct esi_release_request *request)
  * do. */
 static void restart_await_client(const char *result)
 {
-    const int64_t give_up_ns = es_now_ns() + REACH_MS * (int64_t)ESI_NS_PER_MS;
+    const int64_t give_up_ns = es_now_ns() + REACH_MS * ESI_NS_PER_MS;
     while (!result ||
            !esi_successor_relay(esi_release.options.node, esi_release.client, esi_release.tag, result)) {
         if (esi_release_reaches(esi_release.client) || es_now_ns() >= give_up_ns)
@@ -372,8 +372,8 @@ es_err esi_restart(const struct esi_release_request *request)
     drain.has_begun = true;
     drain.session = es_whereis(engset_release_command);
     drain.process = esi_spawn_unmarked(NULL, drain_main);
-    drain.deadline_ns = es_now_ns() + (request->command.timeout_ms ? request->command.timeout_ms : DRAIN_MS) *
-                                          (int64_t)ESI_NS_PER_MS;
+    drain.deadline_ns =
+        es_now_ns() + (request->command.timeout_ms ? request->command.timeout_ms : DRAIN_MS) * ESI_NS_PER_MS;
     esi_release.crashes_fd = -1; /* the files are the successor's */
     esi_release.is_on_trial = false;
     drain_set_successor(l.pid);

@@ -364,7 +364,7 @@ static void kill_working(void)
         const bool is_working =
             member->state == ESI_MEMBER_WORKING &&
             (!member->is_lazy ||
-             (int64_t)(esi_clock_now_ns() - member->begun_ns) / (int64_t)ESI_NS_PER_MS >= timeout_ms) &&
+             (int64_t)(esi_clock_now_ns() - member->begun_ns) / ESI_NS_PER_MS >= timeout_ms) &&
             !(member->is_supervisor && change->phase == ESI_CHANGE_COMMITTED);
         unlock();
         esi_leave();

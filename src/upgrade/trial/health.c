@@ -62,7 +62,7 @@ static void health_fail(void)
 void esi_health_poll(void)
 {
     const es_application *application = esi_version_current->application;
-    if ((es_now_ns() - health.begun_ns) / (int64_t)ESI_NS_PER_MS >= TIMEOUT_MS && health_kill()) {
+    if ((es_now_ns() - health.begun_ns) / ESI_NS_PER_MS >= TIMEOUT_MS && health_kill()) {
         snprintf(health.failure, sizeof health.failure, "it has not returned within %d ms", TIMEOUT_MS);
         health_fail();
     }

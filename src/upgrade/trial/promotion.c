@@ -38,8 +38,8 @@ static int64_t promotion_time_ns(int64_t min_ms, int64_t max_ms)
 {
     const int64_t trial_ms = esi_release.options.trial_ms;
     if (trial_ms == ES_INFINITY || trial_ms > max_ms)
-        return max_ms * (int64_t)ESI_NS_PER_MS;
-    return (trial_ms < min_ms ? min_ms : trial_ms) * (int64_t)ESI_NS_PER_MS;
+        return max_ms * ESI_NS_PER_MS;
+    return (trial_ms < min_ms ? min_ms : trial_ms) * ESI_NS_PER_MS;
 }
 
 static bool promotion_has_time_and_work(const struct esi_version *version)
@@ -47,7 +47,7 @@ static bool promotion_has_time_and_work(const struct esi_version *version)
     const es_release_options *options = &esi_release.options;
     int64_t processes;
     if (options->trial_ms == ES_INFINITY ||
-        esi_release_crashes_of(version).time_ns / (int64_t)ESI_NS_PER_MS < options->trial_ms)
+        esi_release_crashes_of(version).time_ns / ESI_NS_PER_MS < options->trial_ms)
         return false;
     const int64_t used = esi_release_reductions(version, &processes) - esi_release.reductions;
     return (used > 0 ? used : 0) + START_REDUCTIONS * version->starts >= options->trial_reductions;
@@ -95,7 +95,7 @@ bool esi_promotion_check(int64_t *wait_ms)
     const bool checks = now_ns >= promotion.next_ns;
     if (checks)
         promotion.next_ns = now_ns + promotion_time_ns(CHECK_MIN_MS, CHECK_MAX_MS) +
-                            esi_table_count() / PROCESSES_PER_MS * (int64_t)ESI_NS_PER_MS;
-    *wait_ms = (promotion.next_ns - now_ns + (int64_t)ESI_NS_PER_MS - 1) / (int64_t)ESI_NS_PER_MS;
+                            esi_table_count() / PROCESSES_PER_MS * ESI_NS_PER_MS;
+    *wait_ms = (promotion.next_ns - now_ns + ESI_NS_PER_MS - 1) / ESI_NS_PER_MS;
     return checks && promotion_is_due(esi_version_current);
 }

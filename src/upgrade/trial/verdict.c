@@ -8,8 +8,7 @@ enum { CRASHES_MIN = 5, CRASH_FACTOR = 10, ERRORS_MIN = 5, CALLS_MIN = 20, LATEN
 
 static double crash_rate(struct esi_crashes crashes)
 {
-    return (double)crashes.count /
-           (double)(crashes.time_ns > (int64_t)ESI_NS_PER_S ? crashes.time_ns : (int64_t)ESI_NS_PER_S);
+    return (double)crashes.count / (double)(crashes.time_ns > ESI_NS_PER_S ? crashes.time_ns : ESI_NS_PER_S);
 }
 
 bool esi_verdict_rate_is_higher(struct esi_crashes new, struct esi_crashes old)
@@ -58,7 +57,7 @@ static bool times_out_too_often(const struct esi_figures *candidate, const struc
 {
     return candidate->timeouts >= CRASHES_MIN &&
            timeout_share(candidate) >= CRASH_FACTOR * timeout_share(old) &&
-           old->latency_ns / (int64_t)ESI_NS_PER_MS < ESI_TRIAL_TIMEOUT_MS / LATENCY_FACTOR;
+           old->latency_ns / ESI_NS_PER_MS < ESI_TRIAL_TIMEOUT_MS / LATENCY_FACTOR;
 }
 
 bool esi_verdict_is_worse(const struct esi_figures *new, const struct esi_figures *old, char *reason,
