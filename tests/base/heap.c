@@ -26,7 +26,7 @@ static struct item *expected_min(struct item *items)
 static void test_random_changes_agree_with_a_plain_array(void **state)
 {
     (void)state;
-    for (uint64_t seed = 1; seed <= 30; seed++) {
+    for (uint64_t seed = test_seed_or(1); seed <= test_seed_or(30); seed++) {
         struct esi_heap heap;
         struct item items[NODES] = {0};
         struct esi_random random;

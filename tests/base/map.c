@@ -45,7 +45,7 @@ static void assert_same(struct esi_map *map, struct esi_map_node *nodes, const b
 static void test_random_changes_agree_with_a_plain_array(void **state)
 {
     (void)state;
-    for (uint64_t seed = 1; seed <= 20; seed++) {
+    for (uint64_t seed = test_seed_or(1); seed <= test_seed_or(20); seed++) {
         struct esi_map map;
         struct esi_map_node nodes[NUMBERS];
         bool is_in[NUMBERS] = {false};

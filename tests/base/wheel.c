@@ -113,7 +113,7 @@ static void play(uint64_t seed, uint64_t now)
 static void test_random_timers_agree_with_a_plain_array(void **state)
 {
     (void)state;
-    for (uint64_t seed = 1; seed <= 60; seed++) {
+    for (uint64_t seed = test_seed_or(1); seed <= test_seed_or(60); seed++) {
         play(seed, 0);
         play(seed, 1000 * year / 7 * (seed % 7));
         play(seed, UINT64_MAX - (UINT64_C(1) << seed));

@@ -221,7 +221,7 @@ static void test_each_cycle_of_a_generated_program_is_reported_and_nothing_else(
     static const char *const words[] = {
         [END] = "", [SEND] = "sends", [RECEIVE] = "receives", [CALL] = "calls", [ACCEPT] = "waits"};
     int ended = 0, proved = 0, long_ones = 0, unused = 0;
-    for (unsigned seed = 1; seed <= PROGRAMS; seed++) {
+    for (unsigned seed = (unsigned)test_seed_or(1); seed <= test_seed_or(PROGRAMS); seed++) {
         struct reported reported[PROCESSES] = {0};
         program_generate(seed);
         oracle_run();

@@ -134,7 +134,7 @@ static ssize_t reads(int fd, char *buffer, size_t size)
 static void test_connecting_to_a_port_without_a_listener_is_refused(void **state)
 {
     (void)state;
-    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+    for (uint64_t seed = test_seed_or(1); seed <= test_seed_or(SEEDS); seed++) {
         begin(seed);
         assert_int_equal(connect_at(tcp(), 80), ECONNREFUSED);
         struct sockaddr_in far = {
@@ -149,7 +149,7 @@ static void test_bytes_come_in_their_order_and_then_the_end(void **state)
 {
     (void)state;
     int at_once = 0, later = 0;
-    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+    for (uint64_t seed = test_seed_or(1); seed <= test_seed_or(SEEDS); seed++) {
         int pair[2];
         char buffer[64];
         size_t size = 0;
@@ -205,7 +205,7 @@ static void test_what_is_not_read_is_bounded_and_room_is_told(void **state)
 static void test_ends_are_told_as_linux_tells_them(void **state)
 {
     (void)state;
-    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+    for (uint64_t seed = test_seed_or(1); seed <= test_seed_or(SEEDS); seed++) {
         int pair[2];
         char byte;
         begin(seed);
@@ -290,7 +290,7 @@ static void test_a_call_past_the_simulated_machine_fails(void **state)
 static void test_a_cut_is_a_reset_at_both_ends(void **state)
 {
     (void)state;
-    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+    for (uint64_t seed = test_seed_or(1); seed <= test_seed_or(SEEDS); seed++) {
         int pair[2];
         char byte;
         begin(seed);
@@ -313,7 +313,7 @@ static void test_a_cut_is_a_reset_at_both_ends(void **state)
 static void test_a_half_close_is_an_end_and_then_a_reset_for_a_peer_that_writes_on(void **state)
 {
     (void)state;
-    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+    for (uint64_t seed = test_seed_or(1); seed <= test_seed_or(SEEDS); seed++) {
         int pair[2];
         char byte;
         begin(seed);
@@ -396,7 +396,7 @@ static void test_datagrams_come_in_order_but_for_those_that_are_delayed_or_lost(
 {
     (void)state;
     int overtaken = 0;
-    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+    for (uint64_t seed = test_seed_or(1); seed <= test_seed_or(SEEDS); seed++) {
         int number, expected = 0;
         begin(seed);
         int a = bound(SOCK_DGRAM, 0), b = bound(SOCK_DGRAM, 5060);
@@ -473,7 +473,7 @@ static uint64_t hash_of(uint64_t seed)
 static void test_the_same_seed_gives_the_same_and_another_another(void **state)
 {
     (void)state;
-    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+    for (uint64_t seed = test_seed_or(1); seed <= test_seed_or(SEEDS); seed++) {
         assert_true(hash_of(seed) == hash_of(seed));
         assert_true(hash_of(seed) != hash_of(seed + 1));
     }

@@ -105,7 +105,7 @@ static void test_simulated_random_bytes_fill_all_of_the_memory_and_no_more(void 
 {
     (void)state;
     unsigned char seen[24] = {0};
-    for (uint64_t seed = 1; seed <= 8; seed++) {
+    for (uint64_t seed = test_seed_or(1); seed <= test_seed_or(8); seed++) {
         unsigned char bytes[24] = {0};
         sim_bytes(seed, bytes, 21);
         assert_memory_not_equal(bytes, bytes + 8, 8);

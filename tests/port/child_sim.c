@@ -219,7 +219,7 @@ static void a_little_of_it(void)
 
 CASE(the_same_seed_gives_the_same_trace_with_children, 20, "")
 {
-    for (unsigned long seed = 1; seed <= 20; seed++) {
+    for (unsigned long seed = test_seed_or(1); seed <= test_seed_or(20); seed++) {
         uint64_t first = story_trace(a_little_of_it, seed);
         assert_true(story_trace(a_little_of_it, seed) == first);
     }

@@ -139,7 +139,7 @@ CASE(the_same_seed_gives_the_same_trace_with_sockets_and_files, 50, "")
 {
     uint64_t before = 0;
     is_strict = true;
-    for (unsigned long seed = 1; seed <= 50; seed++) {
+    for (unsigned long seed = test_seed_or(1); seed <= test_seed_or(50); seed++) {
         uint64_t trace = story_trace(a_little_of_everything, seed);
         assert_true(story_trace(a_little_of_everything, seed) == trace);
         assert_true(trace != before);
@@ -178,7 +178,7 @@ CASE(faults_by_a_plan_hang_no_process_and_repeat, 200, "")
 {
     is_strict = false;
     memset(injected, 0, sizeof injected);
-    for (unsigned long seed = 1; seed <= 200; seed++)
+    for (unsigned long seed = test_seed_or(1); seed <= test_seed_or(200); seed++)
         assert_true(trace_of_mishaps(seed) == trace_of_mishaps(seed));
     for (int kind = ESI_INJECTION_NO_DESCRIPTOR; kind <= ESI_INJECTION_DISK; kind++)
         assert_true(injected[kind] > 10);

@@ -187,7 +187,7 @@ static void asks_each_server(void *shared)
 static void test_bytes_reach_another_machine_whole_and_in_order(void **state)
 {
     (void)state;
-    for (uint64_t seed = 1; seed <= SEEDS; seed++)
+    for (uint64_t seed = test_seed_or(1); seed <= test_seed_or(SEEDS); seed++)
         assert_int_equal(run(asks_each_server,
                              (es_simulation){.seed = seed,
                                              .faults = ES_FAULTS_ORDER | ES_FAULT_DELAY | ES_FAULT_SHORT_IO,
@@ -239,7 +239,7 @@ static void test_a_client_outlives_partitions_and_power_cuts(void **state)
     (void)state;
     seen = mmap(NULL, sizeof *seen, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     assert_ptr_not_equal(seen, MAP_FAILED);
-    for (uint64_t seed = 1; seed <= SEEDS; seed++)
+    for (uint64_t seed = test_seed_or(1); seed <= test_seed_or(SEEDS); seed++)
         assert_int_equal(run(asks_until_it_is_answered,
                              (es_simulation){.seed = seed,
                                              .faults = ES_FAULTS_CLUSTER | ES_FAULT_CUT | ES_FAULT_REFUSE,

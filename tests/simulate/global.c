@@ -74,7 +74,7 @@ static void run_seeds(int count, es_simulation how)
 {
     how.settled = agrees;
     how.settle_ms = 300000;
-    for (uint64_t seed = 1; seed <= (uint64_t)count; seed++) {
+    for (uint64_t seed = test_seed_or(1); seed <= test_seed_or((uint64_t)count); seed++) {
         how.seed = seed;
         int status = es_simulate_cluster(MACHINES, looks, sizeof(struct world), &how);
         if (status)

@@ -177,7 +177,7 @@ static int connection(void)
 
 static void run_with_3_seeds(void (*first)(void *))
 {
-    for (uint64_t seed = 1; seed <= 3; seed++)
+    for (uint64_t seed = test_seed_or(1); seed <= test_seed_or(3); seed++)
         assert_int_equal(run(2, first, (es_simulation){.seed = seed}), 0);
 }
 

@@ -108,14 +108,14 @@ static void calls_each_server(void *shared)
 static void test_calls_reach_other_nodes(void **state)
 {
     (void)state;
-    for (uint64_t seed = 1; seed <= (uint64_t)rounds(500); seed++)
+    for (uint64_t seed = test_seed_or(1); seed <= test_seed_or((uint64_t)rounds(500)); seed++)
         assert_int_equal(run(calls_each_server, (es_simulation){.seed = seed, .faults = ES_FAULTS_ORDER}), 0);
 }
 
 static void test_calls_reach_other_nodes_over_a_network_that_fails(void **state)
 {
     (void)state;
-    for (uint64_t seed = 1; seed <= (uint64_t)rounds(2000); seed++)
+    for (uint64_t seed = test_seed_or(1); seed <= test_seed_or((uint64_t)rounds(2000)); seed++)
         assert_int_equal(
             run_on(MACHINES_MOST, calls_each_server,
                    (es_simulation){.seed = seed,
@@ -160,7 +160,7 @@ static void meet_at_once(void *shared)
 
 CASE(two_nodes_that_call_each_other_have_one_connection, 1000 / MEETINGS, "DST-23")
 {
-    for (uint64_t seed = 1; seed <= (uint64_t)rounds(1000 / MEETINGS); seed++)
+    for (uint64_t seed = test_seed_or(1); seed <= test_seed_or((uint64_t)rounds(1000 / MEETINGS)); seed++)
         assert_int_equal(run(meet_at_once, (es_simulation){.seed = seed, .faults = ES_FAULTS_ORDER}), 0);
 }
 
@@ -225,14 +225,14 @@ static void loses_its_helpers(void *shared)
 static void test_a_node_starts_its_processes_again(void **state)
 {
     (void)state;
-    for (uint64_t seed = 1; seed <= (uint64_t)rounds(200); seed++)
+    for (uint64_t seed = test_seed_or(1); seed <= test_seed_or((uint64_t)rounds(200)); seed++)
         assert_int_equal(run(loses_its_helpers, (es_simulation){.seed = seed, .faults = ES_FAULTS_ORDER}), 0);
 }
 
 static void test_a_node_is_reached_again_after_its_carrier_was_killed(void **state)
 {
     (void)state;
-    for (uint64_t seed = 1; seed <= (uint64_t)rounds(200); seed++)
+    for (uint64_t seed = test_seed_or(1); seed <= test_seed_or((uint64_t)rounds(200)); seed++)
         assert_int_equal(run(kills_its_carrier, (es_simulation){.seed = seed, .faults = ES_FAULTS_ORDER}), 0);
 }
 
@@ -320,7 +320,7 @@ static void links_to_other_nodes(void *shared)
 static void test_both_ends_of_a_link_end(void **state)
 {
     (void)state;
-    for (uint64_t seed = 1; seed <= (uint64_t)rounds(2000); seed++)
+    for (uint64_t seed = test_seed_or(1); seed <= test_seed_or((uint64_t)rounds(2000)); seed++)
         assert_int_equal(run_on(MACHINES_MOST, links_to_other_nodes,
                                 (es_simulation){.seed = seed,
                                                 .faults = ES_FAULTS_ORDER | ES_FAULT_PARTITION | ES_FAULT_CUT,
@@ -333,7 +333,7 @@ static void test_both_ends_of_a_link_end(void **state)
 static void test_both_ends_of_a_link_end_whatever_else_fails(void **state)
 {
     (void)state;
-    for (uint64_t seed = 1; seed <= (uint64_t)rounds(4000); seed++)
+    for (uint64_t seed = test_seed_or(1); seed <= test_seed_or((uint64_t)rounds(4000)); seed++)
         assert_int_equal(
             run(links_to_other_nodes, (es_simulation){.seed = seed,
                                                       .faults = ES_FAULTS_ORDER | ES_FAULTS_PROCESSES |
@@ -413,7 +413,7 @@ static void starts_linked_processes(void *shared)
 
 CASE(a_process_of_another_node_is_linked_from_its_beginning, 200, "DST-07")
 {
-    for (uint64_t seed = 1; seed <= (uint64_t)rounds(200); seed++)
+    for (uint64_t seed = test_seed_or(1); seed <= test_seed_or((uint64_t)rounds(200)); seed++)
         assert_int_equal(
             run(starts_linked_processes, (es_simulation){.seed = seed, .faults = ES_FAULTS_ORDER}), 0);
 }
@@ -436,7 +436,7 @@ static void searches(void *shared)
 static void test_nodes_that_search_for_one_another_are_connected_again(void **state)
 {
     (void)state;
-    for (uint64_t seed = 1; seed <= (uint64_t)rounds(1000); seed++)
+    for (uint64_t seed = test_seed_or(1); seed <= test_seed_or((uint64_t)rounds(1000)); seed++)
         assert_int_equal(
             run(searches, (es_simulation){.seed = seed,
                                           .faults = ES_FAULTS_ORDER | ES_FAULT_PARTITION | ES_FAULT_CUT,
@@ -509,7 +509,7 @@ static void sends_and_leaves(void *shared)
 static void test_what_was_sent_goes_before_the_node_leaves(void **state)
 {
     (void)state;
-    for (uint64_t seed = 1; seed <= (uint64_t)rounds(500); seed++)
+    for (uint64_t seed = test_seed_or(1); seed <= test_seed_or((uint64_t)rounds(500)); seed++)
         assert_int_equal(run(sends_and_leaves, (es_simulation){.seed = seed, .faults = ES_FAULTS_ORDER}), 0);
 }
 
@@ -545,7 +545,7 @@ static void leaves_and_joins(void *shared)
 static void test_a_node_leaves_and_joins_again(void **state)
 {
     (void)state;
-    for (uint64_t seed = 1; seed <= (uint64_t)rounds(500); seed++)
+    for (uint64_t seed = test_seed_or(1); seed <= test_seed_or((uint64_t)rounds(500)); seed++)
         assert_int_equal(run(leaves_and_joins, (es_simulation){.seed = seed, .faults = ES_FAULTS_ORDER}), 0);
 }
 

@@ -189,7 +189,7 @@ static void test_a_variable_that_is_refused_is_named_with_its_value(void **state
 static int struck_in_20_seeds(uint32_t faults)
 {
     int count = 0;
-    for (uint64_t seed = 1; seed <= 20; seed++) {
+    for (uint64_t seed = test_seed_or(1); seed <= test_seed_or(20); seed++) {
         assert_int_equal(simulate(watches_one, (es_simulation){.seed = seed, .faults = faults}), 0);
         count += ticks;
     }

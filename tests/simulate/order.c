@@ -15,7 +15,7 @@ static void test_every_other_seed_goes_by_rank(void **state)
 {
     (void)state;
     int by_rank = 0;
-    for (uint64_t seed = 1; seed <= 1000; seed++) {
+    for (uint64_t seed = test_seed_or(1); seed <= test_seed_or(1000); seed++) {
         struct esi_order order;
         esi_order_init(&order, seed);
         by_rank += order.is_by_rank;
@@ -29,7 +29,7 @@ static void test_each_of_two_is_the_higher_for_half_of_the_seeds(void **state)
 {
     (void)state;
     int higher = 0;
-    for (uint64_t seed = 1; seed <= 1000; seed++) {
+    for (uint64_t seed = test_seed_or(1); seed <= test_seed_or(1000); seed++) {
         struct esi_order order;
         esi_order_init(&order, seed);
         assert_int_not_equal(esi_order_rank(&order, 5), esi_order_rank(&order, 6));

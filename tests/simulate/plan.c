@@ -30,7 +30,7 @@ static bool first_time[OPPORTUNITIES], second_time[OPPORTUNITIES];
 static void test_a_seed_strikes_the_same_again_whatever_other_kinds_see(void **state)
 {
     (void)state;
-    for (uint64_t seed = 1; seed <= 20; seed++) {
+    for (uint64_t seed = test_seed_or(1); seed <= test_seed_or(20); seed++) {
         struct esi_plan plan;
         uint32_t number;
         esi_plan_init(&plan, seed, ALL);
@@ -47,7 +47,7 @@ static void test_seeds_differ_and_some_leave_a_kind_out(void **state)
 {
     (void)state;
     int without = 0, often = 0, seldom = 0;
-    for (uint64_t seed = 1; seed <= 300; seed++) {
+    for (uint64_t seed = test_seed_or(1); seed <= test_seed_or(300); seed++) {
         struct esi_plan plan;
         esi_plan_init(&plan, seed, ALL);
         play(&plan, ESI_INJECTION_HAND_OVER, first_time);
@@ -64,7 +64,7 @@ static void test_seeds_differ_and_some_leave_a_kind_out(void **state)
 static void test_a_fault_that_is_not_asked_for_is_never_injected(void **state)
 {
     (void)state;
-    for (uint64_t seed = 1; seed <= 50; seed++) {
+    for (uint64_t seed = test_seed_or(1); seed <= test_seed_or(50); seed++) {
         struct esi_plan plan;
         esi_plan_init(&plan, seed, ALL & ~(1u << ESI_INJECTION_CUT));
         play(&plan, ESI_INJECTION_CUT, first_time);
@@ -110,7 +110,7 @@ static void test_a_list_of_what_struck_strikes_it_again(void **state)
 {
     (void)state;
     static char text[OPPORTUNITIES * 20];
-    for (uint64_t seed = 1; seed <= 10; seed++) {
+    for (uint64_t seed = test_seed_or(1); seed <= test_seed_or(10); seed++) {
         struct esi_plan plan;
         esi_plan_init(&plan, seed, ALL);
         play(&plan, ESI_INJECTION_WAKE, first_time);
@@ -201,7 +201,7 @@ static void test_each_kind_has_its_own_rate_in_two_thirds_of_the_seeds(void **st
     (void)state;
     for (int kind = 0; kind < ESI_INJECTION_COUNT; kind++) {
         int with = 0, alone = 0;
-        for (uint64_t seed = 1; seed <= 300; seed++) {
+        for (uint64_t seed = test_seed_or(1); seed <= test_seed_or(300); seed++) {
             struct esi_plan plan;
             esi_plan_init(&plan, seed, ALL);
             with += plan.rates[kind] > 0;

@@ -46,7 +46,7 @@ static void test_some_seeds_find_a_lost_update_and_find_it_again(void **state)
 {
     (void)state;
     int lost = 0;
-    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+    for (uint64_t seed = test_seed_or(1); seed <= test_seed_or(SEEDS); seed++) {
         uint64_t trace[2];
         int found[2];
         for (int i = 0; i < 2; i++) {
@@ -189,7 +189,7 @@ static void test_a_process_that_waits_without_sleeping_lets_others_run_in_every_
         calls_again_and_again,
     };
     for (size_t i = 0; i < sizeof ways / sizeof *ways; i++)
-        for (uint64_t seed = 1; seed <= 50; seed++) {
+        for (uint64_t seed = test_seed_or(1); seed <= test_seed_or(50); seed++) {
             is_done = false;
             assert_int_equal(simulate(ways[i], NULL, (es_simulation){.seed = seed, .turns_most = 100000}), 0);
         }
@@ -234,7 +234,7 @@ static void watches(void *unused)
 static void end_counts(uint32_t faults, int64_t faults_ms)
 {
     memset(ended_by, 0, sizeof ended_by);
-    for (uint64_t seed = 1; seed <= SEEDS; seed++)
+    for (uint64_t seed = test_seed_or(1); seed <= test_seed_or(SEEDS); seed++)
         assert_int_equal(
             simulate(watches, NULL, (es_simulation){.seed = seed, .faults = faults, .faults_ms = faults_ms}),
             0);
@@ -252,11 +252,11 @@ static void test_faults_strike_from_the_time_that_is_asked_for(void **state)
     (void)state;
     memset(ended_by, 0, sizeof ended_by);
     es_simulation late = {.faults = ES_FAULT_KILL, .faults_from_ms = 5000, .faults_ms = 1000};
-    for (late.seed = 1; late.seed <= SEEDS; late.seed++)
+    for (late.seed = test_seed_or(1); late.seed <= test_seed_or(SEEDS); late.seed++)
         assert_int_equal(simulate(sleeps_before, NULL, late), 0);
     assert_true(ended_by[1] > 100);
     memset(ended_by, 0, sizeof ended_by);
-    for (late.seed = 1; late.seed <= SEEDS; late.seed++)
+    for (late.seed = test_seed_or(1); late.seed <= test_seed_or(SEEDS); late.seed++)
         assert_int_equal(simulate(watches, NULL, late), 0);
     assert_int_equal(ended_by[0], 5 * SEEDS);
 }
@@ -304,7 +304,7 @@ static void test_allocations_fail_in_a_process_and_end_it(void **state)
 {
     (void)state;
     memset(ended_by, 0, sizeof ended_by);
-    for (uint64_t seed = 1; seed <= SEEDS; seed++)
+    for (uint64_t seed = test_seed_or(1); seed <= test_seed_or(SEEDS); seed++)
         assert_int_equal(
             simulate(watches_memory, NULL, (es_simulation){.seed = seed, .faults = ES_FAULT_NO_MEMORY}), 0);
     assert_true(ended_by[0] > 20 && ended_by[1] > 20);
@@ -335,7 +335,7 @@ static void test_a_process_is_frozen_for_a_while_and_goes_on(void **state)
 {
     (void)state;
     int64_t longest_ms = 0;
-    for (uint64_t seed = 1; seed <= SEEDS; seed++)
+    for (uint64_t seed = test_seed_or(1); seed <= test_seed_or(SEEDS); seed++)
         assert_int_equal(simulate(watches_the_frozen, &longest_ms,
                                   (es_simulation){.seed = seed, .faults = ES_FAULT_FREEZE}),
                          0);
@@ -365,7 +365,7 @@ static void test_a_process_that_is_spared_is_not_struck(void **state)
 {
     (void)state;
     memset(ended_by, 0, sizeof ended_by);
-    for (uint64_t seed = 1; seed <= SEEDS; seed++)
+    for (uint64_t seed = test_seed_or(1); seed <= test_seed_or(SEEDS); seed++)
         assert_int_equal(
             simulate(watches_a_spared_one, NULL, (es_simulation){.seed = seed, .faults = ES_FAULT_KILL}), 0);
     /* A fault may be injected into the process before it has asked to be spared. */
@@ -409,7 +409,7 @@ static void counts_to_three_at_its_end(void *unused)
 static void test_what_must_hold_is_looked_at_after_the_last_turn_too(void **state)
 {
     (void)state;
-    for (uint64_t seed = 1; seed <= SEEDS; seed++)
+    for (uint64_t seed = test_seed_or(1); seed <= test_seed_or(SEEDS); seed++)
         assert_int_equal(
             simulate(counts_to_three_at_its_end, NULL, (es_simulation){.seed = seed, .holds = below_three}),
             1);
@@ -522,7 +522,7 @@ static void test_only_the_listed_faults_are_injected(void **state)
     (void)state;
     memset(ended_by, 0, sizeof ended_by);
     setenv("ES_SIM_STRIKES", "kill@5,crash@100", 1);
-    for (uint64_t seed = 1; seed <= 20; seed++)
+    for (uint64_t seed = test_seed_or(1); seed <= test_seed_or(20); seed++)
         assert_int_equal(simulate(watches, NULL, (es_simulation){.seed = seed, .faults = ES_FAULTS_ALL}), 0);
     unsetenv("ES_SIM_STRIKES");
     assert_int_equal(ended_by[1], 20);

@@ -43,7 +43,7 @@ static void test_discovery_and_global_names_work_after_all_faults(void **state)
 {
     static const uint32_t faults[] = {ES_FAULT_KILL, ES_FAULT_CRASH, ES_FAULTS_ALL};
     (void)state;
-    for (uint64_t seed = 1; seed <= (uint64_t)rounds(6000); seed++) {
+    for (uint64_t seed = test_seed_or(1); seed <= test_seed_or((uint64_t)rounds(6000)); seed++) {
         const es_simulation how = {.seed = seed,
                                    .faults = faults[seed % 3],
                                    .faults_from_ms = FAULTS_FROM_MS,
@@ -81,7 +81,7 @@ static void syncs_and_registers(void *unused)
 static void test_names_are_known_after_a_sync_and_a_late_registration_is_taken_back(void **state)
 {
     (void)state;
-    for (uint64_t seed = 1; seed <= (uint64_t)rounds(500); seed++)
+    for (uint64_t seed = test_seed_or(1); seed <= test_seed_or((uint64_t)rounds(500)); seed++)
         assert_int_equal(es_simulate_cluster(2, syncs_and_registers, 1,
                                              &(es_simulation){.seed = seed, .faults = ES_FAULTS_NONE}),
                          0);

@@ -212,7 +212,7 @@ static void check_order(unsigned long seed)
 
 CASE(a_program_that_is_told_to_end_at_any_point_of_its_start_ends_in_order, 1, "APP-16")
 {
-    for (unsigned long seed = 1; seed <= 10; seed++) {
+    for (unsigned long seed = test_seed_or(1); seed <= test_seed_or(10); seed++) {
         was_up = false;
         for (int after = 0; !was_up; after++) {
             told_after(&upper_application, seed, after);

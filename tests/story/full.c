@@ -111,7 +111,7 @@ static void play_with_limit(void (*body)(void))
     other_count = 0;
     story_begin(body);
     story_check(es_run(story_first, NULL, &options), "real node", 0);
-    for (unsigned long seed = 1; seed <= 10; seed++) {
+    for (unsigned long seed = test_seed_or(1); seed <= test_seed_or(10); seed++) {
         other_count = 0;
         story_begin(body);
         story_check(es_run_simulated(seed, story_first, NULL, &options, NULL), "simulated", seed);

@@ -55,7 +55,7 @@ static uint64_t trace_of(unsigned long seed)
 
 CASE(the_same_seed_gives_the_same_trace, 100, "")
 {
-    for (unsigned long seed = 1; seed <= 100; seed++) {
+    for (unsigned long seed = test_seed_or(1); seed <= test_seed_or(100); seed++) {
         uint64_t first = trace_of(seed);
         int first_order[sizeof order / sizeof *order];
         memcpy(first_order, order, sizeof order);
@@ -70,7 +70,7 @@ CASE(different_seeds_give_different_orders, 100, "")
 {
     uint64_t seen[100];
     int different = 0;
-    for (unsigned long seed = 1; seed <= 100; seed++) {
+    for (unsigned long seed = test_seed_or(1); seed <= test_seed_or(100); seed++) {
         seen[seed - 1] = trace_of(seed);
         bool is_new = true;
         for (unsigned long i = 0; i + 1 < seed; i++)
@@ -103,7 +103,7 @@ static void waits_for_each_other(void *unused)
 
 CASE(a_world_in_which_all_processes_wait_ends_with_a_failure, 10, "")
 {
-    for (unsigned long seed = 1; seed <= 10; seed++)
+    for (unsigned long seed = test_seed_or(1); seed <= test_seed_or(10); seed++)
         assert_int_equal(es_run_simulated(seed, waits_for_each_other, NULL, NULL, NULL), 1);
 }
 

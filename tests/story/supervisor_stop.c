@@ -211,7 +211,7 @@ CASE(when_the_node_stops_no_child_is_restarted_and_no_line_is_logged, 20, "SUP-1
 {
     atomic_store(&lines, 0);
     esi_log_set_sink(count_line);
-    for (uint64_t seed = 1; seed <= 20; seed++)
+    for (uint64_t seed = test_seed_or(1); seed <= test_seed_or(20); seed++)
         assert_int_equal(es_run_simulated(seed, starts_a_tree_and_ends, NULL, NULL, NULL), 0);
     assert_int_equal(es_run(starts_a_tree_and_ends, NULL, NULL), 0);
     be_quiet();

@@ -436,7 +436,7 @@ static void a_tree_does_what_the_model_says(void **state)
 {
     long seeds = ESI_ASAN ? 400 : rounds(20000) > 2000 ? rounds(20000) : 2000;
     (void)state;
-    for (long seed = 1; seed <= seeds; seed++) {
+    for (long seed = (long)test_seed_or(1); seed <= (long)test_seed_or((unsigned long)seeds); seed++) {
         now_ms = 0;
         esi_random_seed(&chance, (uint64_t)seed);
         story_begin(goes_wrong_again_and_again);

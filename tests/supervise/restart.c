@@ -183,7 +183,7 @@ static void a_restart_is_admitted_if_fewer_than_the_limit_were_in_the_period(voi
     struct esi_random random;
     long steps = rounds(100000), refused = 0, admitted = 0;
     (void)state;
-    for (uint64_t seed = 1; seed <= 40; seed++) {
+    for (uint64_t seed = test_seed_or(1); seed <= test_seed_or(40); seed++) {
         esi_random_seed(&random, seed);
         struct window w = {.all_ns = malloc((size_t)steps * sizeof(int64_t))};
         w.ring.limit = (int64_t)esi_random_below(&random, seed % 2 ? 4 : 200);

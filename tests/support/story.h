@@ -56,13 +56,6 @@ static inline void story_begin(void (*body)(void))
     story_notes.is_told = false;
 }
 
-/* Returns the one seed that ES_TEST_SEED asks for, or `otherwise`. */
-static inline unsigned long story_seed_or(unsigned long otherwise)
-{
-    const char *seed = getenv("ES_TEST_SEED");
-    return seed && *seed ? strtoul(seed, NULL, 10) : otherwise;
-}
-
 /* Plays it on a node with two schedulers. */
 static inline void play_real(void (*body)(void))
 {
@@ -75,7 +68,7 @@ static inline void play_simulated(void (*body)(void), unsigned long seeds)
 {
     if (rounds(1000) < 10)
         seeds = 1;
-    for (unsigned long seed = story_seed_or(1); seed <= story_seed_or(seeds); seed++) {
+    for (unsigned long seed = test_seed_or(1); seed <= test_seed_or(seeds); seed++) {
         story_begin(body);
         story_check(es_run_simulated(seed, story_first, NULL, NULL, NULL), "simulated", seed);
     }
@@ -90,7 +83,7 @@ static inline void play_in_ten_worlds(void (*body)(void))
 
 static inline void play(void (*body)(void))
 {
-    if (!story_seed_or(0))
+    if (!test_seed_or(0))
         play_real(body);
     play_in_ten_worlds(body);
 }

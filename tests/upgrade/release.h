@@ -181,7 +181,7 @@ static inline void play_release_real(void (*body)(void))
 static inline void play_release_simulated(void (*body)(void))
 {
     release_body = body;
-    for (unsigned long seed = 1; seed <= (ESI_TSAN ? 1 : 3); seed++) {
+    for (unsigned long seed = test_seed_or(1); seed <= test_seed_or((ESI_TSAN ? 1 : 3)); seed++) {
         folder_make();
         (void)story_trace(release_first, seed);
         remove_all(folder);

@@ -595,7 +595,7 @@ static void under_faults_all_processes_end_up_in_one_version(void **state)
     uint64_t whole = 0;
     (void)state;
     folder_make();
-    for (uint64_t seed = 1; seed <= seeds; seed++) {
+    for (uint64_t seed = test_seed_or(1); seed <= test_seed_or(seeds); seed++) {
         const es_simulation how = {.seed = seed,
                                    .faults = ES_FAULTS_ORDER | ES_FAULTS_PROCESSES,
                                    .faults_from_ms = FAULTS_FROM_MS,
