@@ -12,7 +12,11 @@
 
 ES_ATOMS(killed, cut, joined, partition, front, listener, erlang, node, hangup, wall_us);
 
-enum { VICTIMS_MAX = 256, JOIN_MS = 1000, JOIN_TRIES = 1000, HANGUPS_A_PAUSE = 10 };
+enum { VICTIMS_MAX = 256, JOIN_MS = 1000, JOIN_TRIES = 1000, HANGUPS_A_PAUSE = 10, START_POLL_MS = 10 };
+
+/* Whether the application has started. soak_figures() sets it: that call follows each start, before memory is
+ * refused. The application controller must get no request without memory, since its end ends the node. */
+static _Atomic bool has_started;
 
 /* Makes this program load libengset-tls: a module's copy does not find that library in a build folder. */
 __attribute__((used)) static __typeof__(es_tls_node_join) *const needs_tls = es_tls_node_join;
@@ -53,12 +57,15 @@ static es_pid supervisor_of_kind(es_atom kind)
     return es_process_info(info.parent, &info) ? info.parent : ES_NO_PID;
 }
 
-/* [front], [partition] or [farewells]: kills that supervisor. */
+/* [front], [partition] or [farewells]: kills that supervisor. A node serves Erlang while the application
+ * starts, and a kill would make that start fail. So the kill waits. */
 static es_term soak_kill(es_term arguments)
 {
     es_atom kind;
     if (!es_match(arguments, ES_LIST(&kind)))
         es_exit(es_am_badarg);
+    while (!has_started)
+        es_sleep(START_POLL_MS);
     const es_pid victim = supervisor_of_kind(kind);
     if (!es_pid_is_none(victim)) {
         exchange_note(killed, victim, kind);
@@ -121,6 +128,9 @@ static es_term soak_figures(es_term arguments)
     struct timespec now;
     es_node_info info;
     (void)arguments;
+    while (!has_started && !es_application_runs("exchange"))
+        es_sleep(START_POLL_MS);
+    has_started = true;
     clock_gettime(CLOCK_REALTIME, &now);
     exchange_note(wall_us, (int64_t)now.tv_sec * 1000000 + now.tv_nsec / 1000);
     es_node_info_get(&info);
