@@ -53,7 +53,7 @@ next="What to try next:
   how it is made    apps/exchange/README.md has the tree; start reading at apps/exchange/tree.c"
 
 trap : INT # Ctrl-C ends what runs, and then this goes on
-apps/exchange/scripts/exchange-soak $build/apps/exchange/exchange_attacked --show --folder build/demo-logs --seconds "$seconds" --rate "$rate" \
+apps/exchange/soak/single.py $build/apps/exchange/exchange_attacked --show --folder build/demo-logs --seconds "$seconds" --rate "$rate" \
     --kills-per-second "$kills" --crashes-per-second "$crashes"
 status=$?
 

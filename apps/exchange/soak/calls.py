@@ -94,7 +94,7 @@ class Telephones:
     def read(self) -> None:
         """A call is in the caller's log first, so that log is read last and applied first."""
         of_callee = list(self.callee.new())
-        given_up = [(path.name == 'callee.err', found) for path in self.folder.glob('*.err') for found in self.new_errors(path)]
+        given_up = [(path.name == 'callee.err', found) for path in self.folder.glob('*calle[er].err') for found in self.new_errors(path)]
         for node, lines in self.callers:
             for what, call_id, *rest in lines.new():
                 if what == 'begun':
@@ -137,15 +137,16 @@ class Journal:
     life: Life
     faults: list[tuple[float, str]] = field(default_factory=list)  # `crash`, or one of SUPERVISORS
     rejoins_s: list[float] = field(default_factory=list)  # for each connection that was cut; inf: never
-    causes: dict[str, str] = field(default_factory=dict)  # by Call-ID
-    taken: set[str] = field(default_factory=set)  # the calls that it has begun
+    hits: dict[str, tuple[float, str]] = field(default_factory=dict)  # by Call-ID: ms and kind of its first fault
+    taken: dict[str, float] = field(default_factory=dict)  # the calls that it has begun, and at which ms
     over: dict[str, float] = field(default_factory=dict)
     crashed: dict[str, float] = field(default_factory=dict)
 
     def __post_init__(self) -> None:
         text = self.life.journal.read_text()
-        offset = next(int(found[2]) / 1e6 - float(found[1]) / 1e3 for found in re.finditer(r'([\d.]+) wall_us (\d+)\n', text))
-        killed = {pid: (float(ms), SUPERVISOR if what in SUPERVISORS else CRASH)
+        clock = re.search(r'([\d.]+) wall_us (\d+)\n', text)  # by node.c; without it, times count from the start
+        offset = int(clock[2]) / 1e6 - float(clock[1]) / 1e3 if clock else 0
+        killed = {pid: (float(ms), what)
                   for ms, pid, what in reversed(re.findall(r'^(\S+) killed (\S+) (\w+)\n', text, re.MULTILINE))}
         hits: list[tuple[float, str, str]] = []
         cuts: dict[str, float] = {}
@@ -154,14 +155,14 @@ class Journal:
             if what == 'begun':
                 call_id = about[1].removeprefix('b.')
                 if about[0] == 'call':
-                    self.taken.add(call_id)
+                    self.taken.setdefault(call_id, float(ms))
                 hits += [(*killed[pid], call_id) for pid in (about[2], *about[3][1:-1].split(',')) if pid in killed]
             elif what == 'over':
                 self.over[about[0]] = float(ms)
             elif what == 'crashed':
                 self.crashed[about[1]] = at
             elif what == 'doomed':
-                hits.append((float(ms), BAD_VERSION, about[0]))
+                hits.append((float(ms), what, about[0]))
             elif what == 'killed':
                 self.faults.append((at, about[1] if about[1] in SUPERVISORS else 'crash'))
             elif what == 'cut':
@@ -169,9 +170,9 @@ class Journal:
             elif what == 'joined' and about[1] in cuts:
                 self.rejoins_s.append(at - cuts.pop(about[1]))
         self.rejoins_s += [math.inf] * len(cuts) if not self.life.killed_at else []
-        for at_ms, cause, call_id in sorted(hits, reverse=True):  # the first hit stays
+        for at_ms, kind, call_id in sorted(hits, reverse=True):  # the first hit stays
             if at_ms <= self.over.get(call_id, math.inf):
-                self.causes[call_id] = cause
+                self.hits[call_id] = at_ms, kind
 
     def was_lost_with_node(self, call_id: str, call: Call) -> bool:
         """A call outlives its node if it is up, and the disk has both of its dialogs."""
@@ -186,8 +187,9 @@ class Journal:
 def cause_of(call_id: str, call: Call, journals: list[Journal]) -> str:
     """The fault that explains why the call was hurt. `journals` are those of its node."""
     for journal in journals:
-        if call_id in journal.causes:
-            return journal.causes[call_id]
+        if call_id in journal.hits:
+            _, kind = journal.hits[call_id]
+            return BAD_VERSION if kind == 'doomed' else SUPERVISOR if kind in SUPERVISORS else CRASH
     if any(journal.was_lost_with_node(call_id, call) for journal in journals):
         return NODE_KILL
     crashes = [journal.crashed[call_id] for journal in journals if call_id in journal.crashed]

@@ -20,7 +20,7 @@ from pathlib import Path
 from typing import Callable
 
 from calls import SUPERVISORS, UNRELATED, Journal, Telephones, cause_of
-from stage import PATIENCE_S, Broken, Node, Stage
+from stage import PATIENCE_S, Broken, Cluster, Node
 from table import Record, table
 
 CRASHES_A_SECOND, RING_MS = 30, 400
@@ -37,7 +37,7 @@ def say(text: str) -> None:
 class Soak:
     """One run. Each kind of fault that the Erlang node does not inject has a thread."""
 
-    def __init__(self, options: argparse.Namespace, stage: Stage) -> None:
+    def __init__(self, options: argparse.Namespace, stage: Cluster) -> None:
         self.options, self.stage, self.run = options, stage, Record(stage.nodes)
         self.seconds: float = options.seconds
         self.telephones = Telephones(stage.folder, stage.nodes)
@@ -291,7 +291,7 @@ def main() -> int:
     if options.folder:
         options.folder.mkdir(parents=True, exist_ok=True)
     folder = Path(tempfile.mkdtemp(prefix='soak-', dir=options.folder)).resolve()
-    stage = Stage(folder, options.engset, options.node, options.modules)
+    stage = Cluster(folder, options.engset, options.node, options.modules)
     soak = Soak(options, stage)
     try:
         checks = soak.play()

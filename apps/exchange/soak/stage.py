@@ -1,4 +1,4 @@
-"""stage.py - the programs of the soak: two exchanges, the Erlang node, and three SIPp. All are on 127.0.0.1."""
+"""stage.py - starts and ends the programs of a soak: exchanges, SIPp, an Erlang node. All are on 127.0.0.1."""
 from __future__ import annotations
 
 import hashlib
@@ -69,11 +69,10 @@ class Scenario:
         path.write_text(self.document.toxml())
 
 
-def write_scenarios(folder: Path, hold_s: float) -> None:
-    """A call's length is random without memory, so calls end at an even rate however they began."""
+def write_scenarios(folder: Path, hold: str, linger_ms: int) -> None:
+    """`hold` is SIPp's distribution of a call's length in ms. The callee keeps an ended call `linger_ms`."""
     caller = Scenario('uac.xml')
-    caller.before('INVITE sip', f'<sample assign_to="hold" distribution="exponential" mean="{hold_s * 1000:.0f}"/>'
-                  + log('begun', '[$hold]'))
+    caller.before('INVITE sip', f'<sample assign_to="hold" {hold}/>' + log('begun', '[$hold]'))
     caller.at('rtd=', log('answered'))
     caller.step('<pause').setAttribute('variable', 'hold')
     caller.at('response_txn=', log('ended'))
@@ -83,7 +82,7 @@ def write_scenarios(folder: Path, hold_s: float) -> None:
     callee.at('<recv request="INVITE"/>', log('rings'))
     callee.before('application/sdp', log('answers'))
     callee.at('<recv request="BYE"', log('told'))
-    callee.step('<timewait').setAttribute('milliseconds', '32000')  # as long as a BYE may be repeated
+    callee.step('<timewait').setAttribute('milliseconds', str(linger_ms))
     callee.write(folder / 'callee.xml')
 
 
@@ -124,19 +123,23 @@ class Node:
     def process(self) -> subprocess.Popen[bytes]:
         return self.lives[-1].process
 
+    def usage(self) -> tuple[int, int]:
+        """Its open descriptors, and its resident memory in kB."""
+        proc = Path('/proc', str(self.process.pid))
+        pages = int((proc / 'statm').read_text().split()[1])
+        return len(os.listdir(proc / 'fd')), pages * resource.getpagesize() // 1024
+
 
 class Stage:
     """Starts the programs in `folder`, and ends them."""
 
-    def __init__(self, folder: Path, engset: Path, node_program: Path, modules: list[Path]) -> None:
-        self.folder, self.engset, self.node_program, self.modules = folder, engset, node_program, modules
-        mapper, one, two, self.callee_port, *self.spare_ports = free_ports(9)
-        self.nodes = [Node('one', one), Node('two', two)]
+    def __init__(self, folder: Path, *names: str) -> None:
+        self.folder = folder
+        mapper, self.callee_port, *self.spare_ports = free_ports(9)
+        self.nodes = [Node(name, self.spare_ports.pop()) for name in names]
         self.env = os.environ | {'HOME': str(folder), 'ERL_EPMD_PORT': str(mapper), 'TERM': 'dumb'}
         self.started: list[subprocess.Popen[bytes]] = []
         self.needed: dict[str, subprocess.Popen[bytes]] = {}  # none of these may end
-        self.callers: list[subprocess.Popen[bytes]] = []
-        self.asking = threading.Lock()
 
     def start(self, name: str, *command: object, **pipes: Any) -> subprocess.Popen[bytes]:
         with open(self.folder / f'{name}.out', 'ab') as out:
@@ -168,7 +171,28 @@ class Stage:
             time.sleep(min(0.05 + waited_s / 20, 1))
         return result
 
-    # ---- the cluster ----
+    def start_sipp(self, name: str, scenario: str, port: int, *options: object,
+                   **popen: Any) -> subprocess.Popen[bytes]:
+        (self.folder / f'{name}.log').touch()
+        return self.start(name, 'sipp', '-sf', f'{scenario}.xml', '-i', '127.0.0.1', '-bind_local', '-p', port, '-ci', '127.0.0.1',
+                          '-cp', self.spare_ports.pop(), '-nostdin', '-buff_size', 4 << 20, '-watchdog_interval', 0, '-trace_err',
+                          '-error_file', f'{name}.err', '-trace_logs', '-log_file', f'{name}.log', *options,
+                          stdout=subprocess.DEVNULL, **popen)
+
+    def start_callee(self, ring_ms: int, *options: object, **popen: Any) -> None:
+        """A CANCEL between its 180 and its 200 counts as one that crosses the 200."""
+        self.start_sipp('callee', 'callee', self.callee_port, '-d', ring_ms, '-pause_msg_ign', *options, **popen)
+        self.until('the callee listens', lambda: f' 0100007F:{self.callee_port:04X} ' in Path('/proc/net/udp').read_text())
+
+
+class Cluster(Stage):
+    """Two exchanges, the Erlang node, and three SIPp."""
+
+    def __init__(self, folder: Path, engset: Path, node_program: Path, modules: list[Path]) -> None:
+        super().__init__(folder, 'one', 'two')
+        self.engset, self.node_program, self.modules = engset, node_program, modules
+        self.callers: list[subprocess.Popen[bytes]] = []
+        self.asking = threading.Lock()
 
     def start_cluster(self) -> None:
         cookie = self.folder / '.erlang.cookie'
@@ -217,9 +241,7 @@ class Stage:
             return re.fullmatch(r'{([\d,]+)}', self.ask(f"{{figures, '{node.name}@127.0.0.1'}}"))
 
         found = self.until(f'node {node.name} answers', numbers)
-        proc = Path('/proc', str(node.process.pid))
-        resident_kb = int((proc / 'statm').read_text().split()[1]) * resource.getpagesize() // 1024
-        return Figures._make([*map(int, found[1].split(',')), len(os.listdir(proc / 'fd')), resident_kb])
+        return Figures._make([*map(int, found[1].split(',')), *node.usage()])
 
     def command(self, node: Node, verb: str, *arguments: str) -> tuple[bool, str]:
         """Gives a command by `engset`. Returns whether it has succeeded, and what it has said."""
@@ -270,17 +292,11 @@ class Stage:
 
     # ---- the telephones ----
 
-    def start_sipp(self, name: str, scenario: str, port: int, *options: object) -> subprocess.Popen[bytes]:
-        (self.folder / f'{name}.log').touch()
-        return self.start(name, 'sipp', '-sf', f'{scenario}.xml', '-i', '127.0.0.1', '-bind_local', '-p', port, '-ci', '127.0.0.1',
-                          '-cp', self.spare_ports.pop(), '-nostdin', '-buff_size', 4 << 20, '-watchdog_interval', 0, '-trace_err',
-                          '-error_file', f'{name}.err', '-trace_logs', '-log_file', f'{name}.log', *options, stdout=subprocess.DEVNULL)
-
     def start_telephones(self, calls: int, rate: int, hold_s: float, ring_ms: int) -> None:
         """The callers begin at most `rate` calls a second together, whenever they have fewer than `calls`."""
-        write_scenarios(self.folder, hold_s)
-        self.start_sipp('callee', 'callee', self.callee_port, '-d', ring_ms, '-pause_msg_ign')
-        self.until('the callee listens', lambda: f' 0100007F:{self.callee_port:04X} ' in Path('/proc/net/udp').read_text())
+        # With this distribution calls end at an even rate however they began. A BYE may be repeated for 32 s.
+        write_scenarios(self.folder, f'distribution="exponential" mean="{hold_s * 1000:.0f}"', 32000)
+        self.start_callee(ring_ms)
         self.callers = [self.start_sipp(f'{node.name}.caller', 'caller', self.spare_ports.pop(), f'127.0.0.1:{node.port}', '-s', 'bob',
                                         '-r', rate // 2, '-l', calls // 2) for node in self.nodes]
 

@@ -1,5 +1,5 @@
 #!/bin/bash
-# apps/exchange/tests/soaks.sh PRESSED ATTACKED [long] - plays telephones against three exchanges at once, by exchange-soak.
+# apps/exchange/tests/soaks.sh PRESSED ATTACKED [long] - plays telephones against three exchanges at once, by single.py.
 #
 #   pressure    PRESSED is short of memory and descriptors at first; `long`: ten minutes, of which the last third is calm
 #   processes   processes of ATTACKED's calls crash, and it gets garbage
@@ -8,7 +8,7 @@
 # The three together keep a core busy for half of the time. Only `long` judges how soon a telephone is told:
 # restart.c does that with a simulated clock.
 set -u
-soak=$(dirname "$0")/../scripts/exchange-soak
+soak=$(dirname "$0")/../soak/single.py
 pressed=$1 attacked=$2
 case ${3-} in
     long) seconds=600 pressure=400 timing=() ;;
@@ -25,7 +25,7 @@ begin() { # NAME ARGUMENT...
     names+=("$name") pids+=($!)
 }
 begin pressure "$pressed" --seconds $seconds --pressure $pressure --rate 50 --hold-ms 2000 --crashes-per-second 0
-begin processes "$attacked" --seconds 10 --rate 100 --hold-ms 3000 --crashes-per-second 4 --garbage 1000 "${timing[@]}"
+begin processes "$attacked" --seconds 10 --rate 100 --hold-ms 3000 --crashes-per-second 4 --garbage 3000 "${timing[@]}"
 begin kills "$attacked" --seconds 10 --rate 67 --hold-ms 3000 --crashes-per-second 0 --kills-per-second 5
 
 failed=0
