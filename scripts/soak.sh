@@ -2,7 +2,7 @@
 # scripts/soak.sh [OPTION]... - the AXD301 case: 50,000 calls on two exchanges, and twenty minutes of faults.
 #
 # Builds for release in build/soak, and runs apps/exchange/soak/soak.py, whose options it takes (--help). The table goes to
-# build/soak.md, and the logs to build/soak-logs. bench/README.md describes the run.
+# build/soak.md, and the logs to build/soak-logs. bench/soak.md describes the run.
 set -u
 cd "$(dirname "$0")/.." || exit 1
 

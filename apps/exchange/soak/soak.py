@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """soak.py - two exchanges carry calls while faults are injected. Prints a table, and checks what must hold on any machine.
 
-bench/README.md describes the run. Times are printed, not judged. Ends with 0 when all holds, 1 when something does not, 130 after Ctrl-C.
+bench/soak.md describes the run. Times are printed, not judged. Ends with 0 when all holds, 1 when something does not, 130 after Ctrl-C.
 """
 from __future__ import annotations
 
