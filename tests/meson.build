@@ -93,7 +93,7 @@ if cmocka.found()
     layers_here = module_dependencies[module_top_layer]
     foreach name : module_tests
       depends_on_compiler = name in module_compiler_tests or folder in ['torture', 'tls']
-      program = executable('test_' + folder + '_' + name, folder / name + '.c',
+      program = executable('test_' + folder + '_' + name.underscorify(), folder / name + '.c',
         include_directories: [source_include, test_support_include],
         c_args: [test_args, name in module_thread_tests or depends_on_compiler ? [] : outline_args],
         link_args: test_link_args,

@@ -1,4 +1,4 @@
-/* choice.c - which guard es_alt chooses. */
+/* alt_fairness.c - which guard es_alt chooses. */
 #include <engset/chan.h>
 #include "story.h"
 

@@ -1,4 +1,4 @@
-/* hand_over.c - ends that a new process gets, the senders of a shared end, and handles of closed channels. */
+/* spawn_ends.c - ends that a new process gets, the senders of a shared end, and handles of closed channels. */
 #include <engset/chan.h>
 #include <engset/par.h>
 #include "chan/chan.h"

@@ -1,5 +1,5 @@
-/* tools.c - proves each value that Erlang's shell, observer, etop and LiveDashboard get of a node. */
-#include "conversation.h"
+/* observer.c - proves each value that Erlang's shell, observer, etop and LiveDashboard get of a node. */
+#include "signal_capture.h"
 #include "cluster/rpc/export.h"
 #include "cluster/observer/process_info.h"
 

@@ -1,7 +1,7 @@
-/* groups.c - proves what the scope of a node tells the scopes of other nodes, and what it learns from
+/* pg.c - proves what the scope of a node tells the scopes of other nodes, and what it learns from
  * them. */
 #include <engset/global.h>
-#include "conversation.h"
+#include "signal_capture.h"
 
 ES_ATOMS(red, green, discover, sync_, leave, scope, local_data, update);
 

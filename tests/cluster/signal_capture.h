@@ -1,7 +1,7 @@
-/* conversation.h - for tests that read each signal which a node writes to other nodes, and each line of its
+/* signal_capture.h - for tests that read each signal which a node writes to other nodes, and each line of its
  * log. They run in simulated worlds, where time moves only when all processes wait. */
-#ifndef TESTS_CLUSTER_CONVERSATION_H
-#define TESTS_CLUSTER_CONVERSATION_H
+#ifndef TESTS_CLUSTER_SIGNAL_CAPTURE_H
+#define TESTS_CLUSTER_SIGNAL_CAPTURE_H
 
 #include <engset.h>
 #include "peer.h"

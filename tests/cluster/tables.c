@@ -1,6 +1,6 @@
 /* tables.c - proves the tables of a node: groups, locks, names, monitors, connections, atoms and
  * fragments. */
-#include "conversation.h"
+#include "signal_capture.h"
 #include "cluster/conn/pending.h"
 #include "cluster/global/locks.h"
 #include "cluster/global/names.h"

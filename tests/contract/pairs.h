@@ -1,5 +1,5 @@
 /* pairs.h - both sides of conversations that must go alike in one node, between two (everywhere.c), and with
- * Erlang on either side (../cluster/contract_test.erl). A side that sees something wrong exits with its
+ * Erlang on either side (../cluster/erlang/contract_test.erl). A side that sees something wrong exits with its
  * line. */
 #ifndef CONTRACT_PAIRS_H
 #define CONTRACT_PAIRS_H

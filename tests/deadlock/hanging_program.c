@@ -1,4 +1,4 @@
-/* hangs.c - two processes, `left` and `right`, that wait in the way that the variable CASE names.
+/* hanging_program.c - two processes, `left` and `right`, that wait in the way that the variable CASE names.
  *
  * test_reports.py finds the lines at which they wait by the comments. */
 #include <engset.h>

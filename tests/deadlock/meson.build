@@ -1,5 +1,5 @@
-module_tests = ['running', 'waits']
-module_thread_tests = ['running', 'waits']
+module_tests = ['no_false_alarms', 'waits']
+module_thread_tests = ['no_false_alarms', 'waits']
 
 # It needs es_simulate(), of a higher layer.
 test('deadlock/generated', executable('test_deadlock_generated', 'generated.c',
@@ -11,7 +11,7 @@ echo_contract = custom_target('deadlock_echo', input: 'echo.contract', output: [
   command: [engset_command, 'contract', '-o', '@OUTDIR@', '@INPUT@'])
 test('deadlock/reports', find_program('test_reports.py'),
   args: [engset_command,
-    executable('deadlock_hangs', 'hangs.c', echo_contract, c_args: '-g', dependencies: engset_dep, override_options: unoptimized),
+    executable('deadlock_hangs', 'hanging_program.c', echo_contract, c_args: '-g', dependencies: engset_dep, override_options: unoptimized),
     executable('deadlock_static_link', 'static_link.c', c_args: [consumer_cflags, '-g'], include_directories: public_include,
       link_with: libengset.get_static_lib(), dependencies: threads, override_options: unoptimized)],
   suite: 'deadlock', env: test_env, timeout: test_timeout * 2)

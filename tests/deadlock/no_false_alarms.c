@@ -1,4 +1,4 @@
-/* running.c - proves that searches in a node that runs accuse no process falsely, and log a cycle once. */
+/* no_false_alarms.c - proves that searches in a node that runs accuse no process falsely, and log a cycle once. */
 #include "story.h"
 #include <engset/call.h>
 #include <engset/chan.h>

@@ -10,7 +10,7 @@ import threading
 
 ENGSET, HANGS, STATIC_LINK = sys.argv[1:4]
 AT = {mark: rf'at [^\n]*{name}:{number}\)'
-      for name in ('hangs.c', 'static_link.c')
+      for name in ('hanging_program.c', 'static_link.c')
       for number, line in enumerate(pathlib.Path(__file__).with_name(name).read_text().splitlines(), 1)
       for mark in re.findall(r'@(\w+)', line)}
 PID = r'<[\d.]+>'

@@ -1,4 +1,4 @@
-/* isolated.c - proves what a child in an OS process of its own can do, how its end is reported, and that it
+/* child.c - proves what a child in an OS process of its own can do, how its end is reported, and that it
  * cannot change the node. */
 #include <engset.h>
 #include <engset/cluster.h>

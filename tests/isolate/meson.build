@@ -1,19 +1,19 @@
-module_tests = ['isolated', 'isolated_life', 'isolated_signals', 'message_policy']
+module_tests = ['child', 'timers_and_zombies', 'signals', 'message_policy']
 
 # The sandbox of isolated children.
-confined = executable('test_isolate_confined', 'confined.c', include_directories: [source_include, test_support_include],
+confined = executable('test_isolate_sandbox', 'sandbox.c', include_directories: [source_include, test_support_include],
   c_args: test_args, link_args: test_link_args, dependencies: [module_dependencies['isolate'], cmocka], override_options: unoptimized)
-test('isolate/confined', confined, suite: 'isolate', env: test_env, timeout: test_timeout)
-test('isolate/confined_unit', import('python').find_installation(),
-  args: [files('confined_unit.py', '../../examples/deploy/greeter.service'), confined], suite: 'isolate', env: test_env, timeout: test_timeout)
+test('isolate/sandbox', confined, suite: 'isolate', env: test_env, timeout: test_timeout)
+test('isolate/sandbox_systemd', import('python').find_installation(),
+  args: [files('sandbox_systemd.py', '../../examples/deploy/greeter.service'), confined], suite: 'isolate', env: test_env, timeout: test_timeout)
 confined_libraries = [dependency('zlib', required: false), dependency('libpng', required: false), dependency('sqlite3', required: false)]
 if confined_libraries[0].found() and confined_libraries[1].found() and confined_libraries[2].found()
-  test('isolate/confined_libraries', executable('test_isolate_confined_libraries', 'confined_libraries.c',
+  test('isolate/sandbox_libraries', executable('test_isolate_confined_libraries', 'sandbox_libraries.c',
       include_directories: [source_include, test_support_include], dependencies: [engset_dep, cmocka, confined_libraries],
       override_options: unoptimized),
     suite: ['isolate', 'all'], env: test_env, timeout: test_timeout)
 else
-  test('isolate/confined_libraries', find_program('sh'), suite: ['isolate', 'all'],
+  test('isolate/sandbox_libraries', find_program('sh'), suite: ['isolate', 'all'],
     args: ['-c', 'echo "skipped: zlib1g-dev, libpng-dev or libsqlite3-dev is not installed"; exit 77'])
 endif
 replaced_libraries = []

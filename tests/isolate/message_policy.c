@@ -1,5 +1,5 @@
 /* message_policy.c - proves what an isolated child may send, and to which processes. */
-#include "../cluster/conversation.h"
+#include "../cluster/signal_capture.h"
 #include "isolate/isolate.h"
 
 #define TERM(x) es_lend(ES_T(x))

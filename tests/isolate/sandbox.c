@@ -1,4 +1,4 @@
-/* confined.c - proves what a confined child can do and what not. Each attempt is also made by a child that is
+/* sandbox.c - proves what a confined child can do and what not. Each attempt is also made by a child that is
  * not confined, where it must succeed. All attempts aim at this test's own OS process and folder. */
 #include <engset.h>
 #include <dlfcn.h>

@@ -1,4 +1,4 @@
-/* confined_libraries.c - proves that zlib, libpng and SQLite work in a confined child, on data in memory. */
+/* sandbox_libraries.c - proves that zlib, libpng and SQLite work in a confined child, on data in memory. */
 #include <engset.h>
 #include <png.h>
 #include <sqlite3.h>

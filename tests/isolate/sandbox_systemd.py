@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""confined_unit.py UNIT PROGRAM - a confined child works under the filter of system calls that UNIT has.
+"""sandbox_systemd.py UNIT PROGRAM - a confined child works under the filter of system calls that UNIT has.
 
-systemd-analyze tells which calls the unit's groups stand for. PROGRAM is confined.c.
+systemd-analyze tells which calls the unit's groups stand for. PROGRAM is sandbox.c.
 """
 import ctypes
 import errno

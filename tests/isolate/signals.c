@@ -1,4 +1,4 @@
-/* isolated_signals.c - proves that messages, exit signals, the log and the result of a start pass between a
+/* signals.c - proves that messages, exit signals, the log and the result of a start pass between a
  * node and an isolated child as they do within a node. */
 #include <engset.h>
 #include <engset/cluster.h>

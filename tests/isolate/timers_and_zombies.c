@@ -1,4 +1,4 @@
-/* isolated_life.c - proves that the timers of an isolated child work, and that its OS process leaves no
+/* timers_and_zombies.c - proves that the timers of an isolated child work, and that its OS process leaves no
  * zombie. */
 #include <assert.h>
 #include <engset.h>

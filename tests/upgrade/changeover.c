@@ -1,4 +1,4 @@
-/* tests/upgrade/upgrade.c - processes change over from one version to another: all of them, or none. */
+/* tests/upgrade/changeover.c - processes change over from one version to another: all of them, or none. */
 #include "release.h"
 #include "upgrade/convert/struct_message.h"
 #include "cluster/rpc/export.h"

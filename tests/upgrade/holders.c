@@ -1,4 +1,4 @@
-/* tests/upgrade/holds.c - what keeps a version or its libraries loaded, besides its processes. */
+/* tests/upgrade/holders.c - what keeps a version or its libraries loaded, besides its processes. */
 #include "receipt.h"
 #include "release.h"
 

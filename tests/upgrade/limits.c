@@ -1,4 +1,4 @@
-/* tests/upgrade/edges.c - the limits of a release's files, of struct messages between versions, and of a
+/* tests/upgrade/limits.c - the limits of a release's files, of struct messages between versions, and of a
  * trial. No node runs. */
 #include <fcntl.h>
 #include "release.h"

@@ -1,14 +1,14 @@
 # The tests have the runtime in them, and give its functions to the modules.
 upgrade_modules = []
 upgrade_module_options = {'include_directories': public_include, 'name_prefix': '', 'override_options': ['optimization=0']}
-receipt_contract = custom_target('receipt_contract', input: 'receipt.contract', output: ['receipt.h', 'receipt.c'],
+receipt_contract = custom_target('receipt_contract', input: 'fixtures/receipt.contract', output: ['receipt.h', 'receipt.c'],
   command: [engset_command, 'contract', '-o', '@OUTDIR@', '@INPUT@'])
 foreach version : ['1', '2', '3', '10']
-  upgrade_modules += shared_module('shop_' + version, 'shop.c', receipt_contract, c_args: test_args + ('-DVERSION=' + version),
+  upgrade_modules += shared_module('shop_' + version, 'fixtures/shop.c', receipt_contract, c_args: test_args + ('-DVERSION=' + version),
     link_args: module_link_args, kwargs: upgrade_module_options)
 endforeach
 # Its file has another name than its soname, so that only a release folder has it.
-odd_library = shared_module('odd_foreign', 'odd.c', c_args: test_args + '-DODD_foreign',
+odd_library = shared_module('odd_foreign', 'fixtures/odd.c', c_args: test_args + '-DODD_foreign',
   link_args: module_link_args + '-Wl,-soname,libodd.so', kwargs: upgrade_module_options)
 upgrade_modules += odd_library
 odd_link_args = {
@@ -19,15 +19,15 @@ odd_link_args = {
   'library': module_link_args + odd_library.full_path(), # by its path, so that the module gets no RUNPATH
 }
 foreach name : ['constructor', 'symbol', 'library', 'flags', 'other', 'lacks', 'one_way', 'size', 'fields', 'states', 'stays', 'unique', 'local']
-  upgrade_modules += shared_module('odd_' + name, 'odd.c', c_args: test_args + ('-DODD_' + name),
+  upgrade_modules += shared_module('odd_' + name, 'fixtures/odd.c', c_args: test_args + ('-DODD_' + name),
     link_args: odd_link_args.get(name, module_link_args),
     link_depends: odd_library, kwargs: upgrade_module_options)
 endforeach
 
 upgrade_args = test_args + ['-DMODULES="@0@"'.format(meson.current_build_dir()), '-DSAMPLES="@0@"'.format(meson.current_source_dir())]
-upgrade_more_sources = {'builtin': ['shop.c', receipt_contract], 'trial': receipt_contract}
+upgrade_more_sources = {'builtin': ['fixtures/shop.c', receipt_contract], 'trial': receipt_contract}
 upgrade_programs = {}
-foreach name : ['upgrade', 'load', 'trial', 'record', 'builtin']
+foreach name : ['changeover', 'load', 'trial', 'record', 'builtin']
   program = executable('test_upgrade_' + name, name + '.c', upgrade_more_sources.get(name, []),
     include_directories: [source_include, test_support_include],
     c_args: upgrade_args + '-DVERSION=1',
@@ -36,17 +36,17 @@ foreach name : ['upgrade', 'load', 'trial', 'record', 'builtin']
     override_options: ['optimization=0'],
     dependencies: [module_dependencies['upgrade'], cmocka])
   upgrade_programs += {name: program}
-  races = name in ['upgrade', 'trial']
+  races = name in ['changeover', 'trial']
   test('upgrade/' + name, program, depends: upgrade_modules, suite: races ? ['upgrade', 'threads'] : 'upgrade', env: test_env, timeout: test_timeout)
   thread_test_programs += races ? [program] : []
 endforeach
 thread_test_programs += [upgrade_modules[0], upgrade_modules[1], upgrade_modules[2]]
 
 # An Erlang node of each release as a client. Only this one of the modules in tests/cluster is compiled.
-configure_file(input: '../cluster/node_test.erl', output: 'node_test.erl', copy: true)
+configure_file(input: '../cluster/erlang/node_test.erl', output: 'node_test.erl', copy: true)
 foreach release, erlang : erlang_releases
   test('upgrade/proxy_test/' + release, import('python').find_installation(),
-    args: [files('../cluster/against_erlang.py'), 'node', 'proxy_test', meson.current_source_dir() + ':' + meson.current_build_dir(),
+    args: [files('../cluster/erlang/against_erlang.py'), 'node', 'proxy_test', meson.current_source_dir() + ':' + meson.current_build_dir(),
       erlang, upgrade_programs['trial'], '--node'],
     depends: upgrade_modules, suite: release == 'installed' ? ['upgrade', 'erlang'] : ['upgrade', 'erlang', 'all'], env: test_env, timeout: 900)
 endforeach
@@ -59,7 +59,7 @@ if get_option('b_sanitize') == 'none'
       dependencies: engset_module_dep, kwargs: upgrade_module_options)
   endforeach
   foreach version : ['1', '2']
-    command_modules += shared_module('relay_' + version, 'relay.c', c_args: '-DVERSION="@0@"'.format(version),
+    command_modules += shared_module('relay_' + version, 'fixtures/relay.c', c_args: '-DVERSION="@0@"'.format(version),
       dependencies: engset_module_dep, kwargs: upgrade_module_options)
   endforeach
   test('upgrade/command', find_program('test_command.py'), args: [meson.project_build_root(), command_modules],
@@ -70,8 +70,8 @@ if get_option('b_sanitize') == 'none'
   endforeach
 endif
 
-foreach name : ['edges', 'requests', 'commands', 'holds', 'retired']
-  test('upgrade/' + name, executable('test_upgrade_' + name, name + '.c', name == 'holds' ? receipt_contract : [],
+foreach name : ['limits', 'requests', 'commands', 'holders', 'retired']
+  test('upgrade/' + name, executable('test_upgrade_' + name, name + '.c', name == 'holders' ? receipt_contract : [],
       include_directories: [source_include, test_support_include],
       c_args: upgrade_args,
       link_args: test_link_args,

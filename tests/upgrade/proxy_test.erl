@@ -1,4 +1,4 @@
-%% proxy_test.erl - an Erlang node is the client of a proxy, and gives the commands of the upgrade. tests/cluster/node_test.erl
+%% proxy_test.erl - an Erlang node is the client of a proxy, and gives the commands of the upgrade. tests/cluster/erlang/node_test.erl
 %% runs the tests against trial.c.
 -module(proxy_test).
 -export([tests/0]).

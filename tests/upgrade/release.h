@@ -10,7 +10,7 @@
 #include <ftw.h>
 #include <sys/stat.h>
 #include "quiet.h"
-#include "shop.h"
+#include "fixtures/shop.h"
 #include "story.h"
 #include "upgrade/load/sha256.h"
 

@@ -13,7 +13,7 @@ import time
 import unittest
 from typing import Callable, Optional
 
-HERE = pathlib.Path(__file__).resolve().parent
+FIXTURES = pathlib.Path(__file__).resolve().parent / 'fixtures'
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 ENGSET = str(BUILD / 'src/cli/engset')
 SCRATCH = tempfile.TemporaryDirectory()
@@ -31,7 +31,7 @@ def flags_of(package: str) -> list[str]:
 def compiled(source: str, *flags: str, package: str = 'engset-module', compiler: str = 'cc') -> str:
     """Compiles a file of this folder as the manual says, once for all tests. Returns the path of the result."""
     out = f'{tempfile.mkdtemp(dir=SCRATCH.name)}/{pathlib.Path(source).stem}'
-    subprocess.run([compiler, '-o', out, HERE / source, *flags_of(package), f'-Wl,-rpath,{BUILD}/src', *flags], check=True)
+    subprocess.run([compiler, '-o', out, FIXTURES / source, *flags_of(package), f'-Wl,-rpath,{BUILD}/src', *flags], check=True)
     return out
 
 

@@ -23,7 +23,7 @@ def till(arguments: str) -> tuple[str, ...]:
             forever state Asked {{ Paid! -> Open; }}
         }}''')
     subprocess.run([release_node.ENGSET, 'contract', 'till.contract'], cwd=folder, check=True)
-    return '-DTILL', f'-I{folder}', f'-I{release_node.HERE}', str(folder / 'till.c')
+    return '-DTILL', f'-I{folder}', f'-I{release_node.FIXTURES}', str(folder / 'till.c')
 
 
 class Channels(release_node.Node):

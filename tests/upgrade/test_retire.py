@@ -7,7 +7,7 @@ import shutil
 import signal
 import subprocess
 
-from release_node import HERE, PATIENCE_S, SCRATCH, Node, compiled, main
+from release_node import FIXTURES, PATIENCE_S, SCRATCH, Node, compiled, main
 
 DIVISOR = int(os.environ.get('ES_ROUNDS_DIVISOR', '1'))
 PLACEHOLDER = 'v####'
@@ -75,7 +75,7 @@ class Retiring(Ordinary):
                 self.flags += [f'-DWITH_{name}', flag]
         with self.subTest('C++'):
             library = f'{SCRATCH.name}/libordinary.so'
-            self.assertEqual(self.tool('c++', '-shared', '-fPIC', '-o', library, str(HERE / 'ordinary_library.cpp')), '')
+            self.assertEqual(self.tool('c++', '-shared', '-fPIC', '-o', library, str(FIXTURES / 'ordinary_library.cpp')), '')
             self.flags += ['-DWITH_CXX', library]
 
     def test_real_libraries_live_through_upgrade_promotion_rollback_and_idle_time(self) -> None:

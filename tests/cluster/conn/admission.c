@@ -1,6 +1,6 @@
 /* admission.c - proves whom a node lets in, and what its log says of that: nodes without a name, with a flag
  * missing or with too many atoms, and a cluster without port mappers. */
-#include "conversation.h"
+#include "../signal_capture.h"
 #include "cluster/rpc/export.h"
 #include "cluster/security/atom_quota.h"
 

@@ -1,7 +1,7 @@
-/* bytes.c - proves the bytes that a node writes and reads: those of a port mapper, lists of atoms, and the
+/* codecs.c - proves the bytes that a node writes and reads: those of a port mapper, lists of atoms, and the
  * frames of long messages. */
 #include <sys/uio.h>
-#include "conversation.h"
+#include "../signal_capture.h"
 #include "cluster/conn/atom_list.h"
 #include "cluster/epmd/codec.h"
 #include "cluster/conn/encode.h"

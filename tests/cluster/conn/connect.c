@@ -1,6 +1,6 @@
-/* meeting.c - proves how a node calls other nodes, how often it tries, and what it has to do with port
+/* connect.c - proves how a node calls other nodes, how often it tries, and what it has to do with port
  * mappers. */
-#include "conversation.h"
+#include "../signal_capture.h"
 #include "cluster/epmd/server.h"
 #include "cluster/conn/connection_table.h"
 

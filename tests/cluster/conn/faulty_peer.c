@@ -1,6 +1,6 @@
-/* peer.c - proves what a node does with other nodes that err, lie or are silent. The other node is a process
+/* faulty_peer.c - proves what a node does with other nodes that err, lie or are silent. The other node is a process
  * of the test, which writes the protocol's bytes itself. */
-#include "peer.h"
+#include "../peer.h"
 #include "proc/schedule/worker.h"
 
 /* ---- the handshake ---- */

@@ -1,9 +1,9 @@
-/* flow.c - proves what a node does with long messages, and with a connection that takes less than processes
+/* flow_control.c - proves what a node does with long messages, and with a connection that takes less than processes
  * send. */
 #include "cluster/conn/reassemble.h"
 #include "cluster/conn/control.h"
 #include "cluster/conn/connection_table.h"
-#include "peer.h"
+#include "../peer.h"
 #include "process_memory.h"
 #include "term/copy.h"
 #include "term/external.h"

@@ -1,11 +1,11 @@
-/* odd.c - proves that a node lives on whatever another one writes: control messages with terms that do not
+/* malformed_input.c - proves that a node lives on whatever another one writes: control messages with terms that do not
  * belong there, and bytes that are changed in some places. The same for what asks a port mapper.
  *
  * Each seed of the simulated world makes other bytes. The long test run has a hundred times as many
  * connections. */
 #include <engset/build.h>
 #include "cluster/conn/control.h"
-#include "peer.h"
+#include "../peer.h"
 
 enum { FRAMES = 30, BYTES_MAX = 4096 };
 

@@ -1,6 +1,6 @@
 /* overload.c - proves what a node does when the other one reads nothing. */
 #include "cluster/conn/connection_table.h"
-#include "peer.h"
+#include "../peer.h"
 #include "proc/mailbox/room.h"
 #include "proc/process/process.h"
 

@@ -1,4 +1,4 @@
-/* flood.c - when the reader of a connection pauses, and for how long. */
+/* read_coalescing.c - when the reader of a connection pauses, and for how long. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

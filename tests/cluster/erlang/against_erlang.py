@@ -8,7 +8,7 @@ TESTS is the Erlang module with the tests, and SOURCES the folders, separated by
 Elixir are compiled only where there is Elixir. PROGRAM joins the cluster as c1@127.0.0.1, and then prints that it is ready.
 The tests find its further output in the file that NODE_OUTPUT names.
 ERL is the command `erl` of an OTP release; its `epmd` and `erlc` stand beside it. Or it is SUITE:FOLDER: the Erlang of that Debian
-release, which tests/cluster/erlang-release puts there. All traffic is on the loopback address, with a port
+release, which tests/cluster/erlang/erlang-release puts there. All traffic is on the loopback address, with a port
 mapper of the test's own. Exit status 77: there is no Erlang."""
 import fcntl
 import os

@@ -52,7 +52,7 @@ def main() -> int:
         cookie.write_text(secrets.token_hex(16))
         cookie.chmod(0o400)
         shutil.copy(program, f"{name}/erlang_node")
-        for source in (project / "clients/beam/src/engset_program.erl", project / "tests/cluster/beam_test.erl"):
+        for source in (project / "clients/beam/src/engset_program.erl", project / "tests/cluster/erlang/beam_test.erl"):
             shutil.copy(source, name)
         env = os.environ | {"HOME": inside, "ERL_EPMD_PORT": str(free_port()), "LC_ALL": "C.UTF-8"}
         epmd = subprocess.Popen([*with_own_pids(), *enter, "epmd", "-address", "127.0.0.1"], env=env)

@@ -2,7 +2,7 @@
  * other side. */
 #include <engset.h>
 #include <stdio.h>
-#include "../contract/pairs.h"
+#include "../../contract/pairs.h"
 #include "screen.h"
 #include "shop.h"
 #include "tcp.h"

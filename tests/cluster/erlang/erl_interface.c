@@ -2,7 +2,7 @@
 #include <ei.h>
 #include <engset.h>
 #include <pthread.h>
-#include "peer.h"
+#include "../peer.h"
 
 ES_ATOMS(driver, answered);
 

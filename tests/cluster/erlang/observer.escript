@@ -1,6 +1,6 @@
 #!/usr/bin/env escript
 %% observer.escript NODE PICTURE - opens each tab of the real observer for NODE, and the window of each of its processes.
-%% Writes the tab Applications to the PNG file PICTURE. Needs a display; tests/cluster/erlang-tools provides one.
+%% Writes the tab Applications to the PNG file PICTURE. Needs a display; tests/cluster/erlang/erlang-tools provides one.
 -mode(compile).
 
 -define(FIRST_NODE_ID, 1001). % in the menu Nodes

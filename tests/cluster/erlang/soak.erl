@@ -1,4 +1,4 @@
-%% soak.erl - an Erlang node of tests/cluster/cluster-soak: see soak_node.c.
+%% soak.erl - an Erlang node of tests/cluster/erlang/cluster-soak: see soak_node.c.
 -module(soak).
 -export([start/1, hold/0, report/0, cut/1, answers/0]).
 

@@ -1,7 +1,7 @@
-/* names.c - proves the steps by which nodes keep their global names the same: locks, exchanges, conflicts and
+/* locks_and_conflicts.c - proves the steps by which nodes keep their global names the same: locks, exchanges, conflicts and
  * losses. */
 #include <engset/global.h>
-#include "conversation.h"
+#include "../signal_capture.h"
 #include "cluster/global/resolve.h"
 #include "cluster/global/sync.h"
 #include "cluster/global/transaction.h"

@@ -1,7 +1,7 @@
-/* global.c - proves how two nodes exchange their global names. The other node is a process of the test, which
+/* sync.c - proves how two nodes exchange their global names. The other node is a process of the test, which
  * sends what Erlang's module global sends. */
 #include <engset/global.h>
-#include "peer.h"
+#include "../peer.h"
 
 ES_ATOMS(global_name_server, init_connect, init_connect_ack, locker, no_longer_a_pid, lock_set, exchange,
          resolved, unused, old, fresh, random_exit_name, whereis);

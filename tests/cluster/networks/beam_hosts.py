@@ -48,8 +48,8 @@ end
 
 
 def compile_tests() -> None:
-    subprocess.run(["erlc", ROOT / "clients/beam/src/engset_program.erl", ROOT / "tests/cluster/beam_child_test.erl",
-                    ROOT / "tests/cluster/beam_load.erl"], check=True)
+    subprocess.run(["erlc", ROOT / "clients/beam/src/engset_program.erl", ROOT / "tests/cluster/networks/beam_child_test.erl",
+                    ROOT / "tests/cluster/networks/beam_load.erl"], check=True)
 
 
 def run_cases(host: Host, flags: str, cases: list[str]) -> None:
@@ -115,7 +115,7 @@ def rebar3() -> None:
     Path("app/src").mkdir(parents=True)
     Path("app/rebar.config").write_text(f'{{deps, [{{engset_program, {{git_subdir, "{git_url()}", {{branch, "main"}}, "clients/beam"}}}}]}}.\n')
     Path("app/src/app.app.src").write_text('{application, app, [{vsn, "1"}, {applications, [kernel, stdlib, engset_program]}]}.\n')
-    shutil.copy(ROOT / "tests/cluster/beam_child_test.erl", "app/src")
+    shutil.copy(ROOT / "tests/cluster/networks/beam_child_test.erl", "app/src")
     subprocess.run(["rebar3", "compile"], cwd="app", check=True)
     folders = " ".join(str(file.parent) for file in Path("app/_build/default/lib").glob("**/ebin/*.app"))
     run_cases(Host("box", LOCALHOST), f"-sname app@localhost -pa {folders}", IN_EACH_VM)
@@ -126,7 +126,7 @@ def elixir() -> None:
         Path(folder).mkdir(parents=True)
     Path("app/mix.exs").write_text(MIX_PROJECT.replace("URL", git_url()))
     Path("app/lib/app.ex").write_text(MIX_APPLICATION)
-    shutil.copy(ROOT / "tests/cluster/beam_load.erl", "app/src")
+    shutil.copy(ROOT / "tests/cluster/networks/beam_load.erl", "app/src")
     subprocess.run(["sh", "-ec", "mix deps.get; MIX_ENV=prod mix release"], cwd="app", check=True)
     load(["app/_build/prod/rel/app/bin/app", "start"], 120)
 

@@ -1,7 +1,7 @@
 /* addresses.c - proves at which addresses a node listens, which it calls, and when it is the port mapper. In
  * a simulated world localhost is 127.0.0.1 and ::1. surroundings.py has the cases that need a hosts file or a
  * network. */
-#include "conversation.h"
+#include "../signal_capture.h"
 #include "cluster/epmd/server.h"
 
 enum { PORT = 4370, PEER_PORT = 4371 };

@@ -5,7 +5,7 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 #include "base/secret_file.h"
-#include "conversation.h"
+#include "../signal_capture.h"
 #include "cluster/node/cookie.h"
 
 static char home[] = "/tmp/engset-home-XXXXXX", cookie[ESI_COOKIE_MAX + 1];

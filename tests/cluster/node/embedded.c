@@ -3,7 +3,7 @@
 #include <fcntl.h>
 #include <sys/wait.h>
 #include "cluster/node/identity.h"
-#include "peer.h"
+#include "../peer.h"
 
 ES_ATOMS(greet);
 

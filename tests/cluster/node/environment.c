@@ -1,5 +1,5 @@
 /* environment.c - proves what es_node_join() does with its options when ENGSET_NODE has joined the node. */
-#include "conversation.h"
+#include "../signal_capture.h"
 #include "cluster/node/identity.h"
 #include "proc/node/hooks.h"
 

@@ -1,6 +1,6 @@
-/* member.c - proves how a node joins and leaves, which processes it notifies of other nodes, and when it
+/* join_leave.c - proves how a node joins and leaves, which processes it notifies of other nodes, and when it
  * ticks. */
-#include "conversation.h"
+#include "../signal_capture.h"
 
 ES_ATOMS(net_sup);
 

@@ -3,7 +3,7 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 #include <sys/un.h>
-#include "conversation.h"
+#include "../signal_capture.h"
 #include "descriptors.h"
 #include "cluster/node/cookie.h"
 #include "cluster/io/leader.h"

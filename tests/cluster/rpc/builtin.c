@@ -1,4 +1,4 @@
-/* exported.c - proves what the functions of Erlang's own modules return that other nodes call: those of the
+/* builtin.c - proves what the functions of Erlang's own modules return that other nodes call: those of the
  * shell and of the tools that show a node's processes. */
 #include <engset.h>
 #include <engset/cluster.h>

@@ -1,7 +1,7 @@
-/* served.c - proves that a node serves what Erlang's tools and erl_interface send: traced signals, a new
+/* tool_requests.c - proves that a node serves what Erlang's tools and erl_interface send: traced signals, a new
  * group leader, the old requests to rex, and the functions that read clocks, servers and supervisors. */
 #include <engset.h>
-#include "peer.h"
+#include "../peer.h"
 
 ES_ATOMS(sys, statistics, now, monotonic_time, system_time, millisecond, second, wall_clock, is_loaded, this_,
          nobody, sbcast, nonexisting_name, top, box, prints, notsup, preloaded, get_childspec, tools,

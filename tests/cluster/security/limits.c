@@ -1,6 +1,6 @@
-/* security.c - proves the limits of docs/explanation/security.md: what a caller gets before it has proved the
+/* limits.c - proves the limits of docs/explanation/security.md: what a caller gets before it has proved the
  * cookie, and what a node gets afterwards. */
-#include "conversation.h"
+#include "../signal_capture.h"
 #include "cluster/security/encryption.h"
 #include "process_memory.h"
 

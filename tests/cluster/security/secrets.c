@@ -5,7 +5,7 @@
 #include <sys/wait.h>
 #include "cluster/node/cookie.h"
 #include "last_run.h"
-#include "peer.h"
+#include "../peer.h"
 
 static char home[] = "/tmp/engset-home-XXXXXX", cookie_path[64];
 

@@ -1,6 +1,6 @@
 /* memory.c - proves that a connection keeps no memory for watchers that have ended, or for removed links. */
 #include "live.h"
-#include "peer.h"
+#include "../peer.h"
 
 enum { TIMES = 500, BLOCKS_MAX = TIMES / 10 };
 

@@ -1,5 +1,5 @@
-/* older.c - proves that a node writes only the signals that its peer has offered to read. */
-#include "conversation.h"
+/* peer_capabilities.c - proves that a node writes only the signals that its peer has offered to read. */
+#include "../signal_capture.h"
 
 ES_ATOMS(tested);
 

@@ -1,7 +1,7 @@
 /* signals.c - proves which signals a node writes for what its processes do, and what it does with each signal
  * of another node. The numbers are those of cluster/conn/control.h. */
 #include <pthread.h>
-#include "conversation.h"
+#include "../signal_capture.h"
 #include "cluster/io/leader.h"
 #include "cluster/conn/connection_table.h"
 
