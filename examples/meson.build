@@ -123,3 +123,7 @@ foreach version : ['1', '2', '3']
   counter_versions += shared_module('counter_' + version, 'upgrade/counter_' + version + '.c', name_prefix: '',
     dependencies: engset_module_dep)
 endforeach
+
+if is_variable('exchange_program')
+  subdir('exchange')
+endif

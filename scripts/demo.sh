@@ -53,7 +53,7 @@ next="What to try next:
   how it is made    apps/exchange/README.md has the tree; start reading at apps/exchange/tree.c"
 
 trap : INT # Ctrl-C ends what runs, and then this goes on
-apps/exchange/soak/single.py $build/apps/exchange/exchange_attacked --show --folder build/demo-logs --seconds "$seconds" --rate "$rate" \
+scripts/exchange-soak $build/apps/exchange/exchange_attacked --show --folder build/demo-logs --seconds "$seconds" --rate "$rate" \
     --kills-per-second "$kills" --crashes-per-second "$crashes"
 status=$?
 
@@ -67,11 +67,11 @@ if [ -s $records ]; then
 fi
 if [ $status -eq 0 ]; then
     printf '\nThe same exchange twice, as two nodes of a cluster:\n'
-    apps/exchange/scripts/exchange-cluster $build/apps/exchange/exchange build/demo-logs/cluster || status=1
+    scripts/exchange-cluster $build/apps/exchange/exchange build/demo-logs/cluster || status=1
 fi
 if [ $status -eq 0 ]; then
     printf '\nThe exchange gets new code while it runs.\n'
-    apps/exchange/scripts/exchange-upgrade $build/src/cli/engset $build/apps/exchange/exchange_{1,2,3}.so --rate "$rate" --hold-ms 3000 --seconds 4 \
+    scripts/exchange-upgrade $build/src/cli/engset $build/apps/exchange/exchange_{1,2,3}.so --rate "$rate" --hold-ms 3000 --seconds 4 \
         --folder build/demo-logs/upgrade || status=1
 fi
 printf '\n%s\n' "$next"

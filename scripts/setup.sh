@@ -15,7 +15,7 @@ build|libc6-dev|file /usr/include/stdio.h|required|the headers of the C library
 build|meson|cmd meson|required|describes the build
 build|ninja-build|cmd ninja|required|runs the build
 build|pkg-config|cmd pkg-config|required|finds libraries
-build|python3|cmd python3|required|Meson runs on it
+build|python3|cmd python3|required|Meson and the demo run on it
 build|libssl-dev|file /usr/include/openssl/ssl.h|optional|encrypted streams: libengset-tls
 build|libdw-dev|file /usr/include/elfutils/libdw.h|optional|an upgrade compares the layouts of states
 test|openssl|cmd openssl|optional|the other side in the tests of encrypted streams

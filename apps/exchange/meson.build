@@ -83,7 +83,7 @@ endif
 
 # Telephones call through it while it is upgraded, and while it goes back from a bad version.
 if exchange_sipp.found() and get_option('b_sanitize') == 'none'
-  test('exchange/upgrade', find_program('scripts/exchange-upgrade'),
+  test('exchange/upgrade', find_program('../../scripts/exchange-upgrade'),
     args: [engset_command, exchange_versions, '--rate', '10', '--hold-ms', '1000', '--seconds', '1', '--restart'],
     depends: engset_node, suite: 'exchange', timeout: 300)
 endif
