@@ -15,7 +15,7 @@
  *   statem    es_cast to an ES_STATEM, and its callback, which goes to another state
  *   restart   a server is told by a cast to es_exit, and its supervisor starts it again
  *   child     es_start_child of a server under a simple_one_for_one, and es_terminate_child
- *   channel   a number through a channel without room to another process, and back through a second one
+ *   channel   a number through an unbuffered channel to another process, and back through a second one
  *   choice    es_alt receives from one of eight channels, at each of which a process waits to send
  *   switch    two processes that es_yield to each other N times, so 2 N switches */
 #include <engset.h>

@@ -6,7 +6,7 @@
  *
  *     engset test ./dining left
  *
- * Without the argument the last philosopher takes the right fork first, and no circle of waits can form. */
+ * Without the argument the last philosopher takes the right fork first, and no cycle of waits can form. */
 #include <engset.h>
 #include <stdio.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-/* rendezvous.c - two processes meet: a channel without room holds no value, so the sender goes on when the
+/* rendezvous.c - two processes meet: an unbuffered channel holds no value, so the sender goes on when the
  * receiver has it. */
 #include <engset.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
-/* behaviour/isolated.h - what the modules below dist know of isolated children (es_child_spec.isolated). The
- * module dist starts and runs them. */
+/* behaviour/isolated.h - what the modules below isolate know of isolated children (es_child_spec.isolated). The
+ * module isolate starts and runs them. */
 #ifndef BEHAVIOUR_ISOLATED_H
 #define BEHAVIOUR_ISOLATED_H
 

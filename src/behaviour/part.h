@@ -1,6 +1,6 @@
 /* behaviour/part.h - the parts that modules declare, and what behaviours ask about versions of code.
  *
- * code/ knows the versions, and sets the hooks while a release is open. Without them all code is current. */
+ * upgrade/ knows the versions, and sets the hooks while a release is open. Without them all code is current. */
 #ifndef BEHAVIOUR_PART_H
 #define BEHAVIOUR_PART_H
 

@@ -1,4 +1,4 @@
-/* link/remote.h - links and monitors between two nodes, for the module dist.
+/* link/remote.h - links and monitors between two nodes, for the module cluster.
  *
  * On this node such a link or monitor is an attachment as any other. The signals to the other node go through
  * esi_remote_hooks, and those from the other node come through the functions here. */

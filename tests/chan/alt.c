@@ -118,7 +118,7 @@ STORY(guards_that_are_all_false_are_an_error, "CHN-06")
             EXPECT(es_match(reason, ES_TUPLE(es_am_badarg, ES_ANY)));
 }
 
-STORY(a_time_out_of_0_only_tries, "CHN-07")
+STORY(a_timeout_of_0_only_tries, "CHN-07")
 {
     es_chan(int) a = es_chan_new(int, 1);
     int value = 0, chosen = 0;
@@ -216,7 +216,7 @@ int main(void)
         cmocka_unit_test(one_guard_that_becomes_ready_is_taken_and_the_others_are_left),
         cmocka_unit_test(two_that_choose_between_sending_and_receiving_make_pairs),
         cmocka_unit_test(guards_that_are_all_false_are_an_error),
-        cmocka_unit_test(a_time_out_of_0_only_tries),
+        cmocka_unit_test(a_timeout_of_0_only_tries),
         cmocka_unit_test(the_mailbox_is_a_guard_beside_channels),
         cmocka_unit_test(a_process_that_is_killed_in_es_alt_leaves_no_clause),
         cmocka_unit_test(a_closed_channel_is_ready),

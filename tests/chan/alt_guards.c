@@ -14,7 +14,7 @@ static void sends_7_after_10_ms(es_chan_out(int) out)
 
 /* ---- time ---- */
 
-SIMULATED_STORY(of_several_time_outs_the_earliest_is_chosen, "")
+SIMULATED_STORY(of_several_timeouts_the_earliest_is_chosen, "")
 {
     static const struct {
         int64_t times_ms[3];
@@ -36,7 +36,7 @@ SIMULATED_STORY(of_several_time_outs_the_earliest_is_chosen, "")
     }
 }
 
-SIMULATED_STORY(a_partner_that_comes_in_time_wins_over_a_time_out_that_stands_first, "")
+SIMULATED_STORY(a_partner_that_comes_in_time_wins_over_a_timeout_that_stands_first, "")
 {
     static const int64_t times_ms[] = {11, ES_INFINITY, INT64_MAX};
     for (int i = 0; i < 3; i++) {
@@ -447,8 +447,8 @@ int main(void)
 {
     be_quiet();
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(of_several_time_outs_the_earliest_is_chosen),
-        cmocka_unit_test(a_partner_that_comes_in_time_wins_over_a_time_out_that_stands_first),
+        cmocka_unit_test(of_several_timeouts_the_earliest_is_chosen),
+        cmocka_unit_test(a_partner_that_comes_in_time_wins_over_a_timeout_that_stands_first),
         cmocka_unit_test(a_tick_is_waited_for_unless_it_has_passed),
         cmocka_unit_test(a_negative_time_and_a_wait_that_nothing_can_end_are_errors),
         cmocka_unit_test(each_of_many_guards_can_be_the_chosen_one),

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """test_reports.py ENGSET HANGS STATIC_LINK - proves that a program that hangs logs who waits for whom, and at which line."""
 import concurrent.futures
+import fnmatch
 import os
 import pathlib
 import re
@@ -60,8 +61,9 @@ def check(case, expected, forbidden=None, is_real=False, command=(HANGS,), **mor
 with concurrent.futures.ThreadPoolExecutor(16) as pool:
     runs = []
 
-    def start(*arguments, **options):
-        runs.append(pool.submit(check, *arguments, **options))
+    def start(case, *arguments, **options):
+        if fnmatch.fnmatchcase(case, os.environ.get('ES_TEST_ONLY') or '*'):
+            runs.append(pool.submit(check, case, *arguments, **options))
 
     start('static', [PROVED, f'calls {PID} {AT["static"]}'], is_real=True, command=[STATIC_LINK])
     for words, lines in CYCLES.items():

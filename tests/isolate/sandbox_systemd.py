@@ -42,7 +42,7 @@ def main() -> int:
     def enter() -> None:
         hide_clone3()
         restrict()
-    # LeakSanitizer needs ptrace, which the unit forbids. dist/confined looks for leaks in the same tests.
+    # LeakSanitizer needs ptrace, which the unit forbids. isolate/sandbox looks for leaks in the same tests.
     environment = os.environ | {'LSAN_OPTIONS': 'detect_leaks=0'}
     return subprocess.run([program, 'a_confined_child_*'], preexec_fn=enter, env=environment).returncode
 

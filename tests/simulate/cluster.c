@@ -15,7 +15,7 @@
 #include "rounds.h"
 #include "quiet.h"
 
-enum { MACHINES = 4, LOG_MOST = 4096, PORT = 7000, SEEDS = 20 };
+enum { MACHINES = 4, LOG_MAX = 4096, PORT = 7000, SEEDS = 20 };
 
 /* What the machines have in common. */
 struct world {
@@ -23,7 +23,7 @@ struct world {
     struct {
         int machine;
         int64_t ms;
-    } log[LOG_MOST];
+    } log[LOG_MAX];
     int64_t received[MACHINES];
     int starts[MACHINES], answers;
     bool is_wrong;

@@ -15,7 +15,7 @@
 
 ES_ATOMS(ask, told, server, net_sup);
 
-enum { MACHINES = 3, MACHINES_MOST = 5, PAIRS = 64 };
+enum { MACHINES = 3, MACHINES_MAX = 5, PAIRS = 64 };
 
 static int machines; /* of this run */
 
@@ -117,7 +117,7 @@ static void test_calls_reach_other_nodes_over_a_network_that_fails(void **state)
     (void)state;
     for (uint64_t seed = test_seed_or(1); seed <= test_seed_or((uint64_t)rounds(2000)); seed++)
         assert_int_equal(
-            run_on(MACHINES_MOST, calls_each_server,
+            run_on(MACHINES_MAX, calls_each_server,
                    (es_simulation){.seed = seed,
                                    .faults = ES_FAULTS_ORDER | ES_FAULT_PARTITION | ES_FAULT_CUT |
                                              ES_FAULT_SHORT_IO | ES_FAULT_DELAY | ES_FAULT_REFUSE,
@@ -321,7 +321,7 @@ static void test_both_ends_of_a_link_end(void **state)
 {
     (void)state;
     for (uint64_t seed = test_seed_or(1); seed <= test_seed_or((uint64_t)rounds(2000)); seed++)
-        assert_int_equal(run_on(MACHINES_MOST, links_to_other_nodes,
+        assert_int_equal(run_on(MACHINES_MAX, links_to_other_nodes,
                                 (es_simulation){.seed = seed,
                                                 .faults = ES_FAULTS_ORDER | ES_FAULT_PARTITION | ES_FAULT_CUT,
                                                 .faults_from_ms = 1000,
@@ -347,7 +347,7 @@ static void test_both_ends_of_a_link_end_whatever_else_fails(void **state)
 
 static void has_a_quiet_connection(void *shared)
 {
-    enum { BYTES_MOST = 65536 };
+    enum { BYTES_MAX = 65536 };
     static char text[200000];
     struct world *w = shared;
     join();
@@ -358,7 +358,7 @@ static void has_a_quiet_connection(void *shared)
     int64_t before = memory_of_processes();
     es_send(ES_AT(server, node_of(1)), es_bytes(text, sizeof text));
     es_sleep(20000); /* several ticks */
-    if (es_nodes(NULL, 0) != 1 || memory_of_processes() - before > BYTES_MOST)
+    if (es_nodes(NULL, 0) != 1 || memory_of_processes() - before > BYTES_MAX)
         w->wrong = "an idle connection has more than 64 KiB";
 }
 

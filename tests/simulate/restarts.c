@@ -138,7 +138,9 @@ static void test_a_node_that_starts_again_has_a_new_creation(void **state)
     restarts_seen = mmap(NULL, sizeof(int), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     assert_true(restarts_seen != MAP_FAILED);
     /* Many seeds have no such fault. */
-    for (how.seed = 1; how.seed <= (uint64_t)rounds(200) || *restarts_seen < RESTARTS_LEAST; how.seed++) {
+    for (how.seed = test_seed_or(1); how.seed <= test_seed_or((uint64_t)rounds(200)) ||
+                                     (!test_seed_or(0) && *restarts_seen < RESTARTS_LEAST);
+         how.seed++) {
         assert_in_range(how.seed, 1, 500);
         assert_int_equal(es_simulate_cluster(MACHINES, follows_all, sizeof(struct world), &how), 0);
     }

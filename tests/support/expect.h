@@ -7,7 +7,7 @@
 #define EXPECT_INT(got, expected)  expect_int((got), (expected), #got, __FILE__, __LINE__)
 #define EXPECT_TEXT(got, expected) expect_text((got), (expected), #got, __FILE__, __LINE__)
 /* Each is a term or a literal. */
-#define EXPECT_TERM(got, expected) \
+#define EXPECT_EQUAL(got, expected) \
     expect_term(es_lend(ES_T(got)), es_lend(ES_T(expected)), #got, __FILE__, __LINE__)
 
 static inline bool expect_fail(const char *got, const char *expected, const char *what, const char *file,

@@ -13,7 +13,7 @@ STORY(text, "")
 
 STORY(term, "")
 {
-    EXPECT_TERM(go, go), EXPECT_TERM(ES_TUPLE(go, 1), ES_LIST(2));
+    EXPECT_EQUAL(go, go), EXPECT_EQUAL(ES_TUPLE(go, 1), ES_LIST(2));
 }
 
 int main(void)

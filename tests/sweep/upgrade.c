@@ -1,4 +1,4 @@
-/* tests/sweep/code.c - the functions of engset/code.h and engset/release.h without memory. The version is the
+/* tests/sweep/upgrade.c - the functions of engset/code.h and engset/release.h without memory. The version is the
  * one that is linked into this program; tests/upgrade/trial.c changes versions while allocations fail. */
 #include "sweep.h"
 

@@ -98,4 +98,4 @@ class Node(unittest.TestCase):
 def main(tests: Optional[list[str]] = None) -> None:
     """Runs the named tests, or all. The successor of a restart becomes a child of this process."""
     ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
-    unittest.main(argv=[sys.argv[0], *(sys.argv[2:] if tests is None else tests)])
+    unittest.main(argv=[sys.argv[0], '-k', '*.' + (os.environ.get('ES_TEST_ONLY') or '*'), *(sys.argv[2:] if tests is None else tests)])

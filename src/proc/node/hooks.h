@@ -116,7 +116,7 @@ struct esi_code_hooks {
 };
 extern struct esi_code_hooks esi_code_hooks;
 
-/* Memory from `start` on, of which code/ wants to know whether a process is spawned with a function or a pointer
+/* Memory from `start` on, of which upgrade/ wants to know whether a process is spawned with a function or a pointer
  * there. All three relaxed: upgrade/load/holders.c. */
 struct esi_watched_code {
     _Atomic(uintptr_t) start, size;

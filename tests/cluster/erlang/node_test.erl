@@ -64,7 +64,8 @@ common() ->
 
 main([Name, Module]) ->
     Node = list_to_atom(Name),
-    Tests = (list_to_atom(Module)):tests(),
+    Only = ["^", [case C of $* -> ".*"; $? -> "."; _ -> C end || C <- os:getenv("ES_TEST_ONLY", "*")], "$"],
+    Tests = [T || T <- (list_to_atom(Module)):tests(), re:run(atom_to_list(element(1, T)), Only) =/= nomatch],
     Failed = [Test || {Test, Cases, F} <- Tests, not passes(Test, Cases, F, Node)],
     io:format("~b passed, ~b failed~n", [length(Tests) - length(Failed), length(Failed)]),
     halt(case Failed of [] -> 0; _ -> 1 end).
