@@ -228,6 +228,7 @@ def read_options() -> argparse.Namespace:
     parser.add_argument('--untimed', action='store_true', help='for a busy machine: a release after a crash may take more than 1 s')
     parser.add_argument('--show', action='store_true', help='shows what the exchange prints')
     parser.add_argument('--folder', type=Path, help='keeps the logs there; else they are deleted unless something failed')
+    parser.add_argument('--epilogue', metavar='TEXT', help='is printed last')
     options = parser.parse_args()
     for holds, error in ((options.seconds and options.rate, '--seconds and --rate must be more than 0'),
                          (shutil.which(options.exchange.resolve()), f'{options.exchange} is no program'),
@@ -261,6 +262,9 @@ def main() -> int:
     except Broken as failure:
         print(*run.text('exchange.out').splitlines()[-20:], f'soak: {failure}; the logs are in {folder}', sep='\n', file=sys.stderr)
         return 1
+    finally:
+        if options.epilogue:
+            print(f'\n{options.epilogue}')
     if not options.folder:
         shutil.rmtree(folder)
     return status
