@@ -2,6 +2,7 @@
 #include "case.h"
 #include "base/heap.h"
 #include "base/random.h"
+#include "rounds.h"
 
 enum { NODES = 300 };
 

@@ -2,6 +2,7 @@
 #include "case.h"
 #include "base/map.h"
 #include "base/random.h"
+#include "rounds.h"
 
 enum { NUMBERS = 600 };
 

@@ -2,6 +2,7 @@
 #include "case.h"
 #include "base/random.h"
 #include "base/wheel.h"
+#include "rounds.h"
 
 enum { TIMERS = 200 };
 static const uint64_t ms = 1000000, year = UINT64_C(31557600000000000);

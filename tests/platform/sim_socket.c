@@ -14,6 +14,7 @@
 #include "platform/os.h"
 #include "platform/poller.h"
 #include "platform/sim.h"
+#include "rounds.h"
 
 /* ---------------------------------------------------------------- a world whose time the test advances */
 

@@ -11,6 +11,7 @@
 #include "platform/clock.h"
 #include "platform/platform.h"
 #include "platform/random.h"
+#include "rounds.h"
 
 static void test_the_real_clock_never_goes_back(void **state)
 {

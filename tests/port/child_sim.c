@@ -3,6 +3,7 @@
 #include <ctype.h>
 #include <signal.h>
 #include "streams.h"
+#include "rounds.h"
 
 ES_ATOMS(result);
 

@@ -6,6 +6,7 @@
 #include "base/random.h"
 #include "platform/injection.h"
 #include "streams.h"
+#include "rounds.h"
 
 ES_ATOMS(go, done);
 

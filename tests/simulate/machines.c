@@ -8,6 +8,7 @@
 #include "case.h"
 #include "quiet.h"
 #include "platform/os.h"
+#include "rounds.h"
 
 /* A machine is an OS process of its own: its status tells the test. */
 #define CHECK(condition)                                                    \

@@ -1,6 +1,7 @@
 /* order.c - proves the ranks of processes and their changes. */
 #include "case.h"
 #include "simulate/order.h"
+#include "rounds.h"
 
 /* The first seed from `seed` on that orders processes by rank, with that many changes. */
 static uint64_t seed_with(struct esi_order *order, uint64_t seed, int changes)

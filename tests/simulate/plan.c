@@ -4,6 +4,7 @@
 #include <engset/simulate.h>
 #include "case.h"
 #include "simulate/plan.h"
+#include "rounds.h"
 
 enum { ALL = (1 << ESI_INJECTION_COUNT) - 1, OPPORTUNITIES = 20000 };
 

@@ -1,5 +1,6 @@
 /* supervisor_stop.c - stopping children, also significant ones, and the end of the node. */
 #include "supervisor.h"
+#include "rounds.h"
 
 ES_ATOMS(start_spec, bad_combination, significant);
 

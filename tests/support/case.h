@@ -55,11 +55,4 @@ static inline void case_row(const char *ids, const char *test, long times, const
     }                                          \
     static void name##_body(__attribute__((unused)) void **state)
 
-/* Returns the one seed that ES_TEST_SEED asks for, or `otherwise`. */
-static inline unsigned long test_seed_or(unsigned long otherwise)
-{
-    const char *seed = getenv("ES_TEST_SEED");
-    return seed && *seed ? strtoul(seed, NULL, 10) : otherwise;
-}
-
 #endif

@@ -17,4 +17,11 @@ static inline long rounds(long full)
     return full / divisor > 1 ? full / divisor : 1;
 }
 
+/* Returns the one seed that ES_TEST_SEED asks for, or `otherwise`. */
+static inline unsigned long test_seed_or(unsigned long otherwise)
+{
+    const char *seed = getenv("ES_TEST_SEED");
+    return seed && *seed ? strtoul(seed, NULL, 10) : otherwise;
+}
+
 #endif
