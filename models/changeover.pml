@@ -1,4 +1,4 @@
-/* changeover.pml - processes go from one version to another: all of them, or none (upgrade/switch/member.c,
+/* changeover.pml - processes go from one version to another: all of them, or none (upgrade/switch/member_safe_point.c,
  * upgrade/switch/changeover.c).
  *
  * Member 0 may call member 1, and both have a state to convert, which may fail. Member 2 is lazy. Member 3

@@ -4,7 +4,7 @@
 #include <engset/par.h>
 #include "base/alloc.h"
 #include "base/assert.h"
-#include "chan/barrier_members.h"
+#include "chan/barrier_count.h"
 #include "chan/misuse.h"
 #include "platform/clock.h"
 #include "proc/process/memory.h"
@@ -44,7 +44,7 @@ void esi_barrier_pause(void *handle, bool does_pause)
     if (!does_pause)
         esi_assert(barrier->count > 0);
     barrier->count = does_pause ? barrier->count + 1 : barrier->count - 1;
-    esi_barrier_members_check(barrier);
+    esi_barrier_count_check(barrier);
     esi_chan_unlock(barrier);
 }
 
@@ -87,7 +87,7 @@ es_err es_barrier_resign(es_barrier handle)
     if (waiter && esi_chan_lock(barrier, handle)) {
         if (esi_chan_waiter_has_barrier(waiter, barrier)) {
             esi_chan_waiter_remove_barrier(waiter, barrier);
-            esi_barrier_members_leave(barrier);
+            esi_barrier_count_leave(barrier);
             error = ES_OK;
         }
         esi_chan_unlock_or_free(barrier);
@@ -109,7 +109,7 @@ void es_barrier_sync(es_barrier handle)
     barrier->first++;
     bool is_last = barrier->first == barrier->capacity - barrier->count;
     if (is_last) {
-        esi_barrier_members_check(barrier);
+        esi_barrier_count_check(barrier);
     } else {
         esi_chan_waiter_set_state(waiter, ESI_CHOICE_OPEN);
         waiter->count = 0;

@@ -1,7 +1,7 @@
 /* chan/fast_path.h - the most frequent exchange, inline: the process has the end already, and waits without a
  * deadline.
  *
- * transfer.c and exchange.c handle every case, and this file does the same as they do in less time. */
+ * send_recv.c and exchange.c handle every case, and this file does the same as they do in less time. */
 #ifndef CHAN_FAST_PATH_H
 #define CHAN_FAST_PATH_H
 

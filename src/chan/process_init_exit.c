@@ -1,9 +1,9 @@
-/* process_exit.c - makes the waiter of a process. At its exit, cancels its wait and closes its ends. */
+/* process_init_exit.c - makes the waiter of a process. At its exit, cancels its wait and closes its ends. */
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "chan/waiter.h"
 #include "chan/exchange.h"
-#include "chan/barrier_members.h"
+#include "chan/barrier_count.h"
 #include "chan/alt_fd.h"
 #include "proc/node/hooks.h"
 #include "proc/process/memory.h"
@@ -72,7 +72,7 @@ static void leave_end(struct esi_chan_waiter *waiter, const void *handle, es_ter
         return;
     }
     if (esi_handle_kind(handle) == ESI_HANDLE_OTHER) {
-        esi_barrier_members_leave(chan);
+        esi_barrier_count_leave(chan);
     } else if (esi_handle_kind(handle) == ESI_HANDLE_WHOLE) {
         kept = sender_leave(chan, kept);
     } else if (esi_chan_owner(chan, esi_end_of(handle)) == waiter->process->id) {

@@ -1,6 +1,6 @@
-/* transfer.c - es_chan_send(), es_chan_recv() and es_chan_give(): one exchange, with a wait for the
+/* send_recv.c - es_chan_send(), es_chan_recv() and es_chan_give(): one exchange, with a wait for the
  * partner. */
-#include "chan/transfer.h"
+#include "chan/send_recv.h"
 
 #include <string.h>
 #include "chan/misuse.h"

@@ -1,6 +1,6 @@
-/* chan/transfer.h - sends or receives one value, and waits for a partner. */
-#ifndef CHAN_TRANSFER_H
-#define CHAN_TRANSFER_H
+/* chan/send_recv.h - sends or receives one value, and waits for a partner. */
+#ifndef CHAN_SEND_RECV_H
+#define CHAN_SEND_RECV_H
 
 #include "chan/chan.h"
 

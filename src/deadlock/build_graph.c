@@ -1,6 +1,6 @@
-/* search.c - builds the wait-for graph of the node, confirms its blocked part, and takes snapshots of
+/* build_graph.c - builds the wait-for graph of the node, confirms its blocked part, and takes snapshots of
  * cycles. */
-#include "deadlock/search.h"
+#include "deadlock/build_graph.h"
 
 enum { STEP_PROCESSES = 1000, FOLLOWED_MAX = 64 };
 
@@ -46,10 +46,10 @@ static void search_visit(struct esi_search *search, uint64_t id)
     if (!id || !esi_waits_may_wait(id))
         return;
     esi_waits_lock();
-    struct esi_process *p = esi_waits_hold(id);
+    struct esi_process *p = esi_waits_suspend(id);
     if (p) {
         search_add(search, p);
-        esi_waits_release(p);
+        esi_waits_resume(p);
     }
     esi_waits_unlock();
 }
@@ -174,7 +174,7 @@ static int64_t search_confirm(struct esi_search *search, struct esi_cycle **cycl
     search->graph = (struct esi_graph){.resize = first.resize};
     esi_waits_lock();
     for (uint32_t i = 1; i <= first.vertex_count; i++)
-        if (!vertex_is_blocked_process(&first.vertices[i]) || !esi_waits_hold(first.vertices[i].key))
+        if (!vertex_is_blocked_process(&first.vertices[i]) || !esi_waits_suspend(first.vertices[i].key))
             first.vertices[i].missing = 0;
     for (uint32_t i = 1; i <= first.vertex_count; i++)
         if (first.vertices[i].missing)
@@ -182,7 +182,7 @@ static int64_t search_confirm(struct esi_search *search, struct esi_cycle **cycl
     const int64_t blocked = esi_graph_decide(&search->graph) ? search_take_cycles(search, cycles) : 0;
     for (uint32_t i = 1; i <= first.vertex_count; i++)
         if (first.vertices[i].missing)
-            esi_waits_release(cycle_process(&first, i));
+            esi_waits_resume(cycle_process(&first, i));
     esi_waits_unlock();
     esi_graph_fini(&first);
     return blocked;

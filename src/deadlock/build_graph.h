@@ -1,13 +1,13 @@
-/* deadlock/search.h - finds cycles of waiting processes in a node that runs.
+/* deadlock/build_graph.h - finds cycles of waiting processes in a node that runs.
  *
  * A search first collects waits, and holds one process at a time. These waits may never have existed
  * together. So it then holds all processes that seem blocked at once, reads their waits again, and decides on
  * these. */
-#ifndef DEADLOCK_SEARCH_H
-#define DEADLOCK_SEARCH_H
+#ifndef DEADLOCK_BUILD_GRAPH_H
+#define DEADLOCK_BUILD_GRAPH_H
 
-#include "deadlock/describe.h"
-#include "deadlock/graph.h"
+#include "deadlock/report_text.h"
+#include "deadlock/find_cycles.h"
 
 /* The caller sets graph.resize and the options; the rest is zero at first. */
 struct esi_search {

@@ -1,4 +1,4 @@
-/* waiters.c - es_chan_waiters(): counts the processes that wait for channels, by call site. */
+/* chan_statistics.c - es_chan_waiters(): counts the processes that wait for channels, by call site. */
 #include <engset/chan.h>
 #include <engset/process.h>
 #include <stdlib.h>

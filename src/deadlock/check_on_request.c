@@ -1,10 +1,11 @@
-/* report.c - reports of all waits of a node: for the program, and for a simulated world that does not end. */
-#include "deadlock/report.h"
+/* check_on_request.c - reports of all waits of a node: for the program, and for a simulated world that does
+ * not end. */
+#include "deadlock/check_on_request.h"
 
 #include <engset/chan.h>
 #include "base/alloc.h"
-#include "deadlock/search.h"
-#include "deadlock/watch.h"
+#include "deadlock/build_graph.h"
+#include "deadlock/check_triggers.h"
 #include "proc/node/hooks.h"
 #include "proc/node/outside.h"
 #include "proc/schedule/schedule.h"
@@ -33,10 +34,10 @@ static void report_each_process(struct esi_text *out, bool only_doubtful)
     for (struct esi_process *p; !(out && out->cut) && (p = esi_table_next(&cursor));) {
         struct esi_wait_snapshot wait;
         esi_waits_lock();
-        p = esi_waits_hold(esi_process_pid(p).id);
+        p = esi_waits_suspend(esi_process_pid(p).id);
         if (p) {
             esi_wait_snapshot_take(p, 0, &wait);
-            esi_waits_release(p);
+            esi_waits_resume(p);
         }
         esi_waits_unlock();
         if (!p || (only_doubtful && wait.awaited.doubt == ESI_DOUBT_NONE))

@@ -1,12 +1,12 @@
-/* watch.c - decides when a node checks for cycles by itself, and logs each proved one once.
+/* check_triggers.c - decides when a node checks for cycles by itself, and logs each proved one once.
  *
  * The checks take their memory from realloc(). Fault injection counts the calls of esi_realloc(), and which
  * allocation of the program fails must not depend on them. */
-#include "deadlock/watch.h"
+#include "deadlock/check_triggers.h"
 
 #include <stdlib.h>
 #include "base/log.h"
-#include "deadlock/search.h"
+#include "deadlock/build_graph.h"
 #include "platform/clock.h"
 #include "proc/node/hooks.h"
 #include "proc/process/cycle.h"

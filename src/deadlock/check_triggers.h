@@ -1,6 +1,6 @@
-/* deadlock/watch.h - the checks that a node makes by itself. */
-#ifndef DEADLOCK_WATCH_H
-#define DEADLOCK_WATCH_H
+/* deadlock/check_triggers.h - the checks that a node makes by itself. */
+#ifndef DEADLOCK_CHECK_TRIGGERS_H
+#define DEADLOCK_CHECK_TRIGGERS_H
 
 /* Logs the proved cycles that were not logged before. Not in a process. */
 void esi_deadlock_check(void);

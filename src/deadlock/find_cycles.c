@@ -1,5 +1,5 @@
-/* graph.c - reduces a wait-for graph: each vertex that can go on releases those that wait for it. */
-#include "deadlock/graph.h"
+/* find_cycles.c - reduces a wait-for graph: each vertex that can go on releases those that wait for it. */
+#include "deadlock/find_cycles.h"
 
 #include <string.h>
 #include "base/alloc.h"

@@ -1,9 +1,9 @@
-/* deadlock/graph.h - a wait-for graph: decides which vertices are blocked, and finds their cycles.
+/* deadlock/find_cycles.h - a wait-for graph: decides which vertices are blocked, and finds their cycles.
  *
  * A vertex without edges can go on. Any other one can go on if one of its successors can; with `needs_all`,
  * if all of them can. The remaining vertices are blocked. The graph knows nothing of processes. */
-#ifndef DEADLOCK_GRAPH_H
-#define DEADLOCK_GRAPH_H
+#ifndef DEADLOCK_FIND_CYCLES_H
+#define DEADLOCK_FIND_CYCLES_H
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -1,5 +1,5 @@
 module_sources = files(
   # collecting, deciding, printing
-  'waits.c', 'graph.c', 'search.c', 'describe.c',
+  'read_process_wait.c', 'find_cycles.c', 'build_graph.c', 'report_text.c',
   # on request, and unasked
-  'report.c', 'waiters.c', 'watch.c')
+  'check_on_request.c', 'chan_statistics.c', 'check_triggers.c')

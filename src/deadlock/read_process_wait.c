@@ -1,5 +1,6 @@
-/* waits.c - reads the records of calls, channels, barriers, es_par and mutexes of a process that is held. */
-#include "deadlock/waits.h"
+/* read_process_wait.c - reads the records of calls, channels, barriers, es_par and mutexes of a process that
+ * is held. */
+#include "deadlock/read_process_wait.h"
 
 #include <pthread.h>
 #include "backtrace/unwind.h"
@@ -46,7 +47,7 @@ void esi_waits_unlock(void)
     pthread_mutex_unlock(&lock);
 }
 
-struct esi_process *esi_waits_hold(uint64_t id)
+struct esi_process *esi_waits_suspend(uint64_t id)
 {
     struct esi_process *p = esi_process_slot(id);
     if (!p || !esi_inbox_is_waiting(&p->inbox) || !esi_inbox_wake(&p->inbox))
@@ -57,7 +58,7 @@ struct esi_process *esi_waits_hold(uint64_t id)
     return NULL;
 }
 
-void esi_waits_release(struct esi_process *p)
+void esi_waits_resume(struct esi_process *p)
 {
     esi_park_again(p);
 }

@@ -1,4 +1,5 @@
-/* deadlock/waits.h - reads what a sleeping process waits for, and what it keeps others waiting for.
+/* deadlock/read_process_wait.h - reads what a sleeping process waits for, and what it keeps others waiting
+ * for.
  *
  * A process records nothing for this when it waits. The reader holds the process as proc/schedule/sweep.c
  * does: it takes WAITING out of the inbox, and then acts on behalf of the process, which cannot run
@@ -6,8 +7,8 @@
  *
  * A wait names a key: the id of a process, or a resource. A resource is a mutex, a barrier, an es_par or a
  * shared end. It does not lead to its holders; each process names the resources that it holds. */
-#ifndef DEADLOCK_WAITS_H
-#define DEADLOCK_WAITS_H
+#ifndef DEADLOCK_READ_PROCESS_WAIT_H
+#define DEADLOCK_READ_PROCESS_WAIT_H
 
 #include "proc/fault/error_trace.h"
 #include "proc/process/process.h"
@@ -51,10 +52,10 @@ bool esi_waits_may_wait(uint64_t id);
 void esi_waits_lock(void);
 void esi_waits_unlock(void);
 
-/* Holds the process `id` until esi_waits_release(). NULL: it does not sleep, is suspended, or ends. With the
+/* Holds the process `id` until esi_waits_resume(). NULL: it does not sleep, is suspended, or ends. With the
  * lock, in the runtime or in a thread that the node outlives. */
-struct esi_process *esi_waits_hold(uint64_t id);
-void esi_waits_release(struct esi_process *p);
+struct esi_process *esi_waits_suspend(uint64_t id);
+void esi_waits_resume(struct esi_process *p);
 
 /* The caller of the following functions holds `p`. */
 

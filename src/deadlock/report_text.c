@@ -1,5 +1,5 @@
-/* describe.c - writes who waits for whom, with the line of the program at which it waits. */
-#include "deadlock/describe.h"
+/* report_text.c - writes who waits for whom, with the line of the program at which it waits. */
+#include "deadlock/report_text.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,9 +1,10 @@
-/* deadlock/describe.h - snapshots of waits and cycles, and their text. A snapshot outlives its processes. */
-#ifndef DEADLOCK_DESCRIBE_H
-#define DEADLOCK_DESCRIBE_H
+/* deadlock/report_text.h - snapshots of waits and cycles, and their text. A snapshot outlives its
+ * processes. */
+#ifndef DEADLOCK_REPORT_TEXT_H
+#define DEADLOCK_REPORT_TEXT_H
 
 #include "base/text.h"
-#include "deadlock/waits.h"
+#include "deadlock/read_process_wait.h"
 #include "proc/process/label.h"
 
 struct esi_identity {

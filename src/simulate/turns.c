@@ -8,8 +8,8 @@
 #include <time.h>
 #include <unistd.h>
 #include <engset/link.h>
-#include "deadlock/report.h"
-#include "deadlock/watch.h"
+#include "deadlock/check_on_request.h"
+#include "deadlock/check_triggers.h"
 #include "platform/sim/cluster.h"
 #include "platform/clock.h"
 #include "proc/process/end.h"

@@ -2,7 +2,7 @@
  * frames of long messages. */
 #include <sys/uio.h>
 #include "conversation.h"
-#include "cluster/conn/atom_list.h"
+#include "cluster/conn/atom_cache.h"
 #include "cluster/epmd/codec.h"
 #include "cluster/conn/encode.h"
 #include "cluster/conn/control.h"

@@ -5,11 +5,11 @@
 #include <stdint.h>
 
 #include <cmocka.h>
-#include "cluster/conn/flood.h"
+#include "cluster/conn/read_coalescing.h"
 
 enum { US = 1000, MUCH = 100000 };
 
-static struct esi_flood flood;
+static struct esi_coalescing flood;
 static int64_t now_ns;
 static bool is_behind;
 
@@ -18,7 +18,7 @@ static int64_t after_reads(int count, int64_t bytes, int64_t gap_ns, int64_t sen
 {
     int64_t pause_ns = 0;
     for (int i = 0; i < count; i++)
-        pause_ns = esi_flood_note(&flood, bytes, sent, is_behind, now_ns += gap_ns);
+        pause_ns = esi_coalescing_note(&flood, bytes, sent, is_behind, now_ns += gap_ns);
     return pause_ns;
 }
 
@@ -26,7 +26,7 @@ static int begins_flood(void **state)
 {
     (void)state;
     is_behind = false;
-    flood = (struct esi_flood){.last_ns = now_ns};
+    flood = (struct esi_coalescing){.last_ns = now_ns};
     assert_int_equal(after_reads(32, 100, US, 0), 0);
     assert_int_equal(after_reads(1, 100, US, 0), 200 * US);
     return 0;
@@ -50,9 +50,9 @@ static void test_the_pause_is_longer_only_while_the_other_node_is_behind(void **
     }
     is_behind = false;
     assert_int_equal(after_reads(1, 2 * (int64_t)MUCH, US, 0), 1600 * US);
-    assert_true(esi_flood_wants_small_buffer(&flood));
+    assert_true(esi_coalescing_wants_small_buffer(&flood));
     assert_int_equal(after_reads(15, MUCH, US, 0), 1600 * US);
-    assert_false(esi_flood_wants_small_buffer(&flood));
+    assert_false(esi_coalescing_wants_small_buffer(&flood));
 }
 
 static void test_few_messages_of_a_node_that_is_behind_are_not_delayed(void **state)

@@ -3,7 +3,7 @@
 #include <engset.h>
 #include <engset/cluster.h>
 #include "cluster/io/format.h"
-#include "cluster/io/leader.h"
+#include "cluster/io/group_leader.h"
 #include "story.h"
 #include "term/atom.h"
 
@@ -131,7 +131,7 @@ REAL_STORY(lists_in_lists_without_end_are_refused, 1, "")
 
 REAL_STORY(a_text_for_a_lost_node_is_told_as_an_error, 1, "")
 {
-    esi_leader_set((es_pid){5, esi_atom_index(abcdef), 1});
+    esi_group_leader_set((es_pid){5, esi_atom_index(abcdef), 1});
     EXPECT(es_io_write("text") == ES_ECLOSED);
 }
 

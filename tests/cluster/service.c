@@ -6,9 +6,9 @@
 #include "conversation.h"
 #include "descriptors.h"
 #include "cluster/node/cookie.h"
-#include "cluster/io/leader.h"
+#include "cluster/io/group_leader.h"
 #include "cluster/io/user.h"
-#include "cluster/node/readiness.h"
+#include "cluster/node/sd_notify.h"
 
 ES_ATOMS(io_request, io_reply, put_chars, unicode, io_lib, format, requests, request, enotsup);
 
@@ -186,7 +186,7 @@ static void writes_to(es_term leader)
 {
     es_pid pid = ES_NO_PID;
     es_get_pid(leader, &pid);
-    esi_leader_set(pid);
+    esi_group_leader_set(pid);
     EXPECT(got(go));
     const es_err error = es_io_write("text");
     EXPECT(!got_within(ES_ANY, 1000));
@@ -283,7 +283,7 @@ CASE(a_program_that_has_handed_over_says_nothing_more, 1, "")
 {
     const int fd = manager_at(socket_path);
     setenv("ENGSET_READY_FILE", ready_path, 1);
-    assert_true(es_ready(true) == ES_OK && esi_readiness_hand_over(4321) == ES_OK &&
+    assert_true(es_ready(true) == ES_OK && esi_sd_notify_hand_over(4321) == ES_OK &&
                 es_ready(false) == ES_OK);
     assert_notified(fd, "READY=1");
     assert_notified(fd, "MAINPID=4321");

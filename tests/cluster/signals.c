@@ -2,7 +2,7 @@
  * of another node. The numbers are those of cluster/conn/control.h. */
 #include <pthread.h>
 #include "conversation.h"
-#include "cluster/io/leader.h"
+#include "cluster/io/group_leader.h"
 #include "cluster/conn/connection_table.h"
 
 ES_ATOMS(tested, leader, notsup, badopt, user, rex, call, block_call, cast, badrpc, erpc, execute_cast, twice,
@@ -248,7 +248,7 @@ static es_term tells_its_leader(es_term arguments)
 {
     es_pid to;
     if (es_match(arguments, ES_LIST(&to)))
-        es_send(to, ES_TUPLE(leader, esi_leader_of(es_self())));
+        es_send(to, ES_TUPLE(leader, esi_group_leader_of(es_self())));
     return es_none();
 }
 ES_EXPORT(tested, leader, 1, tells_its_leader);
@@ -279,7 +279,7 @@ SHORT_STORY(a_spawned_process_has_the_link_the_monitor_and_the_leader_that_were_
     ask_to_spawn(fd, ES_LIST(es_am_link));
     EXPECT(reads(fd, ES_TUPLE(31, ref, there, 1, &pid), no_payload));
     EXPECT(reads(fd, ES_TUPLE(24, pid, there), es_am_normal) && is_silent(fd));
-    EXPECT(there_is(ES_TUPLE(leader, pid_at(peer_name, 9))) && es_pid_is_none(esi_leader_of(pid)));
+    EXPECT(there_is(ES_TUPLE(leader, pid_at(peer_name, 9))) && es_pid_is_none(esi_group_leader_of(pid)));
     ask_to_spawn(fd, ES_LIST(ES_TUPLE(es_am_monitor, ES_NIL)));
     EXPECT(reads(fd, ES_TUPLE(31, ref, there, 2, &pid), no_payload));
     EXPECT(reads(fd, ES_TUPLE(28, pid, there, ref), es_am_normal) && is_silent(fd));

@@ -3,7 +3,7 @@
 #include <engset/call.h>
 #include <engset/chan.h>
 #include <engset/par.h>
-#include "deadlock/search.h"
+#include "deadlock/build_graph.h"
 #include "logged.h"
 #include "platform/clock.h"
 #include "proc/process/cycle.h"

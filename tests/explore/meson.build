@@ -43,8 +43,8 @@ if (not get_option('tests').disabled() and not get_option('house').disabled() an
     'timers': {'timer-alive': 'link/timer.c', 'timer-lock': 'link/timer.c'},
     'alias': {'alias-once': 'link/alias.c'},
     'known': {'known-lock': 'link/name.c'},
-    'chan': {'alt-again': 'chan/alt.c', 'chan-claim': 'chan/exchange.c', 'chan-copy': 'chan/waiter.c', 'chan-payload': 'chan/process_exit.c'},
-    'par': {'par-last': 'chan/par.c', 'par-frames': 'proc/schedule/worker.c', 'barrier-ends': 'chan/barrier_members.c'},
+    'chan': {'alt-again': 'chan/alt.c', 'chan-claim': 'chan/exchange.c', 'chan-copy': 'chan/waiter.c', 'chan-payload': 'chan/process_init_exit.c'},
+    'par': {'par-last': 'chan/par.c', 'par-frames': 'proc/schedule/worker.c', 'barrier-ends': 'chan/barrier_count.c'},
     'door': {'door-order': 'proc/node/outside.c', 'door-keeper': 'proc/node/outside.c'},
   }
   weak_bugs = ['enter-barrier', 'sleep-order']

@@ -1,7 +1,7 @@
 /* tests/upgrade/requests.c - the encoding of a command, and the conversions that a node finds for it. */
 #include "release.h"
 #include "upgrade/command/request.h"
-#include "upgrade/convert/route.h"
+#include "upgrade/convert/plan_steps.h"
 
 #define DETAIL_HAS(text) (strstr(es_last_detail(), (text)) != NULL)
 

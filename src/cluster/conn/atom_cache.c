@@ -1,5 +1,5 @@
-/* atom_list.c - encodes and decodes the atom cache references in the header of a frame. */
-#include "cluster/conn/atom_list.h"
+/* atom_cache.c - encodes and decodes the atom cache references in the header of a frame. */
+#include "cluster/conn/atom_cache.h"
 
 #include <string.h>
 #include "base/assert.h"

@@ -1,12 +1,12 @@
-/* cluster/conn/atom_list.h - the list of atoms at the start of a frame between two nodes: see
+/* cluster/conn/atom_cache.h - the list of atoms at the start of a frame between two nodes: see
  * term/atom_cache.h.
  *
  *   131 68 count:1, then if count > 0: flags of 4 bits for each atom and for the list, and the atoms:
  *                   slot:1, and for a new one length:1 (or 2) and text
  *
  * The caller reads and writes the first two bytes, which also show whether the message is fragmented. */
-#ifndef CLUSTER_CONN_ATOM_LIST_H
-#define CLUSTER_CONN_ATOM_LIST_H
+#ifndef CLUSTER_CONN_ATOM_CACHE_H
+#define CLUSTER_CONN_ATOM_CACHE_H
 
 #include <engset/term.h>
 #include <stddef.h>

@@ -60,7 +60,7 @@ struct esi_control_info {
     uint8_t traced; /* the number of the same message with a seq_trace token; 0: none */
     uint8_t size;   /* of the tuple, without a token; 0: the handler checks it */
     uint8_t sender; /* the element with the pid whose long messages it waits for; 0: it waits for all */
-    uint64_t needs; /* signal/old_peer.c replaces the message if the peer lacks one of these flags */
+    uint64_t needs; /* signal/peer_capabilities.c replaces the message if the peer lacks one of these flags */
 };
 
 #define ESI_CONTROL_INFO(name, number, traced, size, sender, needs, handler) \

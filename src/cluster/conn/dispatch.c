@@ -10,15 +10,15 @@
 #include <engset/send.h>
 #include <string.h>
 #include "base/assert.h"
-#include "cluster/conn/atom_list.h"
+#include "cluster/conn/atom_cache.h"
 #include "cluster/conn/control.h"
 #include "cluster/conn/handshake.h"
 #include "cluster/conn/writer.h"
-#include "cluster/io/leader.h"
+#include "cluster/io/group_leader.h"
 #include "cluster/rpc/spawn_request.h"
 #include "cluster/security/messages_only.h"
 #include "cluster/signal/deliver.h"
-#include "cluster/signal/old_peer.h"
+#include "cluster/signal/peer_capabilities.h"
 #include "proc/mailbox/block.h"
 #include "proc/mailbox/send.h"
 #include "proc/node/hooks.h"
@@ -180,7 +180,7 @@ static const char *dispatch_between(struct esi_peer *peer, int64_t number, es_te
                              ES_TUPLE(signal_, ES_TUPLE(ESI_CONTROL_PAYLOAD_EXIT, to, from), es_am_noproc));
     if (number == ESI_CONTROL_LINK)
         return error_text(esi_deliver_link(peer->conn, from, to.id));
-    if (number == ESI_CONTROL_OLD_UNLINK) /* any id serves: signal/old_peer.c drops the answer */
+    if (number == ESI_CONTROL_OLD_UNLINK) /* any id serves: signal/peer_capabilities.c drops the answer */
         return to.node ? NULL : error_text(esi_deliver_unlink(from, to.id, 1));
     if (number == ESI_CONTROL_EXIT || number == ESI_CONTROL_EXIT2)
         reason = es_keep(es_tuple_get(control, es_tuple_size(control) - 1)); /* after any token */
@@ -388,7 +388,7 @@ static const char *dispatch_leader(struct esi_peer *peer, int64_t number, es_ter
     if (!es_match(control, ES_TUPLE(ES_ANY, &leader, &to)))
         return invalid;
     return to.node || esi_remote_only_messages || peer->child ? NULL
-                                                              : error_text(esi_leader_give(to, leader));
+                                                              : error_text(esi_group_leader_give(to, leader));
 }
 
 static const char *dispatch_send(struct esi_peer *peer, int64_t number, es_term control,
@@ -415,7 +415,7 @@ static const char *dispatch_alias_send(struct esi_peer *peer, int64_t number, es
 static const char *dispatch_old_unlink(struct esi_peer *peer, int64_t number, es_term control,
                                        struct payload payload)
 {
-    if (!(esi_old_peer_lacks(peer->flags) & ESI_NODE_UNLINK_ID))
+    if (!(esi_peer_capabilities_lacks(peer->flags) & ESI_NODE_UNLINK_ID))
         return invalid;
     return dispatch_between(peer, number, control, payload);
 }

@@ -8,7 +8,7 @@
 #include <string.h>
 #include <sys/uio.h>
 #include "base/assert.h"
-#include "cluster/conn/atom_list.h"
+#include "cluster/conn/atom_cache.h"
 #include "cluster/conn/control.h"
 #include "cluster/conn/handshake.h"
 #include "term/encode.h"

@@ -22,7 +22,7 @@ enum { ESI_NODE_NAME_MAX = 255, ESI_HANDSHAKE_MAX = 2 + 1 + 8 + 4 + 4 + 2 + ESI_
 #define ESI_NODE_ALIAS        UINT64_C(0x800000000) /* ESI_CONTROL_ALIAS_SEND */
 #define ESI_NODE_DEMANDED     UINT64_C(0x1070f94)   /* OTP 25 demands each of these */
 #define ESI_NODE_ALL_OF_25    UINT64_C(0x4000000)   /* the same in one flag */
-#define ESI_NODE_ATOM_CACHE   UINT64_C(0x2000)   /* frames have a list of atoms: cluster/conn/atom_list.h */
+#define ESI_NODE_ATOM_CACHE   UINT64_C(0x2000)   /* frames have a list of atoms: cluster/conn/atom_cache.h */
 #define ESI_NODE_SEND_SENDER  UINT64_C(0x80000)  /* ESI_CONTROL_SEND_SENDER */
 #define ESI_NODE_EXIT_PAYLOAD UINT64_C(0x400000) /* an exit reason follows its control message */
 #define ESI_NODE_FRAGMENTS    UINT64_C(0x800000) /* long messages are fragmented */

@@ -1,5 +1,5 @@
-/* flood.c - detects a stream of small writes by the peer, and computes the reader's pause. */
-#include "cluster/conn/flood.h"
+/* read_coalescing.c - detects a stream of small writes by the peer, and computes the reader's pause. */
+#include "cluster/conn/read_coalescing.h"
 
 #include <stdbool.h>
 
@@ -18,7 +18,7 @@ enum {
 };
 
 /* Counts a read that continues the flood, and returns the next pause. */
-static int64_t flood_continue(struct esi_flood *flood, int64_t max_ns)
+static int64_t flood_continue(struct esi_coalescing *flood, int64_t max_ns)
 {
     if (flood->reads < SHORT_READS)
         flood->reads++;
@@ -33,14 +33,14 @@ static int64_t flood_continue(struct esi_flood *flood, int64_t max_ns)
     return flood->pause_ns;
 }
 
-static int64_t flood_end(struct esi_flood *flood)
+static int64_t flood_end(struct esi_coalescing *flood)
 {
-    *flood = (struct esi_flood){.last_ns = flood->last_ns};
+    *flood = (struct esi_coalescing){.last_ns = flood->last_ns};
     return 0;
 }
 
 /* Handles a read while the peer has a backlog: the peer waits for no message, and may be slow for a while. */
-static int64_t flood_note_behind(struct esi_flood *flood, int64_t got_bytes)
+static int64_t flood_note_behind(struct esi_coalescing *flood, int64_t got_bytes)
 {
     flood->joined_bytes += got_bytes;
     if (got_bytes >= JOINED_BYTES)
@@ -50,8 +50,8 @@ static int64_t flood_note_behind(struct esi_flood *flood, int64_t got_bytes)
     return goes_on ? flood_continue(flood, PAUSE_BEHIND_NS) : flood_end(flood);
 }
 
-int64_t esi_flood_note(struct esi_flood *flood, int64_t got_bytes, int64_t sent, bool is_behind,
-                       int64_t now_ns)
+int64_t esi_coalescing_note(struct esi_coalescing *flood, int64_t got_bytes, int64_t sent, bool is_behind,
+                            int64_t now_ns)
 {
     const int64_t gap_ns = now_ns - flood->last_ns;
     flood->last_ns = now_ns;

@@ -15,7 +15,7 @@
 #include "behaviour/retry.h"
 #include "cluster/conn/control.h"
 #include "cluster/conn/dispatch.h"
-#include "cluster/conn/flood.h"
+#include "cluster/conn/read_coalescing.h"
 #include "cluster/conn/handshake.h"
 #include "cluster/conn/writer.h"
 #include "cluster/node/address.h"
@@ -129,7 +129,7 @@ static uint8_t *resized(uint8_t *in, size_t used, size_t capacity)
     return other;
 }
 
-/* ---- a flood of small writes: flood.h ---- */
+/* ---- a flood of small writes: read_coalescing.h ---- */
 
 /* Waits until `end_ns`. Meanwhile the socket wakes no thread that sleeps in the poller. */
 static void read_pause(int fd, int64_t end_ns)
@@ -172,7 +172,7 @@ static void buffer_widen(int fd, int size_bytes)
 struct gathering {
     bool is_narrow;
     int wide_bytes; /* of buffer_narrow() */
-    struct esi_flood flood;
+    struct esi_coalescing flood;
     int64_t writer_reductions; /* they grow with each message that is written */
     int64_t got_bytes;         /* since the socket was last empty */
 };
@@ -193,12 +193,12 @@ static void read_gather(struct gathering *g, int fd, const struct esi_peer *peer
     /* relaxed: a hint. */
     int64_t reductions = atomic_load_explicit(&conn->reductions, memory_order_relaxed);
     int64_t now_ns = es_now_ns();
-    int64_t pause_ns = esi_flood_note(&g->flood, g->got_bytes, reductions - g->writer_reductions,
-                                      writer_is_behind(conn), now_ns);
+    int64_t pause_ns = esi_coalescing_note(&g->flood, g->got_bytes, reductions - g->writer_reductions,
+                                           writer_is_behind(conn), now_ns);
     g->writer_reductions = reductions;
     g->got_bytes = 0;
     const bool was_narrow = g->is_narrow;
-    g->is_narrow = esi_flood_wants_small_buffer(&g->flood);
+    g->is_narrow = esi_coalescing_wants_small_buffer(&g->flood);
     if (g->is_narrow && !was_narrow)
         g->wide_bytes = buffer_narrow(fd);
     else if (!g->is_narrow && was_narrow && g->wide_bytes)

@@ -5,7 +5,7 @@
 
 #include <engset/term.h>
 #include "base/map.h"
-#include "cluster/conn/atom_list.h"
+#include "cluster/conn/atom_cache.h"
 
 struct esi_reassembly {
     struct esi_map by_sequence;

@@ -20,7 +20,7 @@
 #include "cluster/node/identity.h"
 #include "cluster/signal/link_table.h"
 #include "cluster/signal/monitor_table.h"
-#include "cluster/signal/old_peer.h"
+#include "cluster/signal/peer_capabilities.h"
 #include "link/remote.h"
 #include "platform/clock.h"
 #include "port/stream.h"
@@ -56,7 +56,7 @@ struct writer {
     int64_t logged_ns;  /* when the busy connection was last logged */
     int64_t written_ns; /* when the last write began */
     int64_t expire_ns;  /* the next call of esi_link_table_expire_unlinks() */
-    uint64_t lacks;     /* esi_old_peer_lacks() */
+    uint64_t lacks;     /* esi_peer_capabilities_lacks() */
     struct esi_monitor_table monitors;
     struct esi_outgoing out;
     struct waiter *waiters;
@@ -308,7 +308,7 @@ static void wait_until_encrypted(void)
 
 static inline void write_signal(struct writer *w, es_term control, es_term payload, int64_t weight)
 {
-    if (!w->lacks || !esi_old_peer_replace(w->lacks, control, &w->out))
+    if (!w->lacks || !esi_peer_capabilities_replace(w->lacks, control, &w->out))
         esi_outgoing_add(&w->out, control, payload, weight);
     else if (weight && esi_conn_table_add_bytes(es_self().id, -weight) <= esi_busy_bytes())
         waiters_release(w);
@@ -356,7 +356,7 @@ void esi_write_signals(int fd, es_atom node, uint64_t flags, const struct esi_al
                        .node = node,
                        .logged_ns = now_ns - LOG_AGAIN_NS,
                        .written_ns = now_ns,
-                       .lacks = esi_old_peer_lacks(flags)};
+                       .lacks = esi_peer_capabilities_lacks(flags)};
     bool is_up = true;
     esi_outgoing_init(&w.out, flags, alias);
     while (is_up) {

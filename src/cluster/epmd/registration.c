@@ -13,7 +13,7 @@
 #include <string.h>
 #include "base/assert.h"
 #include "cluster/epmd/client.h"
-#include "cluster/epmd/daemon.h"
+#include "cluster/epmd/start_daemon.h"
 #include "cluster/epmd/server.h"
 #include "cluster/epmd/server_addresses.h"
 #include "cluster/node/address.h"

@@ -8,7 +8,7 @@
  * {registered, Creation}; or it gets {not_registered, Error, Text}, and the registrar ends. The registrar
  * registers the node again whenever the connection to the port mapper is lost.
  *
- * If no port mapper runs on this host, the registrar starts epmd (daemon.h), or else one in this node
+ * If no port mapper runs on this host, the registrar starts epmd (start_daemon.h), or else one in this node
  * (server.h). With .never_mapper it waits for one, but answers Caller at once. */
 void esi_registration_main(es_term argument);
 

@@ -1,5 +1,5 @@
-/* daemon.c - starts Erlang's port mapper, the program epmd, as `erl` does. */
-#include "cluster/epmd/daemon.h"
+/* start_daemon.c - starts Erlang's port mapper, the program epmd, as `erl` does. */
+#include "cluster/epmd/start_daemon.h"
 
 #include <engset/child.h>
 #include <engset/logger.h>

@@ -1,6 +1,6 @@
-/* cluster/epmd/daemon.h - starts Erlang's port mapper, the program epmd, as `erl` does. */
-#ifndef CLUSTER_EPMD_DAEMON_H
-#define CLUSTER_EPMD_DAEMON_H
+/* cluster/epmd/start_daemon.h - starts Erlang's port mapper, the program epmd, as `erl` does. */
+#ifndef CLUSTER_EPMD_START_DAEMON_H
+#define CLUSTER_EPMD_START_DAEMON_H
 
 #include <stdbool.h>
 

@@ -1,5 +1,5 @@
-/* leader.c - records the remote group leaders of local processes. */
-#include "cluster/io/leader.h"
+/* group_leader.c - records the remote group leaders of local processes. */
+#include "cluster/io/group_leader.h"
 
 #include <engset/process.h>
 #include <pthread.h>
@@ -61,7 +61,7 @@ static void entry_add(struct esi_process *self, es_pid leader)
     esi_uninterrupted_unlock(&lock, before);
 }
 
-void esi_leader_set(es_pid leader)
+void esi_group_leader_set(es_pid leader)
 {
     entry_add(esi_enter(), leader);
     esi_leave();
@@ -79,7 +79,7 @@ static void leader_arrives(struct esi_process *self, struct esi_message *signal)
 
 static const struct esi_signal_kind leader_kind = {"remote_group_leader", leader_arrives, NULL, NULL};
 
-es_err esi_leader_give(es_pid process, es_pid leader)
+es_err esi_group_leader_give(es_pid process, es_pid leader)
 {
     if (!leader.node && es_set_group_leader(process, leader) == ES_ENOMEM)
         return ES_ENOMEM;
@@ -95,7 +95,7 @@ es_err esi_leader_give(es_pid process, es_pid leader)
     return signal ? ES_OK : ES_ENOMEM;
 }
 
-es_pid esi_leader_of(es_pid process)
+es_pid esi_group_leader_of(es_pid process)
 {
     es_pid leader = ES_NO_PID;
     uint32_t before = esi_uninterrupted_lock(&lock);

@@ -6,13 +6,13 @@
 #include <engset/receive.h>
 #include <engset/send.h>
 #include <stdio.h>
-#include "cluster/io/leader.h"
+#include "cluster/io/group_leader.h"
 
 ES_ATOMS(io_request, io_reply, put_chars, unicode_);
 
 es_err es_io_write(const char *text)
 {
-    es_pid leader = esi_leader_of(es_self());
+    es_pid leader = esi_group_leader_of(es_self());
     es_err error = ES_OK;
     if (es_pid_is_none(leader))
         return fputs(text, stdout) >= 0 && fflush(stdout) == 0 ? ES_OK : ES_EOS;

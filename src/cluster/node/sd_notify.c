@@ -1,5 +1,5 @@
-/* readiness.c - notifies the service manager that the program is ready or stopping: es_ready(). */
-#include "cluster/node/readiness.h"
+/* sd_notify.c - notifies the service manager that the program is ready or stopping: es_ready(). */
+#include "cluster/node/sd_notify.h"
 
 #include <engset/cluster.h>
 #include <errno.h>
@@ -53,7 +53,7 @@ static es_err notify_by_file(bool is_ready)
 
 static _Atomic(bool) is_handed_over;
 
-es_err esi_readiness_hand_over(int pid)
+es_err esi_sd_notify_hand_over(int pid)
 {
     char text[32];
     snprintf(text, sizeof text, "MAINPID=%d", pid);

@@ -9,7 +9,7 @@
 #include "backtrace/symbol.h"
 #include "base/uninterrupted.h"
 #include "base/utf8.h"
-#include "cluster/io/leader.h"
+#include "cluster/io/group_leader.h"
 #include "platform/clock.h"
 #include "proc/node/node.h"
 #include "proc/process/process.h"
@@ -92,7 +92,7 @@ static es_atom priority_of(const es_info *info)
 
 static es_pid leader_of(const es_info *info)
 {
-    es_pid remote = esi_leader_of(info->pid);
+    es_pid remote = esi_group_leader_of(info->pid);
     return es_pid_is_none(remote) ? info->group_leader : remote;
 }
 

@@ -7,7 +7,7 @@
 #include <engset/receive.h>
 #include <engset/spawn.h>
 #include "behaviour/retry.h"
-#include "cluster/io/leader.h"
+#include "cluster/io/group_leader.h"
 #include "cluster/rpc/export.h"
 #include "cluster/rpc/server.h"
 #include "cluster/security/messages_only.h"
@@ -33,7 +33,7 @@ static void job_main(es_term argument)
 {
     es_pid leader;
     if (es_get_pid(es_tuple_get(argument, 1), &leader))
-        esi_leader_set(leader);
+        esi_group_leader_set(leader);
     esi_export_main(es_tuple_get(argument, 0));
 }
 

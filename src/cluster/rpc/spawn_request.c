@@ -8,7 +8,7 @@
 #include <engset/spawn.h>
 #include "cluster/conn/control.h"
 #include "cluster/conn/writer.h"
-#include "cluster/io/leader.h"
+#include "cluster/io/group_leader.h"
 #include "cluster/rpc/export.h"
 #include "cluster/signal/deliver.h"
 #include "proc/node/hooks.h"
@@ -27,7 +27,7 @@ static void spawned(es_term argument)
     es_pid leader = ES_NO_PID;
     if (!es_match(argument, ES_TUPLE(&what, &leader)))
         es_exit(es_am_badarg);
-    esi_leader_set(leader);
+    esi_group_leader_set(leader);
     es_receive {
         es_case(go) {
         }

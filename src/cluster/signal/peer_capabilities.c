@@ -1,5 +1,5 @@
-/* old_peer.c - replaces or drops the signals that the peer does not support. */
-#include "cluster/signal/old_peer.h"
+/* peer_capabilities.c - replaces or drops the signals that the peer does not support. */
+#include "cluster/signal/peer_capabilities.h"
 
 #include <engset/match.h>
 #include <engset/process.h>
@@ -11,7 +11,7 @@
 
 ES_ATOMS(spawn_reply, notsup);
 
-uint64_t esi_old_peer_lacks(uint64_t flags)
+uint64_t esi_peer_capabilities_lacks(uint64_t flags)
 {
 #define NEEDS(name, number, traced, size, sender, needs, handler) all |= (needs);
     uint64_t all = 0;
@@ -21,7 +21,7 @@ uint64_t esi_old_peer_lacks(uint64_t flags)
     return flags & (ESI_NODE_DEMANDED | ESI_NODE_ALL_OF_25) ? all & ~flags : 0;
 }
 
-bool esi_old_peer_replace(uint64_t lacks, es_term control, struct esi_outgoing *out)
+bool esi_peer_capabilities_replace(uint64_t lacks, es_term control, struct esi_outgoing *out)
 {
     int64_t number = 0;
     uint64_t id;

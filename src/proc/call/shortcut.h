@@ -1,6 +1,6 @@
 /* proc/call/shortcut.h - lets a call to a proxy go straight to the process that the proxy would give it to.
  *
- * One proxy at a time offers that. upgrade/canary/conversations.c sets the hooks, and has the rules. */
+ * One proxy at a time offers that. upgrade/canary/routing_table.c sets the hooks, and has the rules. */
 #ifndef PROC_CALL_SHORTCUT_H
 #define PROC_CALL_SHORTCUT_H
 

@@ -17,7 +17,8 @@ struct esi_cycle_hooks {
      * Returns when the next part is due, or ESI_NO_DEADLINE. The watchdog of a real node. */
     uint64_t (*tick)(uint64_t now_ns, bool has_run);
     /* The alarm of `p` is about to wake it. Adds to `*cycles` the new ones for which its call waits. With the
-     * lock of a timer wheel, under which it takes that of deadlock/waits.h and those of channels. */
+     * lock of a timer wheel, under which it takes that of deadlock/read_process_wait.h and those of
+     * channels. */
     void (*before_alarm)(struct esi_process *p, struct esi_cycle **cycles);
     /* Logs and frees them, without that lock. */
     void (*log)(struct esi_cycle **cycles);

@@ -28,7 +28,7 @@ struct call {
 };
 
 struct proxy {
-    struct esi_conversations *table;
+    struct esi_routing_table *table;
     es_ref monitors[ESI_SIDES]; /* id 0: the side has no process */
     int last_side;              /* after ESI_PROXY_LAST; NO_SIDE before */
     int64_t quiet_ticks;
@@ -45,7 +45,7 @@ es_atom esi_proxy_group(void)
 
 static void call_forget(struct proxy *p, struct call *call)
 {
-    esi_conversations_add_unanswered(p->table, call->side, -1);
+    esi_routing_table_add_unanswered(p->table, call->side, -1);
     esi_map_remove(&p->calls, &call->in_map);
     esi_list_remove(&call->in_by_age);
     es_unalias(call->alias);
@@ -56,8 +56,8 @@ static void call_forget(struct proxy *p, struct call *call)
 static void call_forward(struct proxy *p, es_term from, es_pid caller, es_term request)
 {
     const enum esi_side side =
-        esi_conversations_side_of(p->table, esi_conversations_caller(p->table, caller), request);
-    const es_pid to = esi_conversations_pid(p->table, side);
+        esi_routing_table_side_of(p->table, esi_routing_table_caller(p->table, caller), request);
+    const es_pid to = esi_routing_table_pid(p->table, side);
     if (es_pid_is_none(to)) {
         ESI_RETRY(esi_refuse_call(from, es_from_atom(es_am_noproc)));
         return;
@@ -69,7 +69,7 @@ static void call_forward(struct proxy *p, es_term from, es_pid caller, es_term r
                           .begun_ns = es_now_ns()};
     (void)esi_map_insert(&p->calls, &call->in_map, (struct esi_key){call->alias.id, 0});
     esi_list_push_back(&p->by_age, &call->in_by_age);
-    esi_conversations_add_unanswered(p->table, side, 1);
+    esi_routing_table_add_unanswered(p->table, side, 1);
     ESI_RETRY(
         es_send(to, ES_TUPLE(es_am_gen_call, ES_TUPLE(caller, ES_CONS(es_am_alias, call->alias)), request)));
 }
@@ -84,7 +84,7 @@ static struct call *call_find(const struct proxy *p, es_ref alias)
 static void call_answer(struct proxy *p, struct call *call, es_term answer, bool is_refused)
 {
     ESI_RETRY(is_refused ? esi_refuse_call(call->from, answer) : esi_reply_to(call->from, answer));
-    esi_conversations_answered(p->table, call->side, answer, is_refused, es_now_ns() - call->begun_ns);
+    esi_routing_table_answered(p->table, call->side, answer, is_refused, es_now_ns() - call->begun_ns);
     call_forget(p, call);
 }
 
@@ -93,7 +93,7 @@ static void call_answer(struct proxy *p, struct call *call, es_term answer, bool
 static void side_ended(struct proxy *p, enum esi_side side, es_term reason)
 {
     p->monitors[side] = (es_ref){0};
-    esi_conversations_side_ended(p->table, side);
+    esi_routing_table_side_ended(p->table, side);
     ESI_LIST_EACH_SAFE(it, &p->by_age)
     {
         struct call *call = ESI_CONTAINER_OF(it, struct call, in_by_age);
@@ -106,13 +106,13 @@ static void side_ended(struct proxy *p, enum esi_side side, es_term reason)
 
 static void side_set(struct proxy *p, enum esi_side side, es_pid pid)
 {
-    if (es_pid_equal(esi_conversations_pid(p->table, side), pid))
+    if (es_pid_equal(esi_routing_table_pid(p->table, side), pid))
         return;
     if (p->monitors[side].id) { /* its DOWN is on the way */
         es_demonitor(p->monitors[side], ES_DEMONITOR_FLUSH);
         side_ended(p, side, es_from_atom(es_am_noproc));
     }
-    esi_conversations_set_pid(p->table, side, pid);
+    esi_routing_table_set_pid(p->table, side, pid);
     if (!es_pid_is_none(pid))
         p->monitors[side] = es_monitor(pid);
 }
@@ -123,9 +123,9 @@ static void proxy_execute(struct proxy *p, enum esi_proxy_command command, enum 
         side_set(p, side, pid);
     if (command == ESI_PROXY_SIDE)
         return;
-    esi_conversations_set_only(p->table, side);
+    esi_routing_table_set_only(p->table, side);
     if (command == ESI_PROXY_LAST) {
-        esi_conversations_close(p->table);
+        esi_routing_table_close(p->table);
         p->last_side = (int)side;
         (void)!es_join(engset_proxies, es_self());
     }
@@ -143,7 +143,7 @@ static bool proxy_takes_down(struct proxy *p, es_ref ref, es_term object, es_ter
     else if (es_ref_equal(ref, p->monitors[ESI_OLD]) || es_ref_equal(ref, p->monitors[ESI_NEW]))
         side_ended(p, es_ref_equal(ref, p->monitors[ESI_OLD]) ? ESI_OLD : ESI_NEW, reason);
     else
-        return es_get_pid(object, &pid) && esi_conversations_caller_ended(p->table, pid, ref);
+        return es_get_pid(object, &pid) && esi_routing_table_caller_ended(p->table, pid, ref);
     return true;
 }
 
@@ -152,19 +152,19 @@ static void proxy_tick(struct proxy *p)
 {
     const int64_t now_ns = es_now_ns();
     es_info info;
-    esi_conversations_tick(p->table);
+    esi_routing_table_tick(p->table);
     ESI_LIST_EACH_SAFE(it, &p->by_age)
     {
         struct call *call = ESI_CONTAINER_OF(it, struct call, in_by_age);
         if (now_ns - call->begun_ns < ESI_TRIAL_TIMEOUT_MS * ESI_NS_PER_MS)
             break;
         if (!call->has_timed_out)
-            esi_conversations_timed_out(p->table, call->side);
+            esi_routing_table_timed_out(p->table, call->side);
         call->has_timed_out = true;
         if (now_ns - call->begun_ns >= UNANSWERED_MAX_NS)
             call_forget(p, call);
     }
-    const bool has_clients = esi_conversations_callers(p->table) > 0 || !es_process_info(es_self(), &info) ||
+    const bool has_clients = esi_routing_table_callers(p->table) > 0 || !es_process_info(es_self(), &info) ||
                              info.links > 0 || info.monitored_by > 0 || info.messages > 0;
     p->quiet_ticks = p->last_side != NO_SIDE && !has_clients ? p->quiet_ticks + 1 : 0;
     if (p->quiet_ticks > 2)
@@ -176,7 +176,7 @@ static void proxy_forward(struct proxy *p, es_term message)
 {
     es_term content = message;
     (void)!es_match(message, ES_TUPLE(es_am_gen_cast, &content));
-    const es_pid to = esi_conversations_pid(p->table, esi_conversations_side_of(p->table, NULL, content));
+    const es_pid to = esi_routing_table_pid(p->table, esi_routing_table_side_of(p->table, NULL, content));
     p->quiet_ticks = 0;
     if (!es_pid_is_none(to))
         ESI_RETRY(es_send(to, message));
@@ -228,7 +228,7 @@ static void proxy_main(es_term arguments)
     (void)!es_match(arguments, ES_TUPLE(&name, &options.key, &options.at_random, &options.idle_ms));
     es_label("proxy of %.22s", es_atom_text(name));
     es_trap_exit(true);
-    p->table = esi_conversations_open(&options);
+    p->table = esi_routing_table_open(&options);
     p->last_side = NO_SIDE;
     esi_list_init(&p->by_age);
     es_send_after(ESI_CONVERSATIONS_TICK_MS, es_self(), tick);

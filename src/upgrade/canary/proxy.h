@@ -2,13 +2,13 @@
  * new process.
  *
  * The proxy forwards a call with the caller's pid and an alias of its own, so the answer returns through the
- * proxy. While it splits the traffic, most calls of this node bypass it: see conversations.h.
+ * proxy. While it splits the traffic, most calls of this node bypass it: see routing_table.h.
  *
  *   it splits --ESI_PROXY_ONLY--> all goes to one side --ESI_PROXY_LAST--> it ends with its last client */
 #ifndef UPGRADE_CANARY_PROXY_H
 #define UPGRADE_CANARY_PROXY_H
 
-#include "upgrade/canary/conversations.h"
+#include "upgrade/canary/routing_table.h"
 
 /* Starts a proxy for the service `name`. ES_NO_PID: see es_last_error(). Process only. */
 es_pid esi_proxy_spawn(es_atom name, const es_release_proxy *options);

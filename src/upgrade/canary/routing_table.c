@@ -1,4 +1,4 @@
-/* conversations.c - the table that assigns each conversation to the old process or the canary, and the fast
+/* routing_table.c - the table that assigns each conversation to the old process or the canary, and the fast
  * path by which local callers bypass the proxy.
  *
  * `lock` guards `open_table`, and the tables with their clients. It is taken in the runtime, so that its
@@ -11,7 +11,7 @@
  *     when it has answered a call of the caller, and until the caller sends it something again.
  * I5  `unanswered` of a side counts the calls that the proxy has passed on, and the clients that are
  *     `calling`. */
-#include "upgrade/canary/conversations.h"
+#include "upgrade/canary/routing_table.h"
 #include "base/assert.h"
 
 #include <engset/link.h>
@@ -41,7 +41,7 @@ struct esi_client {
     bool has_timed_out; /* only the proxy sees a late answer, so all its calls go there from now on */
 };
 
-struct esi_conversations {
+struct esi_routing_table {
     uint64_t proxy;
     es_release_proxy options;
     es_pid pids[ESI_SIDES];
@@ -55,7 +55,7 @@ struct esi_conversations {
 };
 
 static struct esi_spin lock;
-static struct esi_conversations *open_table;
+static struct esi_routing_table *open_table;
 
 static void conversations_lock(void)
 {
@@ -69,7 +69,7 @@ static void conversations_unlock(void)
     esi_leave();
 }
 
-static bool conversations_is_owner(const struct esi_conversations *table)
+static bool conversations_is_owner(const struct esi_routing_table *table)
 {
     return table->proxy == es_self().id;
 }
@@ -77,13 +77,13 @@ static bool conversations_is_owner(const struct esi_conversations *table)
 /* ---- opening and closing ---- */
 
 /* With the lock held. */
-static void conversations_set_open(struct esi_conversations *table)
+static void conversations_set_open(struct esi_routing_table *table)
 {
     open_table = table;
     atomic_store_explicit(&esi_shortcut_hooks.proxy, table ? table->proxy : 0, memory_order_relaxed);
 }
 
-void esi_conversations_close(struct esi_conversations *table)
+void esi_routing_table_close(struct esi_routing_table *table)
 {
     conversations_lock();
     if (open_table == table)
@@ -93,12 +93,12 @@ void esi_conversations_close(struct esi_conversations *table)
 
 static void conversations_proxy_ends(void *table)
 {
-    esi_conversations_close(table);
+    esi_routing_table_close(table);
 }
 
-struct esi_conversations *esi_conversations_open(const es_release_proxy *options)
+struct esi_routing_table *esi_routing_table_open(const es_release_proxy *options)
 {
-    struct esi_conversations *table = es_alloc(sizeof *table);
+    struct esi_routing_table *table = es_alloc(sizeof *table);
     table->proxy = es_self().id;
     table->options = *options;
     table->only = NO_SIDE;
@@ -113,7 +113,7 @@ struct esi_conversations *esi_conversations_open(const es_release_proxy *options
     return table;
 }
 
-void esi_conversations_set_share(int share)
+void esi_routing_table_set_share(int share)
 {
     esi_assert((unsigned)share <= PERCENT_MAX);
     conversations_lock();
@@ -122,7 +122,7 @@ void esi_conversations_set_share(int share)
     conversations_unlock();
 }
 
-void esi_conversations_read(enum esi_side side, struct esi_side_counts *out)
+void esi_routing_table_read(enum esi_side side, struct esi_side_counts *out)
 {
     conversations_lock();
     *out = open_table ? open_table->of[side] : (struct esi_side_counts){0};
@@ -163,18 +163,18 @@ static struct esi_key key_of_term(es_term term)
 }
 
 /* None: the request has no key. */
-static es_term key_in(const struct esi_conversations *table, es_term request)
+static es_term key_in(const struct esi_routing_table *table, es_term request)
 {
     return table->options.key > 0 ? es_tuple_get(request, (size_t)table->options.key - 1) : es_none();
 }
 
-static struct esi_client *client_find(const struct esi_conversations *table, struct esi_key key)
+static struct esi_client *client_find(const struct esi_routing_table *table, struct esi_key key)
 {
     struct esi_map_node *node = esi_map_find(&table->clients, key);
     return node ? ESI_CONTAINER_OF(node, struct esi_client, in_map) : NULL;
 }
 
-static struct esi_client *client_of(struct esi_conversations *table, struct esi_key key)
+static struct esi_client *client_of(struct esi_routing_table *table, struct esi_key key)
 {
     struct esi_client *client = client_find(table, key);
     if (!client) {
@@ -189,7 +189,7 @@ static struct esi_client *client_of(struct esi_conversations *table, struct esi_
 }
 
 /* With the lock held. */
-static void client_leave_side(struct esi_conversations *table, struct esi_client *client)
+static void client_leave_side(struct esi_routing_table *table, struct esi_client *client)
 {
     if (client->side == NO_SIDE)
         return;
@@ -200,7 +200,7 @@ static void client_leave_side(struct esi_conversations *table, struct esi_client
 }
 
 /* With the lock held. `client` has a side. */
-static void client_touch(struct esi_conversations *table, struct esi_client *client)
+static void client_touch(struct esi_routing_table *table, struct esi_client *client)
 {
     esi_check(client->side != NO_SIDE);
     if (client->last_tick == table->ticks)
@@ -210,7 +210,7 @@ static void client_touch(struct esi_conversations *table, struct esi_client *cli
     esi_list_push_back(&table->active[client->side], &client->in_active);
 }
 
-struct esi_client *esi_conversations_caller(struct esi_conversations *table, es_pid pid)
+struct esi_client *esi_routing_table_caller(struct esi_routing_table *table, es_pid pid)
 {
     struct esi_client *client = client_of(table, key_of_caller(pid));
     if (!client->monitor.id) {
@@ -220,12 +220,12 @@ struct esi_client *esi_conversations_caller(struct esi_conversations *table, es_
     return client;
 }
 
-int64_t esi_conversations_callers(const struct esi_conversations *table)
+int64_t esi_routing_table_callers(const struct esi_routing_table *table)
 {
     return table->callers;
 }
 
-bool esi_conversations_caller_ended(struct esi_conversations *table, es_pid pid, es_ref monitor)
+bool esi_routing_table_caller_ended(struct esi_routing_table *table, es_pid pid, es_ref monitor)
 {
     struct esi_client *caller = client_find(table, key_of_caller(pid));
     if (!caller || !es_ref_equal(caller->monitor, monitor))
@@ -244,7 +244,7 @@ bool esi_conversations_caller_ended(struct esi_conversations *table, es_pid pid,
 }
 
 /* Ends the conversations of a side that have been silent since `tick` or longer. */
-static void conversations_end(struct esi_conversations *table, enum esi_side side, int64_t tick)
+static void conversations_end(struct esi_routing_table *table, enum esi_side side, int64_t tick)
 {
     esi_assert(conversations_is_owner(table)); /* I1 */
     for (;;) {
@@ -267,7 +267,7 @@ static void conversations_end(struct esi_conversations *table, enum esi_side sid
 }
 
 /* A client's last message came at some time before the tick after its `last_tick`. */
-void esi_conversations_tick(struct esi_conversations *table)
+void esi_routing_table_tick(struct esi_routing_table *table)
 {
     const int64_t idle_ticks = (table->options.idle_ms - 1) / ESI_CONVERSATIONS_TICK_MS + 1;
     conversations_lock();
@@ -279,12 +279,12 @@ void esi_conversations_tick(struct esi_conversations *table)
 
 /* ---- the two sides ---- */
 
-es_pid esi_conversations_pid(const struct esi_conversations *table, enum esi_side side)
+es_pid esi_routing_table_pid(const struct esi_routing_table *table, enum esi_side side)
 {
     return table->pids[side];
 }
 
-void esi_conversations_set_pid(struct esi_conversations *table, enum esi_side side, es_pid pid)
+void esi_routing_table_set_pid(struct esi_routing_table *table, enum esi_side side, es_pid pid)
 {
     esi_assert(conversations_is_owner(table)); /* I1 */
     conversations_lock();
@@ -292,13 +292,13 @@ void esi_conversations_set_pid(struct esi_conversations *table, enum esi_side si
     conversations_unlock();
 }
 
-void esi_conversations_side_ended(struct esi_conversations *table, enum esi_side side)
+void esi_routing_table_side_ended(struct esi_routing_table *table, enum esi_side side)
 {
-    esi_conversations_set_pid(table, side, ES_NO_PID);
+    esi_routing_table_set_pid(table, side, ES_NO_PID);
     conversations_end(table, side, INT64_MAX);
 }
 
-void esi_conversations_set_only(struct esi_conversations *table, enum esi_side side)
+void esi_routing_table_set_only(struct esi_routing_table *table, enum esi_side side)
 {
     conversations_lock();
     table->only = (int)side;
@@ -309,7 +309,7 @@ void esi_conversations_set_only(struct esi_conversations *table, enum esi_side s
 
 /* A caller may learn of the end of the side's process before the proxy does, and call again. The inbox is
  * closed before any process is notified. relaxed: that answer orders the close before this read. */
-static bool side_runs(const struct esi_conversations *table, int side)
+static bool side_runs(const struct esi_routing_table *table, int side)
 {
     const uint64_t id = table->pids[side].id;
     struct esi_process *p = id ? esi_process_slot(id) : NULL;
@@ -318,12 +318,12 @@ static bool side_runs(const struct esi_conversations *table, int side)
 }
 
 /* With the lock held. While the new process restarts, the old one takes its share. */
-static enum esi_side side_for(const struct esi_conversations *table, uint64_t chance)
+static enum esi_side side_for(const struct esi_routing_table *table, uint64_t chance)
 {
     return chance % PERCENT_MAX < (uint64_t)table->share && side_runs(table, ESI_NEW) ? ESI_NEW : ESI_OLD;
 }
 
-enum esi_side esi_conversations_side_of(struct esi_conversations *table, struct esi_client *caller,
+enum esi_side esi_routing_table_side_of(struct esi_routing_table *table, struct esi_client *caller,
                                         es_term request)
 {
     if (table->only != NO_SIDE)
@@ -363,7 +363,7 @@ static void counts_add(struct esi_side_counts *counts, es_term answer, bool is_r
         counts->times[esi_verdict_class_of(time_ns)] += weight;
 }
 
-void esi_conversations_add_unanswered(struct esi_conversations *table, enum esi_side side, int more)
+void esi_routing_table_add_unanswered(struct esi_routing_table *table, enum esi_side side, int more)
 {
     conversations_lock();
     table->of[side].unanswered += more;
@@ -371,14 +371,14 @@ void esi_conversations_add_unanswered(struct esi_conversations *table, enum esi_
     conversations_unlock();
 }
 
-void esi_conversations_timed_out(struct esi_conversations *table, enum esi_side side)
+void esi_routing_table_timed_out(struct esi_routing_table *table, enum esi_side side)
 {
     conversations_lock();
     table->of[side].timeouts++;
     conversations_unlock();
 }
 
-void esi_conversations_answered(struct esi_conversations *table, enum esi_side side, es_term answer,
+void esi_routing_table_answered(struct esi_routing_table *table, enum esi_side side, es_term answer,
                                 bool is_refused, int64_t time_ns)
 {
     conversations_lock();
@@ -389,13 +389,13 @@ void esi_conversations_answered(struct esi_conversations *table, enum esi_side s
 /* ---- in the caller's process: proc/call/shortcut.h ---- */
 
 /* With the lock held. NULL: that proxy has no open table. */
-static struct esi_conversations *shortcut_table(const struct esi_shortcut *shortcut)
+static struct esi_routing_table *shortcut_table(const struct esi_shortcut *shortcut)
 {
     return open_table && open_table->proxy == shortcut->proxy ? open_table : NULL;
 }
 
 /* With the lock held. NO_SIDE: the proxy decides. */
-static int shortcut_side(struct esi_conversations *table, struct esi_client *caller, es_term request)
+static int shortcut_side(struct esi_routing_table *table, struct esi_client *caller, es_term request)
 {
     esi_check(table == open_table);    /* I2 */
     esi_check(!caller->has_timed_out); /* I4 */
@@ -411,7 +411,7 @@ static int shortcut_side(struct esi_conversations *table, struct esi_client *cal
 
 /* With the lock held. Returns for how many calls the time of this one stands; 0: it is not timed. The choice
  * is random, since the work of a service may repeat with any period. */
-static int64_t shortcut_weight(struct esi_conversations *table, int side)
+static int64_t shortcut_weight(struct esi_routing_table *table, int side)
 {
     if (table->of[side].calls < TIMED_ALL)
         return 1;
@@ -423,7 +423,7 @@ static int64_t shortcut_weight(struct esi_conversations *table, int side)
 static void shortcut_begin(struct esi_process *self, es_term request, struct esi_shortcut *shortcut)
 {
     esi_spin_lock(&lock);
-    struct esi_conversations *table = shortcut_table(shortcut);
+    struct esi_routing_table *table = shortcut_table(shortcut);
     struct esi_client *caller = table ? client_find(table, key_of_caller(esi_process_pid(self))) : NULL;
     const int side = caller && caller->may_skip ? shortcut_side(table, caller, request) : NO_SIDE;
     if (caller)
@@ -457,7 +457,7 @@ static void shortcut_end(struct esi_process *self, const struct esi_shortcut *sh
 {
     const int64_t time_ns = shortcut->weight ? (int64_t)esi_clock_now_ns() - shortcut->begun_ns : 0;
     esi_spin_lock(&lock);
-    struct esi_conversations *table = shortcut_table(shortcut);
+    struct esi_routing_table *table = shortcut_table(shortcut);
     struct esi_client *caller = !table             ? NULL
                                 : shortcut->client ? shortcut->client /* I3 */
                                                    : client_find(table, key_of_caller(esi_process_pid(self)));

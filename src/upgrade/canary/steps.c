@@ -21,7 +21,7 @@ static struct {
 static struct esi_side_counts counts_of(enum esi_side side)
 {
     struct esi_side_counts counts;
-    esi_conversations_read(side, &counts);
+    esi_routing_table_read(side, &counts);
     return counts;
 }
 
@@ -121,7 +121,7 @@ static es_err trial_step(const es_release_proxy *options, int share, int64_t lim
     const int64_t begun_ns = es_now_ns(),
                   calls = counts_of(ESI_NEW).calls + (share > 0 ? options->step_calls : 0);
     es_err error = ES_OK;
-    esi_conversations_set_share(share);
+    esi_routing_table_set_share(share);
     esi_release_log("proxy: %d %% of the new conversations go to version %s", share,
                     esi_version_candidate->name);
     for (int64_t passed_ms = 0;

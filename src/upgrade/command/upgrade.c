@@ -6,9 +6,9 @@
 #include "proc/process/process.h"
 #include "supervise/application.h"
 #include "upgrade/command/commands.h"
-#include "upgrade/convert/notes.h"
+#include "upgrade/convert/warnings.h"
 #include "upgrade/switch/changeover.h"
-#include "upgrade/switch/describe.h"
+#include "upgrade/switch/process_name.h"
 #include "upgrade/trial/hang.h"
 #include "upgrade/trial/health.h"
 #include "upgrade/trial/promotion.h"
@@ -110,7 +110,7 @@ static es_err upgrade_change_to(struct esi_version *to, const struct esi_release
     const struct esi_route_options options = {
         .extra = request->extra,
         .is_unchecked = command->unchecked || (command->verb == ES_RELEASE_ROLLBACK && from->is_unchecked),
-        .shows_notes = true};
+        .shows_warnings = true};
     es_err error = upgrade_find_routes(from, to, options);
     const int64_t begun_ns = es_now_ns();
     if (error == ES_OK)
@@ -118,7 +118,7 @@ static es_err upgrade_change_to(struct esi_version *to, const struct esi_release
     if (error != ES_OK)
         return esi_fail_within(error, "version %s stays", from->name);
     const int64_t time_ns = es_now_ns() - begun_ns;
-    esi_notes_on_processes(from, to);
+    esi_warnings_on_processes(from, to);
     if (command->dry_run)
         esi_release_reply("dry run: %lld processes can change from %s to %s; nothing has changed",
                           (long long)change.processes, from->name, to->name);

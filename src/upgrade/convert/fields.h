@@ -3,7 +3,7 @@
 #define UPGRADE_CONVERT_FIELDS_H
 
 #include "behaviour/move.h"
-#include "upgrade/convert/chain.h"
+#include "upgrade/convert/find_chain.h"
 
 /* Sets the copies of `step`, which the caller frees by esi_free(). `older` and `newer` are the behaviour in
  * the versions of `link`. ES_EINVAL: a field has another type, or nothing describes the fields. ES_ENOMEM. */

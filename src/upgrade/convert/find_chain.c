@@ -1,10 +1,10 @@
-/* chain.c - a depth-first search over versions. At each version it tries, in this order:
+/* find_chain.c - a depth-first search over versions. At each version it tries, in this order:
  *
  *   1  the shortest chain of conversions that name one another's versions, down to the oldest one;
  *   2  no conversion, if the type is that of the oldest version;
  *   3  each other conversion of the version: the version that it names may have the type of the oldest one;
  *   4  each other version that has this type and a conversion. */
-#include "upgrade/convert/chain.h"
+#include "upgrade/convert/find_chain.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,10 +1,10 @@
-/* upgrade/convert/chain.h - finds the versions and conversions through which one state passes. Only the
+/* upgrade/convert/find_chain.h - finds the versions and conversions through which one state passes. Only the
  * release handler.
  *
  * The newer of two versions declares both directions, so a chain leads from the newer one to the older one.
  * The declarations and the types decide, never the order of the names. */
-#ifndef UPGRADE_CONVERT_CHAIN_H
-#define UPGRADE_CONVERT_CHAIN_H
+#ifndef UPGRADE_CONVERT_FIND_CHAIN_H
+#define UPGRADE_CONVERT_FIND_CHAIN_H
 
 #include "upgrade/convert/catalog.h"
 #include "upgrade/load/version.h"

@@ -1,5 +1,5 @@
-/* route.c - checks the chain of each state, and makes the steps that its processes will run. */
-#include "upgrade/convert/route.h"
+/* plan_steps.c - checks the chain of each state, and makes the steps that its processes will run. */
+#include "upgrade/convert/plan_steps.h"
 #include "base/assert.h"
 
 #include <engset/statem.h>
@@ -9,7 +9,7 @@
 #include "base/alloc.h"
 #include "upgrade/convert/version_order.h"
 #include "upgrade/convert/fields.h"
-#include "upgrade/convert/notes.h"
+#include "upgrade/convert/warnings.h"
 #include "upgrade/load/persistent.h"
 #include "upgrade/convert/layout_check.h"
 #include "proc/process/memory.h"
@@ -127,8 +127,8 @@ static es_err route_find(const struct search *s, struct esi_route *route)
     }
     for (int i = 0; error == ES_OK && i < chain.count; i++) {
         const struct esi_chain_link *link = &chain.links[route->is_down ? i : chain.count - 1 - i];
-        if ((error = route_add_link(s, route, link)) == ES_OK && s->options.shows_notes)
-            esi_notes_on_state(route->from->name, link);
+        if ((error = route_add_link(s, route, link)) == ES_OK && s->options.shows_warnings)
+            esi_warnings_on_state(route->from->name, link);
     }
     return error;
 }
@@ -207,8 +207,8 @@ es_err esi_routes_open(const es_release_options *release, const struct esi_versi
     }
     if (error == ES_OK)
         error = routes_check_persistent(&s, from);
-    if (error == ES_OK && options.shows_notes)
-        esi_notes_on_data(s.older, s.newer);
+    if (error == ES_OK && options.shows_warnings)
+        esi_warnings_on_data(s.older, s.newer);
     if (error != ES_OK)
         esi_routes_close(out);
     return error == ES_ENOMEM ? es_fail(error, "there is no memory") : error;

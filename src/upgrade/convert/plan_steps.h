@@ -1,7 +1,7 @@
-/* upgrade/convert/route.h - finds the conversions that lead from one version to another. Only the release
- * handler. */
-#ifndef UPGRADE_CONVERT_ROUTE_H
-#define UPGRADE_CONVERT_ROUTE_H
+/* upgrade/convert/plan_steps.h - finds the conversions that lead from one version to another. Only the
+ * release handler. */
+#ifndef UPGRADE_CONVERT_PLAN_STEPS_H
+#define UPGRADE_CONVERT_PLAN_STEPS_H
 
 #include "behaviour/move.h"
 #include "upgrade/load/version.h"
@@ -12,8 +12,8 @@ struct esi_route_options {
     /* The check refuses nothing. Unless `is_unchecked`, a state that does not fit gets a conversion that
      * fails. */
     bool is_fall_back;
-    bool is_loaded;   /* an earlier search has loaded the versions in between: the folder is not read */
-    bool shows_notes; /* upgrade/convert/notes.h */
+    bool is_loaded;      /* an earlier search has loaded the versions in between: the folder is not read */
+    bool shows_warnings; /* upgrade/convert/warnings.h */
 };
 
 /* Finds a route for each behaviour and event handler that both versions have. Loads the versions in between

@@ -1,9 +1,9 @@
-/* notes.c - the lines "warning", "not checked", "stays old" and "begins anew" of a command. */
-#include "upgrade/convert/notes.h"
+/* warnings.c - the lines "warning", "not checked", "stays old" and "begins anew" of a command. */
+#include "upgrade/convert/warnings.h"
 
 #include <stdio.h>
 #include <string.h>
-#include "upgrade/switch/describe.h"
+#include "upgrade/switch/process_name.h"
 #include "upgrade/load/persistent.h"
 #include "upgrade/release/state.h"
 #include "upgrade/convert/layout_check.h"
@@ -35,14 +35,14 @@ static bool report_has_verdict(const char *report, const char *key)
     return esi_layout_find(report, key, "same", text) || esi_layout_find(report, key, "differs", text);
 }
 
-void esi_notes_on_state(const char *name, const struct esi_chain_link *link)
+void esi_warnings_on_state(const char *name, const struct esi_chain_link *link)
 {
     char state[ESI_LAYOUT_TEXT_BYTES], text[ESI_LAYOUT_TEXT_BYTES];
     const char *report, *key = link->conversion ? link->conversion->state_name : state;
     snprintf(state, sizeof state, "state_%s", name);
     if (esi_layout_report(link->older, link->newer, &report) != ES_OK ||
         esi_layout_find(report, "both", "absent", text))
-        return; /* esi_notes_on_data() has one line for all */
+        return; /* esi_warnings_on_data() has one line for all */
     notes_print_key(report, key, "the state of", name);
     if (!report_has_verdict(report, key))
         esi_release_reply(
@@ -64,7 +64,7 @@ static void notes_on_persistent(const char *name, uint64_t *type_hash, void *rep
             name);
 }
 
-void esi_notes_on_data(const struct esi_version *older, const struct esi_version *newer)
+void esi_warnings_on_data(const struct esi_version *older, const struct esi_version *newer)
 {
     char text[ESI_LAYOUT_TEXT_BYTES], names[NAMES_BYTES] = "";
     const char *report;
@@ -129,7 +129,7 @@ static void notes_on_group(const struct group *group, const struct esi_version *
     esi_release_reply("  stays old: %s%s still runs version %s: %s", process, more, version->name, cause);
 }
 
-void esi_notes_on_processes(const struct esi_version *from, const struct esi_version *to)
+void esi_warnings_on_processes(const struct esi_version *from, const struct esi_version *to)
 {
     struct group groups[LINES_MAX + 1] = {0}; /* the last one has all others */
     struct esi_kin process;

@@ -1,17 +1,17 @@
-/* upgrade/convert/notes.h - shows the operator what a change of version has not checked, and what it leaves
- * old. Only the release handler. */
-#ifndef UPGRADE_CONVERT_NOTES_H
-#define UPGRADE_CONVERT_NOTES_H
+/* upgrade/convert/warnings.h - shows the operator what a change of version has not checked, and what it
+ * leaves old. Only the release handler. */
+#ifndef UPGRADE_CONVERT_WARNINGS_H
+#define UPGRADE_CONVERT_WARNINGS_H
 
-#include "upgrade/convert/chain.h"
+#include "upgrade/convert/find_chain.h"
 
 /* Prints the notes on the state of the behaviour `name` on one link of its chain. */
-void esi_notes_on_state(const char *name, const struct esi_chain_link *link);
+void esi_warnings_on_state(const char *name, const struct esi_chain_link *link);
 
 /* Prints the notes on debug information, persistent memory and static variables. */
-void esi_notes_on_data(const struct esi_version *older, const struct esi_version *newer);
+void esi_warnings_on_data(const struct esi_version *older, const struct esi_version *newer);
 
 /* Prints the notes on the processes and event handlers that do not change over. */
-void esi_notes_on_processes(const struct esi_version *from, const struct esi_version *to);
+void esi_warnings_on_processes(const struct esi_version *from, const struct esi_version *to);
 
 #endif

@@ -1,6 +1,6 @@
-/* probe.c - test-loads a version in a child OS process. The variable ES_PROBE, "HASH/VERSION/FOLDER", names
- * the version. The child writes the cause of a failure to its standard output, after a marker. */
-#include "upgrade/load/probe.h"
+/* try_in_child.c - test-loads a version in a child OS process. The variable ES_PROBE, "HASH/VERSION/FOLDER",
+ * names the version. The child writes the cause of a failure to its standard output, after a marker. */
+#include "upgrade/load/try_in_child.h"
 #include "platform/clock.h"
 
 #include <engset/child.h>

@@ -1,6 +1,6 @@
-/* upgrade/load/probe.h - tries a version in an OS process of its own, before the node loads it. */
-#ifndef UPGRADE_LOAD_PROBE_H
-#define UPGRADE_LOAD_PROBE_H
+/* upgrade/load/try_in_child.h - tries a version in an OS process of its own, before the node loads it. */
+#ifndef UPGRADE_LOAD_TRY_IN_CHILD_H
+#define UPGRADE_LOAD_TRY_IN_CHILD_H
 
 #include <engset/release.h>
 #include "upgrade/load/module.h"

@@ -12,7 +12,7 @@
 #include "behaviour/part.h"
 #include "behaviour/retry.h"
 #include "upgrade/convert/deferred_free.h"
-#include "upgrade/load/probe.h"
+#include "upgrade/load/try_in_child.h"
 #include "proc/process/process.h"
 #include "proc/schedule/worker.h"
 

@@ -14,7 +14,7 @@
 #include "upgrade/command/commands.h"
 #include "upgrade/command/handler.h"
 #include "upgrade/convert/struct_message.h"
-#include "upgrade/switch/member.h"
+#include "upgrade/switch/member_safe_point.h"
 #include "upgrade/release/starts.h"
 #include "upgrade/restart/successor.h"
 #include "proc/call/timeout.h"

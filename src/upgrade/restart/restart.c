@@ -13,7 +13,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 #include "base/assert.h"
-#include "cluster/node/readiness.h"
+#include "cluster/node/sd_notify.h"
 #include "platform/clock.h"
 #include "platform/program.h"
 #include "proc/process/process.h"
@@ -214,7 +214,7 @@ static es_err restart_go(int socket)
 static void drain_set_successor(pid_t pid)
 {
     drain.successor = pid;
-    if (esi_readiness_hand_over(pid) != ES_OK)
+    if (esi_sd_notify_hand_over(pid) != ES_OK)
         esi_release_log("systemd cannot be notified of the new main process");
 }
 

@@ -1,5 +1,5 @@
-/* changeover.c - the leader of the two-phase commit that moves processes to another version. member.h has the
- * protocol. The functions run in the runtime.
+/* changeover.c - the leader of the two-phase commit that moves processes to another version.
+ * member_safe_point.h has the protocol. The functions run in the runtime.
  *
  * A member may be late because it waits for one that is held. When there is no progress, the leader sends
  * each late member a signal that follows its calls, and releases the held member at the end of them. A wait
@@ -12,8 +12,8 @@
 #include <stdio.h>
 #include <string.h>
 #include "base/alloc.h"
-#include "upgrade/switch/describe.h"
-#include "upgrade/switch/member.h"
+#include "upgrade/switch/process_name.h"
+#include "upgrade/switch/member_safe_point.h"
 #include "upgrade/release/state.h"
 #include "platform/clock.h"
 #include "proc/call/call.h"

@@ -3,7 +3,7 @@
 #ifndef UPGRADE_SWITCH_CHANGEOVER_H
 #define UPGRADE_SWITCH_CHANGEOVER_H
 
-#include "upgrade/convert/route.h"
+#include "upgrade/convert/plan_steps.h"
 
 struct esi_changeover {
     enum {

@@ -1,12 +1,13 @@
-/* member.c - keeps the members of a change of version, and runs a member's conversion at its safe point. */
-#include "upgrade/switch/member.h"
+/* member_safe_point.c - keeps the members of a change of version, and runs a member's conversion at its safe
+ * point. */
+#include "upgrade/switch/member_safe_point.h"
 
 #include <engset/event.h>
 #include <stdio.h>
 #include <string.h>
 #include "base/alloc.h"
 #include "base/assert.h"
-#include "upgrade/convert/route.h"
+#include "upgrade/convert/plan_steps.h"
 #include "platform/clock.h"
 #include "proc/call/call.h"
 #include "proc/schedule/schedule.h"

@@ -1,4 +1,5 @@
-/* upgrade/switch/member.h - the processes that take part in a change of version, and what each of them does.
+/* upgrade/switch/member_safe_point.h - the processes that take part in a change of version, and what each of
+ * them does.
  *
  * A member acts at a *safe point*: between two messages, when ESI_FLAG_SAFE_POINT is set. changeover.c leads.
  *
@@ -18,8 +19,8 @@
  * I4  A process that becomes a behaviour during a change is a member, or takes the new version.
  *
  * The model is models/changeover.pml. */
-#ifndef UPGRADE_SWITCH_MEMBER_H
-#define UPGRADE_SWITCH_MEMBER_H
+#ifndef UPGRADE_SWITCH_MEMBER_SAFE_POINT_H
+#define UPGRADE_SWITCH_MEMBER_SAFE_POINT_H
 
 #include <pthread.h>
 #include "base/map.h"

@@ -1,5 +1,5 @@
-/* describe.c - names a process by its registered name, its label, and its behaviour or function. */
-#include "upgrade/switch/describe.h"
+/* process_name.c - names a process by its registered name, its label, and its behaviour or function. */
+#include "upgrade/switch/process_name.h"
 
 #include <engset/event.h>
 #include <stdio.h>

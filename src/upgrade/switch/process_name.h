@@ -1,6 +1,6 @@
-/* upgrade/switch/describe.h - names a process for an operator. */
-#ifndef UPGRADE_SWITCH_DESCRIBE_H
-#define UPGRADE_SWITCH_DESCRIBE_H
+/* upgrade/switch/process_name.h - names a process for an operator. */
+#ifndef UPGRADE_SWITCH_PROCESS_NAME_H
+#define UPGRADE_SWITCH_PROCESS_NAME_H
 
 #include <engset/proc.h>
 

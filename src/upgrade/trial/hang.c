@@ -7,8 +7,8 @@
 #include "platform/clock.h"
 
 #include <stdio.h>
-#include "upgrade/switch/describe.h"
-#include "upgrade/switch/member.h"
+#include "upgrade/switch/process_name.h"
+#include "upgrade/switch/member_safe_point.h"
 #include "upgrade/release/state.h"
 #include "proc/call/call.h"
 #include "proc/process/kin.h"

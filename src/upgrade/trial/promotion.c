@@ -8,7 +8,7 @@
 
 #include <engset/logger.h>
 #include <string.h>
-#include "upgrade/switch/describe.h"
+#include "upgrade/switch/process_name.h"
 #include "upgrade/trial/hang.h"
 #include "upgrade/trial/health.h"
 #include "upgrade/release/state.h"
