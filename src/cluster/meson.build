@@ -5,6 +5,7 @@ module_sources = files(
   'conn/encode.c',
   'conn/handshake.c',
   'conn/md5.c',
+  'conn/nodedown.c',
   'conn/pending.c',
   'conn/read_coalescing.c',
   'conn/reader.c',

@@ -18,6 +18,7 @@
 #include "cluster/conn/read_coalescing.h"
 #include "cluster/conn/handshake.h"
 #include "cluster/conn/writer.h"
+#include "cluster/conn/tick.h"
 #include "cluster/node/address.h"
 #include "cluster/node/identity.h"
 #include "cluster/security/atom_quota.h"
@@ -84,7 +85,7 @@ static const char *read_failed(int64_t got)
 
 static int64_t read_some(int fd, uint8_t *to, size_t size)
 {
-    return es_read(fd, to, size, es_now_ns() + esi_tick_ms() * ESI_NS_PER_MS);
+    return es_read(fd, to, size, esi_tick_deadline_ns(es_now_ns()));
 }
 
 enum { HEAD = 4 + ESI_FRAGMENT_HEAD };

@@ -14,6 +14,7 @@
 #include "base/assert.h"
 #include "behaviour/retry.h"
 #include "cluster/conn/connection_table.h"
+#include "cluster/conn/nodedown.h"
 #include "cluster/conn/pending.h"
 #include "cluster/conn/reader.h"
 #include "cluster/conn/writer.h"
@@ -24,7 +25,6 @@
 #include "cluster/node/node_events.h"
 #include "cluster/security/atom_quota.h"
 #include "cluster/security/cleartext.h"
-#include "cluster/signal/link_table.h"
 #include "platform/clock.h"
 #include "proc/process/process.h"
 
@@ -174,12 +174,7 @@ static void connection_run(struct connection *c)
         es_exit(es_am_noconnection); /* no process would read the connection */
     es_log(ES_LOG_INFO, "connected to %s", es_atom_text(c->node));
     esi_write_signals(c->fd, c->node, c->flags, NULL);
-    esi_read_end(reader);
-    esi_link_table_end_all();
-    es_log(ES_LOG_INFO, "connection to %s lost", es_atom_text(c->node));
-    /* The exit notifies the links and monitors of this process, and the subscribers of `nodedown`. Until then
-     * no other connection to the peer can be up. */
-    es_exit(es_am_noconnection);
+    esi_nodedown(c->node, reader);
 }
 
 /* ---- calling another node ---- */

@@ -17,6 +17,7 @@
 #include "cluster/conn/connection_table.h"
 #include "cluster/conn/control.h"
 #include "cluster/conn/encode.h"
+#include "cluster/conn/tick.h"
 #include "cluster/node/identity.h"
 #include "cluster/signal/link_table.h"
 #include "cluster/signal/monitor_table.h"
@@ -38,7 +39,6 @@ ES_ATOM(nothing, "");
 enum {
     OUT_BYTES = 65536,     /* a batch of this size is written */
     SIGNALS_MAX = 1000000, /* the connection ends when so many are queued */
-    TICKS = 4,             /* ticks in one tick time, as in OTP */
     CHECK_MS = 100,        /* how often a blocked write checks the queue */
 };
 
@@ -227,7 +227,7 @@ static bool write_pieces(struct writer *w, const struct iovec *pieces, size_t co
 {
     size_t done = 0;
     int64_t now_ns = es_now_ns();
-    const int64_t deadline_ns = now_ns + esi_tick_ms() * ESI_NS_PER_MS;
+    const int64_t deadline_ns = esi_tick_deadline_ns(now_ns);
     esi_assert(!w->is_cut);
     w->written_ns = now_ns;
     for (;;) {
@@ -267,8 +267,7 @@ static bool write_tick(struct writer *w)
 /* The time until a tick is due. It counts from the last write: not each message leads to one. */
 static int64_t tick_left_ms(const struct writer *w)
 {
-    const int64_t time_ms = esi_tick_ms() / TICKS - (es_now_ns() - w->written_ns) / ESI_NS_PER_MS;
-    return time_ms > 0 ? time_ms : 0;
+    return esi_tick_left_ms(es_now_ns() - w->written_ns);
 }
 
 /* Expires unlinks and writes a tick, if they are due. False: the connection ends. */
@@ -276,7 +275,7 @@ static bool write_if_due(struct writer *w)
 {
     if (w->written_ns >= w->expire_ns) {
         esi_link_table_expire_unlinks();
-        w->expire_ns = w->written_ns + esi_tick_ms() * ESI_NS_PER_MS;
+        w->expire_ns = esi_tick_deadline_ns(w->written_ns);
     }
     return tick_left_ms(w) > 0 || write_tick(w);
 }

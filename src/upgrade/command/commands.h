@@ -15,7 +15,7 @@ bool esi_command_find(const char *name, es_release_verb *out);
 /* Runs the command of a request that esi_release_request_read() has accepted. */
 es_err esi_command_run(const struct esi_release_request *request);
 
-/* ---- upgrade.c ---- */
+/* ---- upgrade.c, promote.c, rollback.c, fall_back.c ---- */
 
 es_err esi_command_load(const struct esi_release_request *request);
 es_err esi_command_upgrade(const struct esi_release_request *request);

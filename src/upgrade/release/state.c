@@ -1,33 +1,22 @@
-/* state.c - the state of the open release: reads and writes its files, sends output to the client, and counts
- * crashes and timeouts by version. */
+/* state.c - keeps the state of the open release, and reads and writes its files. */
 #include "upgrade/release/state.h"
 #include "base/assert.h"
 
 #include <engset/event.h>
 #include <engset/file.h>
-#include <engset/link.h>
 #include <engset/logger.h>
-#include <engset/receive.h>
 #include <errno.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
 #include <unistd.h>
-#include "base/text.h"
-#include "base/uninterrupted.h"
 #include "platform/clock.h"
-#include "proc/fault/fault.h"
-#include "proc/process/kin.h"
-#include "proc/process/memory.h"
-#include "proc/schedule/schedule.h"
 #include "proc/schedule/worker.h"
-#include "term/atom.h"
+#include "proc/process/kin.h"
+#include "proc/schedule/schedule.h"
 
-ES_ATOMS(line, wake_up, engset_release_nobody);
-
-enum { LINE_BYTES = 512, CRASHES_READ_BYTES = 8192, ANSWER_MS = 10000 };
+enum { CRASHES_READ_BYTES = 8192 };
 
 struct esi_release esi_release = {.crashes_fd = -1};
 
@@ -165,187 +154,4 @@ es_err esi_release_read(void)
     esi_release.is_recorded = esi_release.record.good_count > 0;
     state_read_crashes();
     return ES_OK;
-}
-
-/* ---- output ---- */
-
-static pthread_mutex_t last_lock = PTHREAD_MUTEX_INITIALIZER;
-static char last_line[LINE_BYTES];
-
-static void state_send(const char *text)
-{
-    if (!es_pid_is_none(esi_release.client))
-        es_send(esi_release.client, ES_TUPLE(esi_release.tag, ES_TUPLE(line, text)));
-}
-
-void esi_release_reply(const char *format, ...)
-{
-    char text[LINE_BYTES];
-    va_list arguments;
-    va_start(arguments, format);
-    vsnprintf(text, sizeof text, format, arguments);
-    va_end(arguments);
-    state_send(text);
-}
-
-void esi_release_log(const char *format, ...)
-{
-    char text[LINE_BYTES] = "";
-    va_list arguments;
-    va_start(arguments, format);
-    vsnprintf(text, sizeof text, format, arguments);
-    va_end(arguments);
-    es_log(ES_LOG_NOTICE, "release: %s", text);
-    uint32_t before = esi_uninterrupted_lock(&last_lock);
-    memcpy(last_line, text, sizeof text);
-    esi_uninterrupted_unlock(&last_lock, before);
-    state_send(text);
-}
-
-/* No process has the name, so the other node answers the monitor at once. */
-bool esi_release_reaches(es_pid client)
-{
-    es_term reason;
-    if (!client.node)
-        return true;
-    const es_ref monitor = es_monitor(ES_AT(engset_release_nobody, esi_atom_of_index(client.node)));
-    es_receive {
-        es_case(ES_TUPLE(es_am_DOWN, monitor, ES_ANY, ES_ANY, &reason))
-            return es_is(reason, es_am_noproc);
-        es_after(ANSWER_MS)
-            es_demonitor(monitor, ES_DEMONITOR_FLUSH);
-    }
-    return false;
-}
-
-void esi_release_last_line(char *out, size_t size)
-{
-    uint32_t before = esi_uninterrupted_lock(&last_lock);
-    snprintf(out, size, "%s", last_line);
-    esi_uninterrupted_unlock(&last_lock, before);
-}
-
-/* ---- crashes ---- */
-
-static bool alarm_is_raised(enum esi_alarm state)
-{
-    return state != ESI_ALARM_NONE && state != ESI_ALARM_STUCK;
-}
-
-void esi_release_end_alarm(enum esi_alarm outcome)
-{
-    const enum esi_alarm before = atomic_exchange(&esi_release.alarm, outcome);
-    esi_assert(!alarm_is_raised(outcome));
-    esi_assert(outcome == ESI_ALARM_NONE || alarm_is_raised(before));
-}
-
-void esi_release_raise_alarm(enum esi_alarm cause)
-{
-    enum esi_alarm none = ESI_ALARM_NONE;
-    struct esi_message *message;
-    esi_assert(alarm_is_raised(cause));
-    /* Without memory the handler finds the alarm at its next check. */
-    if (atomic_compare_exchange_strong(&esi_release.alarm, &none, cause) &&
-        esi_message_copy(es_from_atom(wake_up), &message) == ES_OK &&
-        !esi_signal_push(esi_release.handler, message))
-        esi_message_free(message);
-}
-
-/* A process that traps exits may end itself with the reason of an exit signal. */
-static bool is_crash(es_term reason)
-{
-    return !es_is(reason, es_am_normal) && !es_is(reason, es_am_shutdown) && !es_is(reason, es_am_killed) &&
-           !(es_tuple_size(reason) == 2 && es_is(es_tuple_get(reason, 0), es_am_shutdown));
-}
-
-/* The innermost module of a fault need not be that of the process: an event handler and an exported function
- * run in processes of the runtime. NULL: the process has no fault, or had it outside of all modules. */
-static struct esi_version *version_of_fault(void)
-{
-    const struct esi_worker *worker = esi_worker_self();
-    const struct esi_fault *fault = worker ? worker->fault : NULL;
-    for (int i = 0; fault && fault->is_handling && i < fault->frame_count; i++) {
-        struct esi_version *version = esi_version_at(fault->frames[i]);
-        if (version && !version->is_builtin)
-            return version;
-    }
-    return NULL;
-}
-
-void esi_release_crashed(const struct esi_process *self, es_term reason)
-{
-    if (!esi_version_current || !is_crash(reason) || self->defers_frees)
-        return;
-    struct esi_version *version = version_of_fault();
-    if (!version && !self->has_behaviour)
-        version = esi_version_at((uintptr_t)self->react);
-    if (!version && !(version = esi_version_at((uintptr_t)self->function)))
-        return;
-    version->violations += es_is(reason, es_am_protocol) || es_is(es_tuple_get(reason, 0), es_am_protocol);
-    version->crashes++;
-    if (version == esi_version_current && esi_release.is_on_trial &&
-        esi_verdict_crashes_too_often(
-            esi_release_crashes_of(version),
-            (struct esi_crashes){esi_release.good_crashes, esi_release.good_time_ns}))
-        esi_release_raise_alarm(ESI_ALARM_CRASHES);
-}
-
-void esi_release_timed_out(uint64_t server, bool is_call)
-{
-    es_info info;
-    if (!esi_version_current || !es_process_info((es_pid){.id = server}, &info))
-        return;
-    const struct esi_version *version = esi_release_version_of(info.function);
-    /* Calls of a good version time out, too: without its rate they prove nothing. */
-    if (!version || (is_call && esi_release.is_on_trial && !esi_release.has_good_rates))
-        return;
-    esi_release.timeouts[version - esi_versions]++;
-    if (version != esi_version_current || !esi_release.is_on_trial)
-        return;
-    esi_release.timed_out = server;
-    if (esi_verdict_crashes_too_often(
-            esi_release_timeouts_of(version),
-            (struct esi_crashes){esi_release.good_timeouts, esi_release.good_time_ns}))
-        esi_release_raise_alarm(ESI_ALARM_TIMEOUTS);
-}
-
-void esi_release_kill(es_pid pid)
-{
-    enum { RESTARTS_MS = 5000 };
-    esi_release.killing_until_ns = (int64_t)esi_deadline_in_ms(RESTARTS_MS);
-    es_send_exit(pid, es_am_kill);
-}
-
-bool esi_release_goes_back(const void *address)
-{
-    const struct esi_version *version = esi_version_at((uintptr_t)address);
-    if (version && (int64_t)esi_clock_now_ns() < esi_release.killing_until_ns)
-        return true;
-    if (!esi_release.is_on_trial || !version || version != esi_version_current ||
-        version->crashes + esi_release_timeouts_of(version).count == 0)
-        return false;
-    esi_enter();
-    esi_release_raise_alarm(ESI_ALARM_INTENSITY);
-    esi_leave();
-    return esi_release.alarm != ESI_ALARM_STUCK;
-}
-
-void esi_release_node_crashes(void)
-{
-    const struct esi_version *version = esi_version_in_loader;
-    const int fd = esi_release.crashes_fd;
-    char bytes[ESI_VERSION_BYTES + 32];
-    if (!version && !(version = esi_version_candidate))
-        version = esi_version_current;
-    if (!version || fd < 0)
-        return;
-    struct esi_text text;
-    esi_text_init(&text, bytes, sizeof bytes);
-    esi_text_str(&text, "\n"); /* the line before may be torn */
-    esi_text_str(&text, version->name);
-    esi_text_str(&text, " ");
-    esi_text_i64(&text, time(NULL));
-    esi_text_str(&text, "\n");
-    if (write(fd, bytes, text.length) > 0)
-        (void)fsync(fd); /* the node ends in any case */
 }

@@ -73,6 +73,8 @@ void esi_release_follow_link(void);
 es_err esi_release_save(void);
 void esi_release_forget_crashes(void);
 
+/* ---- client_output.c ---- */
+
 /* Sends a line to the client. esi_release_log() also logs it. */
 void esi_release_reply(const char *format, ...) __attribute__((format(printf, 1, 2)));
 void esi_release_log(const char *format, ...) __attribute__((format(printf, 1, 2)));
@@ -83,6 +85,8 @@ bool esi_release_reaches(es_pid client);
 
 /* Copies the last line that was logged. Any process. */
 void esi_release_last_line(char *out, size_t size);
+
+/* ---- alarm.c ---- */
 
 /* Kills a process. For a while its supervisor does not give up. */
 void esi_release_kill(es_pid pid);

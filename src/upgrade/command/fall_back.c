@@ -1,0 +1,79 @@
+/* fall_back.c - returns to the known good version automatically, when the one on trial raises an alarm. */
+#include <engset/logger.h>
+#include <stdio.h>
+#include <string.h>
+#include "platform/clock.h"
+#include "proc/process/process.h"
+#include "upgrade/command/change_version.h"
+#include "upgrade/command/commands.h"
+#include "upgrade/switch/process_name.h"
+#include "upgrade/trial/hang.h"
+#include "upgrade/trial/health.h"
+
+static struct esi_release *const release = &esi_release;
+
+static void fall_back_explain(const struct esi_version *bad, char reason[static ESI_REFUSAL_BYTES])
+{
+    const struct esi_crashes crashes = esi_release_crashes_of(bad);
+    const long long timeouts = esi_release_timeouts_of(bad).count;
+    if (release->alarm == ESI_ALARM_HEALTH)
+        snprintf(reason, ESI_REFUSAL_BYTES, "its health check has failed: %s", esi_health_failure());
+    else if (release->alarm == ESI_ALARM_HANG)
+        esi_hang_explain(reason, ESI_REFUSAL_BYTES);
+    else if (release->alarm == ESI_ALARM_TIMEOUTS)
+        snprintf(reason, ESI_REFUSAL_BYTES,
+                 "it has timed out %lld times in %.1f s, and version %s %lld times in %.1f s; last in ",
+                 timeouts, (double)crashes.time_ns / ESI_NS_PER_S, esi_release_good(),
+                 (long long)release->good_timeouts, (double)release->good_time_ns / ESI_NS_PER_S);
+    else if (release->alarm == ESI_ALARM_INTENSITY && timeouts > 0)
+        snprintf(reason, ESI_REFUSAL_BYTES,
+                 "a supervisor would have given up, after %lld crashes and %lld timeouts",
+                 (long long)crashes.count, timeouts);
+    else if (release->alarm == ESI_ALARM_INTENSITY)
+        snprintf(reason, ESI_REFUSAL_BYTES, "a supervisor would have given up, after %lld crashes",
+                 (long long)crashes.count);
+    else
+        snprintf(reason, ESI_REFUSAL_BYTES,
+                 "it has crashed %lld times in %.1f s, and version %s %lld times in %.1f s",
+                 (long long)crashes.count, (double)crashes.time_ns / ESI_NS_PER_S, esi_release_good(),
+                 (long long)release->good_crashes, (double)release->good_time_ns / ESI_NS_PER_S);
+    if (release->alarm == ESI_ALARM_TIMEOUTS)
+        esi_process_describe((es_pid){.id = release->timed_out}, reason + strlen(reason),
+                             ESI_REFUSAL_BYTES - strlen(reason));
+}
+
+void esi_upgrade_fall_back(void)
+{
+    const struct esi_version *bad = esi_version_current;
+    struct esi_changeover change = {
+        .mode = ESI_CHANGEOVER_FORCED, .timeout_ms = ESI_CHANGE_VERSION_MS, .kills = true};
+    char reason[ESI_REFUSAL_BYTES], cause[ESI_DETAIL_BYTES];
+    if (!release->is_on_trial || release->alarm == ESI_ALARM_ASKED) {
+        esi_release_end_alarm(ESI_ALARM_NONE);
+        return;
+    }
+    fall_back_explain(bad, reason);
+    const struct esi_route_options options = {.extra = es_nil(),
+                                              .is_unchecked = bad->is_unchecked,
+                                              .is_fall_back = true,
+                                              .is_loaded = bad->has_way_back};
+    es_err error = esi_version_load(&release->options, esi_release_good(), false, &change.to);
+    if (error == ES_OK && (error = esi_change_version_find_routes(bad, change.to, options)) == ES_OK)
+        error = esi_change_version_run(&change);
+    if (error == ES_EBUSY || error == ES_ENOMEM) { /* the handler tries again */
+        if (!esi_record_refusal(&release->record, bad->name))
+            esi_change_version_refuse(bad->name, reason);
+        return;
+    }
+    snprintf(cause, sizeof cause, "%s", es_last_detail());
+    if (error == ES_OK) {
+        es_log(ES_LOG_ERROR, "release: version %s is refused, and %s runs again: %s", bad->name,
+               change.to->name, reason);
+    } else {
+        esi_release_end_alarm(ESI_ALARM_STUCK);
+        es_log(ES_LOG_ERROR, "release: version %s is refused: %s. Only a restart leads back: %s", bad->name,
+               reason, cause);
+    }
+    esi_change_version_refuse(bad->name, reason);
+    esi_changeover_kill_late(bad, ESI_CHANGE_VERSION_MS);
+}

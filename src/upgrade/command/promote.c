@@ -1,0 +1,39 @@
+/* promote.c - makes the current version known good: by the command `promote`, or after its trial. */
+#include <engset/logger.h>
+#include <string.h>
+#include "upgrade/command/change_version.h"
+#include "upgrade/command/commands.h"
+#include "upgrade/trial/promotion.h"
+
+enum { RETRY_MS = 10000 };
+
+static struct esi_release *const release = &esi_release;
+
+es_err esi_command_promote(const struct esi_release_request *request)
+{
+    const struct esi_version *current = esi_version_current;
+    if (request && request->command.version && strcmp(request->version, current->name) != 0)
+        return es_fail(ES_EINVAL, "version %s runs, not %s: upgrade first", current->name, request->version);
+    esi_change_version_back_up_record();
+    esi_record_promote(&release->record, current->name);
+    es_err error = esi_change_version_save_record();
+    if (error != ES_OK)
+        return error;
+    esi_release_forget_crashes();
+    release->is_on_trial = false;
+    esi_release_end_alarm(ESI_ALARM_NONE);
+    esi_promotion_reset();
+    esi_release_log("version %s is known good", current->name);
+    return ES_OK;
+}
+
+int64_t esi_upgrade_check_trial(void)
+{
+    int64_t wait_ms = ES_INFINITY;
+    if (!release->is_on_trial || release->alarm != ESI_ALARM_NONE || !esi_promotion_check(&wait_ms) ||
+        esi_command_promote(NULL) == ES_OK)
+        return wait_ms;
+    es_log(ES_LOG_ERROR, "release: version %s stays on trial: the record cannot be written",
+           esi_version_current->name);
+    return RETRY_MS;
+}

@@ -1,0 +1,69 @@
+/* rollback.c - the command `rollback`: refuses the current version, and returns to a known good one. */
+#include <stdio.h>
+#include <string.h>
+#include "proc/process/process.h"
+#include "upgrade/command/change_version.h"
+#include "upgrade/command/commands.h"
+
+static struct esi_release *const release = &esi_release;
+
+/* The version to leave does not run, but processes may still hang in it. */
+static es_err rollback_nothing(const struct esi_release_request *request)
+{
+    const es_release_command *command = &request->command;
+    esi_release_reply("version %s does not run: version %s stays", request->version,
+                      esi_version_current->name);
+    if (command->kill && !command->dry_run)
+        esi_changeover_kill_late(esi_version_named(request->version),
+                                 command->timeout_ms ? command->timeout_ms : ESI_CHANGE_VERSION_MS);
+    return ES_OK;
+}
+
+/* The next start would run the version that the node leaves, so the record is written first. */
+static es_err rollback_good(struct esi_version *to, const struct esi_release_request *request)
+{
+    char cause[ESI_DETAIL_BYTES];
+    const char *name = esi_version_current->name;
+    es_err error = esi_change_version_save_record();
+    if (error != ES_OK)
+        return esi_fail_within(error, "version %s stays (an upgrade to %s leaves it until the next start)",
+                               name, to->name);
+    if ((error = esi_change_version_by_request(to, request)) == ES_OK)
+        return ES_OK;
+    snprintf(cause, sizeof cause, "%s", es_last_detail());
+    esi_change_version_restore_record();
+    if (esi_release_save() != ES_OK)
+        esi_release_log("the record cannot be written: the next start runs version %s", to->name);
+    return es_fail(error, "%s", cause);
+}
+
+es_err esi_command_rollback(const struct esi_release_request *request)
+{
+    const struct esi_version *from = esi_version_current;
+    const char *name = esi_record_good(&release->record, release->is_on_trial ? 0 : 1);
+    struct esi_version *to;
+    if (request->command.kill && request->command.skip_busy)
+        return es_fail(ES_EINVAL,
+                       "--kill ends busy processes, and --skip-busy lets them go on: give one of them");
+    if (request->command.version && strcmp(request->version, from->name) != 0)
+        return rollback_nothing(request);
+    if (!name)
+        return es_fail(ES_ENOTFOUND, "no version was good before %s: name another one by upgrade",
+                       from->name);
+    es_err error = esi_version_load(&release->options, name, false, &to);
+    if (error != ES_OK)
+        return error;
+    to->may_retire = true;
+    if (request->command.dry_run)
+        return esi_change_version_by_request(to, request);
+    esi_change_version_back_up_record();
+    esi_record_refuse(&release->record, from->name, "it was rolled back by command");
+    if (!release->is_on_trial)
+        return rollback_good(to, request);
+    if ((error = esi_change_version_by_request(to, request)) != ES_OK)
+        esi_change_version_restore_record();
+    else if (esi_release_save() != ES_OK)
+        esi_release_log(
+            "the record cannot be written: after a restart the node does not know of this rollback");
+    return error;
+}

@@ -1,0 +1,70 @@
+/* client_output.c - sends lines of progress to the client of a command, and to the log. */
+#include <engset/link.h>
+#include <engset/logger.h>
+#include <engset/receive.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+#include "base/uninterrupted.h"
+#include "term/atom.h"
+#include "upgrade/release/state.h"
+
+ES_ATOMS(line, engset_release_nobody);
+
+enum { LINE_BYTES = 512, ANSWER_MS = 10000 };
+
+static pthread_mutex_t last_lock = PTHREAD_MUTEX_INITIALIZER;
+static char last_line[LINE_BYTES];
+
+static void output_send(const char *text)
+{
+    if (!es_pid_is_none(esi_release.client))
+        es_send(esi_release.client, ES_TUPLE(esi_release.tag, ES_TUPLE(line, text)));
+}
+
+void esi_release_reply(const char *format, ...)
+{
+    char text[LINE_BYTES];
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+    output_send(text);
+}
+
+void esi_release_log(const char *format, ...)
+{
+    char text[LINE_BYTES] = "";
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+    es_log(ES_LOG_NOTICE, "release: %s", text);
+    uint32_t before = esi_uninterrupted_lock(&last_lock);
+    memcpy(last_line, text, sizeof text);
+    esi_uninterrupted_unlock(&last_lock, before);
+    output_send(text);
+}
+
+/* No process has the name, so the other node answers the monitor at once. */
+bool esi_release_reaches(es_pid client)
+{
+    es_term reason;
+    if (!client.node)
+        return true;
+    const es_ref monitor = es_monitor(ES_AT(engset_release_nobody, esi_atom_of_index(client.node)));
+    es_receive {
+        es_case(ES_TUPLE(es_am_DOWN, monitor, ES_ANY, ES_ANY, &reason))
+            return es_is(reason, es_am_noproc);
+        es_after(ANSWER_MS)
+            es_demonitor(monitor, ES_DEMONITOR_FLUSH);
+    }
+    return false;
+}
+
+void esi_release_last_line(char *out, size_t size)
+{
+    uint32_t before = esi_uninterrupted_lock(&last_lock);
+    snprintf(out, size, "%s", last_line);
+    esi_uninterrupted_unlock(&last_lock, before);
+}
