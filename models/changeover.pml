@@ -19,7 +19,7 @@
 #define LAZY_ONE 2
 #define NEW_ONE 3
 
-mtype = { NONE, PREPARED, COMMITTED, UNDONE, OUT, LAZY, FREE, ASKED, HELD, RELEASED, DONE };
+mtype = { NONE, PREPARED, COMMITTED, UNDONE, OUT, LAZY, FREE, ASKED, SUSPENDED, RESUMED, DONE };
 mtype phase = NONE;
 mtype state[N] = OUT;
 bool has_begun[N], has_flag[N], is_new[N];
@@ -27,7 +27,7 @@ byte total[N], converted[N];   /* the state, and its converted copy */
 byte mail[N] = 1;
 bool is_called, new_has_run, has_failed;
 
-#define is_late(i) (state[i] == ASKED || state[i] == RELEASED)
+#define is_late(i) (state[i] == ASKED || state[i] == RESUMED)
 #define are_late (is_late(0) || is_late(1) || is_late(NEW_ONE))
 #define are_free (state[0] == FREE || state[1] == FREE || state[NEW_ONE] == FREE)
 #define is_over(i) (state[i] == OUT || state[i] == DONE)
@@ -36,11 +36,11 @@ inline safe_point(me) {
     has_flag[me] = false;
     if
     :: state[me] == LAZY && phase == COMMITTED -> is_new[me] = true; state[me] = DONE
-    :: state[me] == ASKED && phase == PREPARED -> converted[me] = total[me]; state[me] = HELD
+    :: state[me] == ASKED && phase == PREPARED -> converted[me] = total[me]; state[me] = SUSPENDED
     :: state[me] == ASKED && phase == PREPARED -> has_failed = true; state[me] = DONE
-    :: state[me] == HELD && phase == COMMITTED -> assert(converted[me] == total[me]); is_new[me] = true; state[me] = DONE
-    :: (state[me] == HELD || state[me] == RELEASED) && phase == UNDONE -> state[me] = DONE
-    :: state[me] == RELEASED && phase != UNDONE -> state[me] = FREE
+    :: state[me] == SUSPENDED && phase == COMMITTED -> assert(converted[me] == total[me]); is_new[me] = true; state[me] = DONE
+    :: (state[me] == SUSPENDED || state[me] == RESUMED) && phase == UNDONE -> state[me] = DONE
+    :: state[me] == RESUMED && phase != UNDONE -> state[me] = FREE
     :: else
     fi
 }
@@ -51,7 +51,7 @@ inline begin_message(me) {
     total[me]++
 }
 
-#define may_handle(me) (!has_flag[me] && (state[me] != HELD || BUG == 2))
+#define may_handle(me) (!has_flag[me] && (state[me] != SUSPENDED || BUG == 2))
 
 proctype member(byte me) {
     atomic {
@@ -86,11 +86,11 @@ init {
     each(atomic { if :: has_begun[i] && state[i] == OUT -> state[i] = (i == LAZY_ONE -> LAZY : FREE) :: else fi });
     do
     :: atomic { !has_failed && !are_late && are_free -> each(if :: state[i] == FREE -> state[i] = ASKED; has_flag[i] = true :: else fi) }
-    :: atomic { BUG != 1 && !has_failed && is_late(0) && is_called && state[1] == HELD -> state[1] = RELEASED; has_flag[1] = true }
+    :: atomic { BUG != 1 && !has_failed && is_late(0) && is_called && state[1] == SUSPENDED -> state[1] = RESUMED; has_flag[1] = true }
     :: atomic { !has_failed && skips && state[0] == ASKED -> state[0] = LAZY }
     :: atomic { has_failed ->
            phase = UNDONE;
-           each(if :: state[i] == HELD || state[i] == RELEASED -> has_flag[i] = true :: else -> state[i] = DONE fi);
+           each(if :: state[i] == SUSPENDED || state[i] == RESUMED -> has_flag[i] = true :: else -> state[i] = DONE fi);
            break }
     :: atomic { !has_failed && !are_late && !are_free ->
            phase = COMMITTED;

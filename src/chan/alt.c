@@ -125,7 +125,7 @@ ESI_FAST_PATH es_err try_exchange(struct esi_chan *chan, const struct esi_guard 
     return payload->kind && !payload->type ? ES_EINVAL : esi_exchange_send(chan, guard->value, woken);
 }
 
-/* The caller uses the end. It ends if another process waits there. */
+/* Makes the caller the owner of the guard's channel end. The caller exits if another process waits there. */
 static inline es_err take_end(struct esi_process *self, struct esi_chan *chan, const struct esi_guard *guard,
                               struct esi_chan_waiter *waiter)
 {
@@ -137,7 +137,7 @@ static inline es_err take_end(struct esi_process *self, struct esi_chan *chan, c
     return error;
 }
 
-/* The caller uses the end also if another guard is chosen. relaxed: a hint without the lock. */
+/* The caller takes the channel end even if another guard is chosen. relaxed: a hint without the lock. */
 static void use_end(struct esi_process *self, const struct esi_guard *guard, struct esi_chan_waiter *waiter)
 {
     struct esi_chan *chan = esi_chan_of(guard->chan);

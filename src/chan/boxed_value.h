@@ -1,8 +1,9 @@
 /* chan/boxed_value.h - gives each process the values of a channel in the layout that its own code has.
  *
- * A struct of ES_STRUCT() is boxed if it has terms, or if a release is open: the channel then holds a pointer
- * to a typed message, as for es_chan_give(). So each value has the type of its sender, and two new processes
- * lose no field in a channel that an old one has made.
+ * A struct of ES_STRUCT() is boxed if it has terms, or if the node can load new versions of its code
+ * (es_release_open()). The channel then holds a pointer to a typed message, as for es_chan_give(). So each
+ * value has the type of its sender, and two new processes lose no field in a channel that an old one has
+ * made.
  *
  * The process itself calls these functions, in the runtime, without a lock. They may end it with
  * {bad_layout, What} or system_limit. */

@@ -1,4 +1,5 @@
-/* chan/par.h - the role of a process in es_par, for the search for deadlocks. All on behalf of `p`. */
+/* chan/par.h - the role of a process in es_par, for the search for deadlocks. Call from: a thread that has
+ * suspended `p`, or `p` itself. */
 #ifndef CHAN_PAR_H
 #define CHAN_PAR_H
 

@@ -82,7 +82,7 @@ bool esi_search_follow(struct esi_search *search, uint64_t id)
     return true;
 }
 
-/* ---- cycles, of processes that are held ---- */
+/* ---- cycles, of suspended processes ---- */
 
 static uint32_t cycle_next(const struct esi_graph *graph, uint32_t at)
 {
@@ -167,7 +167,8 @@ static int64_t search_take_cycles(struct esi_search *search, struct esi_cycle **
 
 /* ---- confirming ---- */
 
-/* All are held before the first is read, so the reader sees all that one of them has done for another. */
+/* All are suspended before the first is read, so the reader sees all that one of them has done for
+ * another. */
 static int64_t search_confirm(struct esi_search *search, struct esi_cycle **cycles)
 {
     struct esi_graph first = search->graph;

@@ -1,8 +1,8 @@
-/* deadlock/build_graph.h - finds cycles of waiting processes in a node that runs.
+/* deadlock/build_graph.h - builds the wait-for graph of a running node, and passes it to find_cycles.c.
  *
- * A search first collects waits, and holds one process at a time. These waits may never have existed
- * together. So it then holds all processes that seem blocked at once, reads their waits again, and decides on
- * these. */
+ * A search first collects waits, and suspends one process at a time. These waits may never have existed
+ * together. So it then suspends all processes that seem blocked at once, reads their waits again, and decides
+ * on these. */
 #ifndef DEADLOCK_BUILD_GRAPH_H
 #define DEADLOCK_BUILD_GRAPH_H
 

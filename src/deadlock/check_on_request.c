@@ -1,5 +1,5 @@
-/* check_on_request.c - reports of all waits of a node: for the program, and for a simulated world that does
- * not end. */
+/* check_on_request.c - checks all waits of a node when the program asks, or a simulated world does not
+ * end. */
 #include "deadlock/check_on_request.h"
 
 #include <engset/chan.h>
@@ -12,7 +12,8 @@
 
 enum { CYCLES_MAX = 20 };
 
-/* Writes the cycles with a doubtful wait, or those without. Returns their number, or ES_ENOMEM. */
+/* With ESI_DOUBT_NONE, writes the cycles in which only the known partner can end each wait. Otherwise writes
+ * those with a wait that another process might end, up to `doubt_max`. Returns their number, or ES_ENOMEM. */
 static int64_t report_cycles(struct esi_text *out, enum esi_doubt doubt_max, bool are_proved)
 {
     struct esi_search search = {.graph.resize = esi_realloc,

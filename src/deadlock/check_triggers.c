@@ -17,7 +17,7 @@ enum {
     PAUSE_A_PROCESS_NS = 4000,
     PAUSE_AN_EDGE_NS = 20000,
     FEW_PROCESSES = 100,
-    SEARCHED_MAX = 10000 /* processes, before an alarm */
+    SEARCHED_MAX = 10000 /* with more processes, no full search precedes the timeout of a call */
 };
 
 static const struct esi_search new_cycles = {

@@ -1,4 +1,5 @@
-/* find_cycles.c - reduces a wait-for graph: each vertex that can go on releases those that wait for it. */
+/* find_cycles.c - finds the cycles of a wait-for graph. It first reduces the graph: each vertex that can go
+ * on unblocks those that wait for it. */
 #include "deadlock/find_cycles.h"
 
 #include <string.h>

@@ -1,5 +1,5 @@
-/* read_process_wait.c - reads the records of calls, channels, barriers, es_par and mutexes of a process that
- * is held. */
+/* read_process_wait.c - reads the records of calls, channels, barriers, es_par and mutexes of a suspended
+ * process. */
 #include "deadlock/read_process_wait.h"
 
 #include <pthread.h>
@@ -14,7 +14,7 @@
 #include "proc/schedule/hibernate.h"
 #include "proc/schedule/worker.h"
 
-/* ---- holding ---- */
+/* ---- suspending ---- */
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 

@@ -1,9 +1,9 @@
 /* deadlock/read_process_wait.h - reads what a sleeping process waits for, and what it keeps others waiting
  * for.
  *
- * A process records nothing for this when it waits. The reader holds the process as proc/schedule/sweep.c
- * does: it takes WAITING out of the inbox, and then acts on behalf of the process, which cannot run
- * meanwhile.
+ * A process records nothing for this when it waits. The reader suspends the process as proc/schedule/sweep.c
+ * does: it clears the mark WAITING of the inbox. Senders then take the process for awake and do not schedule
+ * it, so the reader can use its private data.
  *
  * A wait names a key: the id of a process, or a resource. A resource is a mutex, a barrier, an es_par or a
  * shared end. It does not lead to its holders; each process names the resources that it holds. */
@@ -40,24 +40,24 @@ struct esi_awaited {
     uint64_t key;     /* 0: the wait may end without a partner. The timeout of a call does not count */
     uint64_t partner; /* the server, the receiver, or the owner of the other end; 0: unknown */
     bool is_conversation;
-    uint32_t *cycle_mark; /* proc/process/cycle.h; valid while the process is held */
+    uint32_t *cycle_mark; /* proc/process/cycle.h; valid while the process is suspended */
 };
 
 /* Does the process `id` seem to sleep in a call, or in any wait for another process? Hints. Any thread. */
 bool esi_waits_may_call(uint64_t id);
 bool esi_waits_may_wait(uint64_t id);
 
-/* One reader at a time holds processes: a second one would take them for awake. Under this lock a reader
+/* One reader at a time suspends processes: a second one would take them for awake. Under this lock a reader
  * allocates, and takes the locks of channels and run queues. It neither logs nor reads files. */
 void esi_waits_lock(void);
 void esi_waits_unlock(void);
 
-/* Holds the process `id` until esi_waits_resume(). NULL: it does not sleep, is suspended, or ends. With the
- * lock, in the runtime or in a thread that the node outlives. */
+/* Suspends the process `id` until esi_waits_resume(). NULL: it does not sleep, is already suspended, or ends.
+ * With the lock, in the runtime or in a thread that the node outlives. */
 struct esi_process *esi_waits_suspend(uint64_t id);
 void esi_waits_resume(struct esi_process *p);
 
-/* The caller of the following functions holds `p`. */
+/* The caller of the following functions has suspended `p`. */
 
 /* Returns the number of alternatives of which any ends the wait: 1, or the channels of an es_alt. */
 int esi_waits_count(const struct esi_process *p);

@@ -31,7 +31,7 @@ struct esi_cycle {
 /* Frees a list of cycles. */
 void esi_cycles_free(struct esi_cycle **cycles);
 
-/* Takes the snapshot of `p`, which the caller holds. `partner` 0: the one that the wait names. */
+/* Takes the snapshot of `p`, which the caller has suspended. `partner` 0: the one that the wait names. */
 void esi_wait_snapshot_take(struct esi_process *p, uint64_t partner, struct esi_wait_snapshot *out);
 
 /* These write lines to `out`, or to the log if it is NULL. They read files for names and lines. */

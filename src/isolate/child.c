@@ -1,5 +1,5 @@
-/* child.c - the OS process of an isolated child. Its first process, the keeper, starts the child and reports
- * to the node how it ends. */
+/* child.c - runs inside the OS process of an isolated child, which has a runtime of its own. The first Engset
+ * process there (the keeper) starts the child, and sends the child's exit reason to the parent node. */
 #include "isolate/isolate.h"
 
 #include <engset/event.h>

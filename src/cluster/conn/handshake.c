@@ -113,7 +113,7 @@ static bool take_name(struct esi_handshake *h, const uint8_t *at, size_t size)
     return true;
 }
 
-/* ---- the calling node ---- */
+/* ---- the connecting node ---- */
 
 static void send_name(struct esi_handshake *h)
 {
@@ -184,7 +184,7 @@ static void take_ack(struct esi_handshake *h, const uint8_t *message, size_t siz
         handshake_set_state(h, ESI_HANDSHAKE_DONE);
 }
 
-/* ---- the called node ---- */
+/* ---- the accepting node ---- */
 
 /* As take_name(), for a node that sends only its host. */
 static bool take_host(struct esi_handshake *h, const uint8_t *at, size_t size)

@@ -26,7 +26,7 @@ enum { ESI_NODE_NAME_MAX = 255, ESI_HANDSHAKE_MAX = 2 + 1 + 8 + 4 + 4 + 2 + ESI_
 #define ESI_NODE_SEND_SENDER  UINT64_C(0x80000)  /* ESI_CONTROL_SEND_SENDER */
 #define ESI_NODE_EXIT_PAYLOAD UINT64_C(0x400000) /* an exit reason follows its control message */
 #define ESI_NODE_FRAGMENTS    UINT64_C(0x800000) /* long messages are fragmented */
-#define ESI_NODE_NAME_ME      UINT64_C(0x200000000)  /* a request: the calling node asks for a name */
+#define ESI_NODE_NAME_ME      UINT64_C(0x200000000)  /* a request: the connecting node asks for a name */
 #define ESI_NODE_ALTERNATIVE  UINT64_C(0x2000000000) /* ESI_CONTROL_ALTERNATIVE; OTP 28 */
 /* The flags that this node offers: the capabilities above, and long pids. */
 #define ESI_NODE_OURS UINT64_C(0x2d07df3fbc)
@@ -36,22 +36,22 @@ enum { ESI_NODE_NAME_MAX = 255, ESI_HANDSHAKE_MAX = 2 + 1 + 8 + 4 + 4 + 2 + ESI_
 
 enum esi_handshake_state {
     ESI_HANDSHAKE_NEW,    /* before esi_handshake_begin() */
-    ESI_HANDSHAKE_STATUS, /* the caller waits for these three */
+    ESI_HANDSHAKE_STATUS, /* the connecting node waits for these three */
     ESI_HANDSHAKE_CHALLENGE,
     ESI_HANDSHAKE_ACK,
-    ESI_HANDSHAKE_NAME, /* the called node waits for these three */
+    ESI_HANDSHAKE_NAME, /* the accepting node waits for these three */
     ESI_HANDSHAKE_ALIVE,
     ESI_HANDSHAKE_REPLY,
-    ESI_HANDSHAKE_ASKS, /* the called node must decide: esi_handshake_admit() */
+    ESI_HANDSHAKE_ASKS, /* the accepting node must decide: esi_handshake_admit() */
     ESI_HANDSHAKE_DONE,
     ESI_HANDSHAKE_FAILED, /* `error` has the reason */
 };
 
-/* The status with which the called node replies to the caller's name. */
+/* The status with which the accepting node replies to the peer's name. */
 enum esi_handshake_status {
     ESI_HANDSHAKE_OK,
-    ESI_HANDSHAKE_OK_SIMULTANEOUS, /* simultaneous connect: the called node abandons its attempt */
-    ESI_HANDSHAKE_NOK,             /* simultaneous connect: the called node's attempt continues */
+    ESI_HANDSHAKE_OK_SIMULTANEOUS, /* simultaneous connect: the accepting node abandons its attempt */
+    ESI_HANDSHAKE_NOK,             /* simultaneous connect: the accepting node's attempt continues */
     ESI_HANDSHAKE_NOT_ALLOWED,
     ESI_HANDSHAKE_IS_ALIVE, /* there is a connection already */
 };
@@ -61,16 +61,16 @@ struct esi_handshake {
     const char *local_name, *cookie;
     uint64_t local_flags;
     uint32_t local_creation, local_challenge; /* the challenge cannot be guessed */
-    const char *wanted; /* the name of the node that is called; NULL: this node is called */
+    const char *wanted; /* the name of the node to connect to; NULL: this node accepts */
 
-    /* The calling node sets this before each esi_handshake_take(). True: it has admitted an incoming
+    /* The connecting node sets this before each esi_handshake_take(). True: it has admitted an incoming
      * connection from the peer, which replaces this one. */
     bool is_given_up;
 
     enum esi_handshake_state state;
     const char *error;
-    bool is_refused_as_busy; /* the two nodes have called each other, and the other call goes on */
-    /* The calling node has sent only its host. Before esi_handshake_admit() the called node replaces
+    bool is_refused_as_busy; /* simultaneous connect: the peer's attempt continues */
+    /* The connecting node has sent only its host. Before esi_handshake_admit() the accepting node replaces
      * ESI_NODE_UNNAMED in peer_name, and sets peer_creation. */
     bool wants_name;
     char peer_name[ESI_NODE_NAME_MAX + 1];
@@ -87,7 +87,7 @@ void esi_handshake_begin(struct esi_handshake *h);
 /* Takes the next message of the other node. */
 void esi_handshake_take(struct esi_handshake *h, const uint8_t *message, size_t size);
 
-/* Answers the name of the calling node, in the state ESI_HANDSHAKE_ASKS. */
+/* Answers the name of the connecting node, in the state ESI_HANDSHAKE_ASKS. */
 void esi_handshake_admit(struct esi_handshake *h, enum esi_handshake_status status);
 
 /* Returns true if `name` is a node name: two nonempty parts, separated by one @. */

@@ -10,10 +10,10 @@
 #include "proc/process/process.h"
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static struct caller {
+static struct peer {
     uint64_t name; /* a hash: the name becomes an atom only after the peer has proved the cookie */
     es_pid process;
-} * callers;
+} * peers;
 static size_t count, capacity;
 static es_pid pending[ESI_PENDING_MAX]; /* the oldest first */
 static size_t pending_count;
@@ -27,32 +27,32 @@ static uint64_t digest_of(const char *name)
 }
 
 /* Under the lock. Removes those whose process has ended. */
-static struct caller *caller_of(uint64_t name)
+static struct peer *peer_of(uint64_t name)
 {
-    struct caller *found = NULL;
+    struct peer *found = NULL;
     for (size_t i = count; i-- > 0;)
-        if (esi_process_has_ended(callers[i].process.id))
-            callers[i] = callers[--count];
+        if (esi_process_has_ended(peers[i].process.id))
+            peers[i] = peers[--count];
     for (size_t i = 0; i < count && !found; i++)
-        if (callers[i].name == name)
-            found = &callers[i];
+        if (peers[i].name == name)
+            found = &peers[i];
     return found;
 }
 
 void esi_pending_name_add(const char *name)
 {
-    const struct caller new = {digest_of(name), es_self()};
+    const struct peer new = {digest_of(name), es_self()};
     uint32_t before = esi_uninterrupted_lock(&lock);
-    (void)caller_of(new.name);
+    (void)peer_of(new.name);
     if (count == capacity) {
-        struct caller *larger = esi_realloc(callers, (capacity + 16) * sizeof *larger);
+        struct peer *larger = esi_realloc(peers, (capacity + 16) * sizeof *larger);
         if (larger) {
-            callers = larger;
+            peers = larger;
             capacity += 16;
         }
     }
     if (count < capacity)
-        callers[count++] = new;
+        peers[count++] = new;
     esi_uninterrupted_unlock(&lock, before);
 }
 
@@ -61,16 +61,16 @@ void esi_pending_name_remove(void)
     const es_pid self = es_self();
     uint32_t before = esi_uninterrupted_lock(&lock);
     for (size_t i = count; i-- > 0;)
-        if (es_pid_equal(callers[i].process, self))
-            callers[i] = callers[--count];
+        if (es_pid_equal(peers[i].process, self))
+            peers[i] = peers[--count];
     esi_uninterrupted_unlock(&lock, before);
 }
 
 es_pid esi_pending_name_find(const char *name)
 {
     uint32_t before = esi_uninterrupted_lock(&lock);
-    const struct caller *caller = caller_of(digest_of(name));
-    es_pid process = caller ? caller->process : ES_NO_PID;
+    const struct peer *peer = peer_of(digest_of(name));
+    es_pid process = peer ? peer->process : ES_NO_PID;
     esi_uninterrupted_unlock(&lock, before);
     return process;
 }
@@ -115,7 +115,7 @@ bool esi_pending_remove(void)
 
 void esi_pending_clear(void)
 {
-    esi_free(callers);
-    callers = NULL;
+    esi_free(peers);
+    peers = NULL;
     count = capacity = pending_count = 0;
 }

@@ -19,7 +19,7 @@ es_pid esi_pending_name_find(const char *name);
 
 enum { ESI_PENDING_MAX = 256 };
 
-/* Notes that `process` serves a caller that has not proved the cookie. It counts until it calls
+/* Notes that `process` serves a peer that has not proved the cookie. It counts until it calls
  * esi_pending_remove(), or ends. If there are too many, the oldest is removed and returned, and the caller
  * ends it; otherwise ES_NO_PID. */
 es_pid esi_pending_add(es_pid process);

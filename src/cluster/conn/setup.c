@@ -42,7 +42,7 @@ struct connection {
     uint32_t creation; /* of the other node */
     uint64_t flags;    /* those that both nodes have sent in the handshake */
     struct esi_handshake handshake;
-    es_term certificate; /* of a node that calls with encryption, during the handshake */
+    es_term certificate; /* of a node that connects with encryption, during the handshake */
     char refusal[256];   /* the reason why TLS or the certificate was refused */
 };
 
@@ -80,8 +80,8 @@ static bool send_out(struct connection *c)
     return is_sent;
 }
 
-/* Returns true if the certificate of the calling node names its host. A node that asks for a name gives only
- * a host. */
+/* Returns true if the certificate of the connecting node names its host. A node that asks for a name gives
+ * only a host. */
 static bool is_certified(struct connection *c)
 {
     const char *name = c->handshake.peer_name, *at = strchr(name, '@');
@@ -91,7 +91,7 @@ static bool is_certified(struct connection *c)
     return false;
 }
 
-/* Chooses the status with which this node replies to the caller's name. */
+/* Chooses the status with which this node replies to the peer's name. */
 static void admit(struct connection *c)
 {
     struct esi_handshake *h = &c->handshake;
@@ -114,7 +114,7 @@ static void admit(struct connection *c)
         status = ESI_HANDSHAKE_OK;
     else if (esi_conn_table_is_up(c->node))
         status = ESI_HANDSHAKE_IS_ALIVE;
-    else /* both are connecting: the call of the greater name goes on */
+    else /* both are connecting: the attempt of the greater name goes on */
         status =
             strcmp(h->peer_name, esi_self()->name) > 0 ? ESI_HANDSHAKE_OK_SIMULTANEOUS : ESI_HANDSHAKE_NOK;
     if (status == ESI_HANDSHAKE_OK || status == ESI_HANDSHAKE_OK_SIMULTANEOUS)
@@ -177,7 +177,7 @@ static void connection_run(struct connection *c)
     esi_nodedown(c->node, reader);
 }
 
-/* ---- calling another node ---- */
+/* ---- connecting to another node ---- */
 
 /* Returns a connection to the node `name` at one address of its host; < 0: an es_err. `known_port` 0: the
  * port mapper knows it. */
@@ -260,7 +260,7 @@ static bool take_over(struct connection *c, int64_t wait_ms)
 
 /* If an incoming handshake of the peer is in progress, waits for it. Returns true if this process has taken
  * over that connection. */
-static bool is_called_instead(struct connection *c)
+static bool peer_connects_instead(struct connection *c)
 {
     bool is_taken = false;
     es_pid other = esi_pending_name_find(es_atom_text(c->node));
@@ -279,7 +279,7 @@ static bool is_called_instead(struct connection *c)
     return is_taken;
 }
 
-static void caller(es_term node)
+static void connect_main(es_term node)
 {
     struct connection c = {0};
     es_trap_exit(true); /* if the node leaves the cluster now, the signals that wait go first */
@@ -292,7 +292,7 @@ static void caller(es_term node)
     }
     if (!es_pid_equal(esi_conn_table_find(c.node), es_self()))
         return;
-    if (is_called_instead(&c)) {
+    if (peer_connects_instead(&c)) {
         connection_run(&c);
         return;
     }
@@ -322,7 +322,7 @@ es_pid esi_connection_to(es_atom node)
     if (!es_pid_is_none(conn) || !esi_is_member ||
         !esi_node_name_is_valid(es_atom_text(node), es_atom_length(node)))
         return conn;
-    spawned = es_spawn_opt(ES_WITH(.message_limit = ESI_WRITER_CAPACITY), caller, node);
+    spawned = es_spawn_opt(ES_WITH(.message_limit = ESI_WRITER_CAPACITY), connect_main, node);
     conn = es_pid_is_none(spawned) ? ES_NO_PID : esi_conn_table_claim(node, spawned);
     if (es_pid_is_none(spawned) ||
         (es_pid_equal(conn, spawned) && esi_writer_notify(spawned, ES_T(go)) == ES_OK))
@@ -340,7 +340,7 @@ es_err es_disconnect_node(es_atom node)
     return es_pid_is_none(conn) ? ES_OK : es_send_exit(conn, es_am_shutdown);
 }
 
-/* ---- being called ---- */
+/* ---- accepting a connection ---- */
 
 /* Gives the connection to the process that is trying to make one, since its mailbox has the queued
  * signals. */
@@ -384,7 +384,7 @@ static void connection_use(struct connection *c)
         esi_conn_table_drop(c->node, es_self());
 }
 
-/* Replaces `c->fd` by an encrypted connection. A caller that sends nothing gets no state of TLS. */
+/* Replaces `c->fd` by an encrypted connection. A peer that sends nothing gets no state of TLS. */
 static bool accept_encrypted(struct connection *c, esi_encrypt encryption)
 {
     const int64_t deadline_ns = step_deadline();
@@ -402,7 +402,7 @@ static bool accept_encrypted(struct connection *c, esi_encrypt encryption)
     return true;
 }
 
-static void called(es_term unused)
+static void accept_main(es_term unused)
 {
     struct connection c = {.certificate = es_none()};
     (void)unused;
@@ -432,7 +432,7 @@ static void called(es_term unused)
 
 void esi_connection_accept(int fd)
 {
-    es_pid pid = es_spawn_opt(ES_WITH(.message_limit = ESI_WRITER_CAPACITY), called, es_am_ok);
+    es_pid pid = es_spawn_opt(ES_WITH(.message_limit = ESI_WRITER_CAPACITY), accept_main, es_am_ok);
     if (es_pid_is_none(pid) || es_fd_give(fd, pid) != ES_OK) {
         es_close(fd);
         return;
@@ -444,5 +444,5 @@ void esi_connection_accept(int fd)
                ESI_PENDING_MAX);
     }
     if (es_send(pid, ES_TUPLE(go, fd)) != ES_OK)
-        es_send_exit(pid, es_am_kill); /* the other node will call again */
+        es_send_exit(pid, es_am_kill); /* the other node will connect again */
 }

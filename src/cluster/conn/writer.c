@@ -338,7 +338,7 @@ static __attribute__((noinline)) bool write_take_other(struct writer *w, es_term
     else if (es_match(message, ES_TUPLE(es_am_DOWN, &here, ES_ANY, ES_ANY, &payload)))
         down(w, here, payload);
     else if (es_match(message, ES_TUPLE(take, &late, ES_ANY, ES_ANY)))
-        es_close(late); /* the other node has called, too */
+        es_close(late); /* simultaneous connect: the connection is up, so this socket is not needed */
     else if (es_match(message, ES_TUPLE(es_am_gen_call, &from, busy)))
         waiter_add(w, from);
     else if (es_match(message, ES_TUPLE(es_am_EXIT, ES_ANY, &payload))) {

@@ -24,7 +24,8 @@ static bool cleartext_has_outside(const struct esi_addresses *addresses)
     return false;
 }
 
-/* A call to a host without an address fails by itself. If the resolver fails, the host may be anywhere. */
+/* Connecting to a host without an address fails by itself. If the resolver fails, the host may be
+ * anywhere. */
 static bool cleartext_is_outside(struct esi_cleartext_cache *cache, es_atom node)
 {
     for (int i = 0; i < ESI_CLEARTEXT_NODES_MAX; i++)

@@ -1,4 +1,5 @@
-/* cluster/security/cleartext.h - keeps a loopback node from calling other hosts in clear text by itself.
+/* cluster/security/cleartext.h - keeps a loopback node from connecting to other hosts in clear text by
+ * itself.
  *
  * It concerns only a node that has joined without TLS and without .insecure_cleartext. Process only. */
 #ifndef CLUSTER_SECURITY_CLEARTEXT_H
@@ -23,7 +24,8 @@ struct esi_cleartext_cache {
  * an address outside loopback. May wait for the resolver. Warns once after each join. */
 bool esi_cleartext_ignores(struct esi_cleartext_cache *cache, es_atom node);
 
-/* This node is about to call `node` at `addresses`. Warns once after each join if one is outside loopback. */
+/* This node is about to connect to `node` at `addresses`. Warns once after each join if one is outside
+ * loopback. */
 void esi_cleartext_warn(const char *node, const struct esi_addresses *addresses);
 
 #endif

@@ -13,8 +13,8 @@ struct esi_encryption {
     void (*check_files)(void);
 
     /* Replaces a connection to another node by an encrypted one, and returns its descriptor; < 0: an es_err.
-     * `host` is that of the other node. If that node has called, `host` is NULL, and `*certificate` becomes
-     * its certificate, which the caller drops. */
+     * `host` is that of the other node. If that node has connected to this one, `host` is NULL, and
+     * `*certificate` becomes its certificate, which the caller drops. */
     int64_t (*encrypt)(int fd, const char *host, int64_t deadline_ns, es_term *certificate);
 
     /* ES_EAUTH, with its text: `certificate` is not for `host`. */

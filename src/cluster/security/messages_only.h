@@ -1,5 +1,5 @@
-/* cluster/security/messages_only.h - which messages a node for messages only refuses:
- * es_join_options.messages_only. */
+/* cluster/security/messages_only.h - decides which messages of other nodes are dropped when
+ * es_join_options.messages_only is set. */
 #ifndef CLUSTER_SECURITY_MESSAGES_ONLY_H
 #define CLUSTER_SECURITY_MESSAGES_ONLY_H
 

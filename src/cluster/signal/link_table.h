@@ -1,7 +1,8 @@
 /* cluster/signal/link_table.h - records the remote links of one connection.
  *
- * Each entry is an attachment of the connection process. When that process ends, the local process of each
- * link gets the exit signal `noconnection` from the remote process. */
+ * The connection process owns the entries, and each has an exit hook (struct esi_attachment). So however that
+ * process ends, the local process of each link gets the exit signal `noconnection` from the remote
+ * process. */
 #ifndef CLUSTER_SIGNAL_LINK_TABLE_H
 #define CLUSTER_SIGNAL_LINK_TABLE_H
 

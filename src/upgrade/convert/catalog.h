@@ -1,5 +1,5 @@
-/* upgrade/convert/catalog.h - lists the conversions of all versions, without loading any. Only the release
- * handler.
+/* upgrade/convert/catalog.h - lists the conversions of all versions, without loading any.
+ * Call from: the release handler.
  *
  * The files of a version that is not loaded are not checked. So an entry only suggests which version is worth
  * loading. */

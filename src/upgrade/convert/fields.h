@@ -1,4 +1,4 @@
-/* upgrade/convert/fields.h - lists what ES_CONVERT_FIELDS() copies. Only the release handler. */
+/* upgrade/convert/fields.h - lists what ES_CONVERT_FIELDS() copies. Call from: the release handler. */
 #ifndef UPGRADE_CONVERT_FIELDS_H
 #define UPGRADE_CONVERT_FIELDS_H
 

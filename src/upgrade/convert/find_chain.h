@@ -1,5 +1,5 @@
-/* upgrade/convert/find_chain.h - finds the versions and conversions through which one state passes. Only the
- * release handler.
+/* upgrade/convert/find_chain.h - finds the versions and conversions through which one state passes.
+ * Call from: the release handler.
  *
  * The newer of two versions declares both directions, so a chain leads from the newer one to the older one.
  * The declarations and the types decide, never the order of the names. */

@@ -1,5 +1,5 @@
-/* upgrade/convert/layout_check.h - compares the types of two versions by their debug information. Only the
- * release handler.
+/* upgrade/convert/layout_check.h - compares the types of two versions by their debug information.
+ * Call from: the release handler.
  *
  * The library's macros define a pointer esi_type_KEY for each type that an upgrade must compare. The program
  * engset-types (cli/types/) finds these, and prints a report with lines "KEY KIND TEXT":

@@ -1,5 +1,5 @@
-/* upgrade/convert/plan_steps.h - finds the conversions that lead from one version to another. Only the
- * release handler. */
+/* upgrade/convert/plan_steps.h - finds the conversions that lead from one version to another.
+ * Call from: the release handler. */
 #ifndef UPGRADE_CONVERT_PLAN_STEPS_H
 #define UPGRADE_CONVERT_PLAN_STEPS_H
 

@@ -1,5 +1,5 @@
-/* upgrade/convert/version_order.h - decides which of two versions is the older one. Only the release
- * handler. */
+/* upgrade/convert/version_order.h - decides which of two versions is the older one.
+ * Call from: the release handler. */
 #ifndef UPGRADE_CONVERT_VERSION_ORDER_H
 #define UPGRADE_CONVERT_VERSION_ORDER_H
 

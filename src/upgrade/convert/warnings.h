@@ -1,5 +1,5 @@
 /* upgrade/convert/warnings.h - shows the operator what a change of version has not checked, and what it
- * leaves old. Only the release handler. */
+ * leaves old. Call from: the release handler. */
 #ifndef UPGRADE_CONVERT_WARNINGS_H
 #define UPGRADE_CONVERT_WARNINGS_H
 

@@ -1,5 +1,5 @@
-/* upgrade/load/holders.h - finds what refers to the code or the static data of a version. Only the release
- * handler.
+/* upgrade/load/holders.h - finds what refers to the code or the static data of a version.
+ * Call from: the release handler.
  *
  * Timers and messages hold only terms, and the runtime copies types of struct messages and texts for the log.
  * So the holders are processes, conversations and threads of es_blocking(). The search does not find a

@@ -1,6 +1,6 @@
 /* upgrade/load/retired.h - the versions that the runtime no longer uses, and whose code stays in memory.
  *
- * Only the release handler and its thread of es_blocking(), unless noted. */
+ * Call from: the release handler and its thread of es_blocking(), unless noted. */
 #ifndef UPGRADE_LOAD_RETIRED_H
 #define UPGRADE_LOAD_RETIRED_H
 

@@ -1,10 +1,11 @@
 /* changeover.c - the leader of the two-phase commit that moves processes to another version.
  * member_safe_point.h has the protocol. The functions run in the runtime.
  *
- * A member may be late because it waits for one that is held. When there is no progress, the leader sends
- * each late member a signal that follows its calls, and releases the held member at the end of them. A wait
- * of another kind cannot be followed: when the pause gets too long, the leader releases all members. In both
- * cases it asks them again when the late ones are held. */
+ * A member may be late because it waits for the reply of a suspended member. When there is no progress, the
+ * leader sends each late member a signal, which is forwarded from each caller to the process that it calls.
+ * If the signal reaches a suspended member, that member resumes. Only calls can be traced in this way, so the
+ * leader resumes all members when the pause gets too long. It asks the resumed members again when the late
+ * ones are suspended. */
 #include "upgrade/switch/changeover.h"
 #include "base/assert.h"
 
@@ -76,9 +77,9 @@ static bool member_has_ended(const struct esi_member *member)
 /* ---- members that wait for others ---- */
 
 /* With the lock held. */
-static void release(struct esi_member *member)
+static void resume(struct esi_member *member)
 {
-    esi_member_set_state(member, ESI_MEMBER_RELEASED);
+    esi_member_set_state(member, ESI_MEMBER_RESUMED);
     esi_member_wake(esi_member_id(member));
 }
 
@@ -92,9 +93,9 @@ static void follow_arrive(struct esi_process *self, struct esi_message *signal)
     struct esi_member *caller = change->phase == ESI_CHANGE_COMMITTED ? esi_member_find(self->id) : NULL;
     if (caller)
         caller->is_blocked = member && member->state == ESI_MEMBER_LAZY;
-    const bool is_found = is_prepared && member && member->state == ESI_MEMBER_HELD;
+    const bool is_found = is_prepared && member && member->state == ESI_MEMBER_SUSPENDED;
     if (is_found)
-        release(member);
+        resume(member);
     unlock();
     if (is_prepared && server && !is_found && signal->words[0]-- > 0)
         (void)esi_signal_send(server, signal);
@@ -126,7 +127,7 @@ static void check_late(enum esi_member_state state, bool follows)
     for (size_t i = 0; follows && i < count; i++) {
         struct esi_message *signal = esi_request_new(&follow_kind);
         if (!signal)
-            return; /* the release of all members helps as well */
+            return; /* resuming all members helps as well */
         signal->words[0] = HOPS;
         (void)esi_signal_send(ids[i], signal);
     }
@@ -200,14 +201,14 @@ static void find_members(struct esi_process *self)
 static int64_t late_count(void)
 {
     return change->count[ESI_MEMBER_ASKED] + change->count[ESI_MEMBER_WORKING] +
-           change->count[ESI_MEMBER_RELEASED];
+           change->count[ESI_MEMBER_RESUMED];
 }
 
 static struct esi_member *first_unfinished(void)
 {
-    static const enum esi_member_state by_priority[] = {ESI_MEMBER_WORKING,  ESI_MEMBER_ASKED,
-                                                        ESI_MEMBER_RELEASED, ESI_MEMBER_FREE,
-                                                        ESI_MEMBER_HELD,     ESI_MEMBER_LAZY};
+    static const enum esi_member_state by_priority[] = {ESI_MEMBER_WORKING,   ESI_MEMBER_ASKED,
+                                                        ESI_MEMBER_RESUMED,   ESI_MEMBER_FREE,
+                                                        ESI_MEMBER_SUSPENDED, ESI_MEMBER_LAZY};
     for (size_t i = 0; i < sizeof by_priority / sizeof *by_priority; i++)
         if (first_in(by_priority[i]))
             return first_in(by_priority[i]);
@@ -241,7 +242,7 @@ static void fail_for_ended_supervisors(void)
             esi_member_fail(esi_member_id(member), ES_ECLOSED, "this supervisor has ended during the change");
 }
 
-/* Returns with the lock held, when all members that are not lazy are held or done, or one has failed. */
+/* Returns with the lock held, when all members that are not lazy are suspended or done, or one has failed. */
 static void prepare_all(struct esi_process *self, int skip_rounds)
 {
     uint64_t pause_ns = FIRST_PAUSE_NS, stalled_ns = 0, steps = 0, checked_ns = esi_clock_now_ns();
@@ -251,27 +252,28 @@ static void prepare_all(struct esi_process *self, int skip_rounds)
         if (now_ns >= overdue_ns && skip_rounds-- > 0)
             skip_asked();
         const bool are_late = late_count() > 0, are_free = change->count[ESI_MEMBER_FREE] > 0;
-        const bool are_held = change->count[ESI_MEMBER_HELD] > 0, has_progress = steps != change->steps;
+        const bool are_suspended = change->count[ESI_MEMBER_SUSPENDED] > 0,
+                   has_progress = steps != change->steps;
         if (now_ns >= overdue_ns && (are_late || are_free))
             fail_for_timeout();
         if (change->error != ES_OK || (!are_late && !are_free))
             return;
         steps = change->steps;
         unlock();
-        stalled_ns += has_progress || !are_held ? 0 : now_ns - checked_ns;
+        stalled_ns += has_progress || !are_suspended ? 0 : now_ns - checked_ns;
         checked_ns = now_ns;
         if (!are_late) {
             move_all(self, ESI_MEMBER_FREE, ESI_MEMBER_ASKED);
             continue;
         }
         if (stalled_ns >= pause_ns) {
-            move_all(self, ESI_MEMBER_HELD, ESI_MEMBER_RELEASED);
+            move_all(self, ESI_MEMBER_SUSPENDED, ESI_MEMBER_RESUMED);
             pause_ns *= 2;
             stalled_ns = 0;
         } else if (!has_progress) {
-            check_late(ESI_MEMBER_ASKED, are_held);
-            check_late(ESI_MEMBER_WORKING, are_held);
-            check_late(ESI_MEMBER_RELEASED, false);
+            check_late(ESI_MEMBER_ASKED, are_suspended);
+            check_late(ESI_MEMBER_WORKING, are_suspended);
+            check_late(ESI_MEMBER_RESUMED, false);
         }
         esi_wait(self, now_ns + STALL_NS);
     }
@@ -329,7 +331,9 @@ static void note_ended_members(void)
         check_late((enum esi_member_state)state, false);
 }
 
-/* Returns true if the version that was just committed has already raised an alarm. */
+/* Returns true if the version that was just committed has already raised an alarm. ESI_ALARM_HEALTH does not
+ * count: the release handler raises it itself, between commands, so it never arises during a wait here.
+ * During a change it concerns the version that the node leaves. */
 static bool fall_back_is_pending(void)
 {
     return change->phase == ESI_CHANGE_COMMITTED && !change->is_forced &&

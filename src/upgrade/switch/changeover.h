@@ -1,5 +1,5 @@
 /* upgrade/switch/changeover.h - takes the behaviours of the current version to another one: all of them, or
- * none. Only the release handler. */
+ * none. Call from: the release handler. */
 #ifndef UPGRADE_SWITCH_CHANGEOVER_H
 #define UPGRADE_SWITCH_CHANGEOVER_H
 

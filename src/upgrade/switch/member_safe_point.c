@@ -34,16 +34,17 @@ void esi_member_fail(uint64_t id, es_err error, const char *text)
     esi_wake(esi_process_slot(esi_change.leader));
 }
 
-/* An event manager is concerned by the routes of all handlers: only it knows which of them it has. */
-static bool manager_is_concerned(bool *may_fail)
+/* Returns true if the change has a route for any event handler. Then every event manager becomes a member,
+ * since the leader cannot see which handlers a manager has. */
+static bool change_has_handlers(bool *may_fail)
 {
-    bool is_concerned = false;
+    bool has_handlers = false;
     for (size_t i = 0; i < esi_change.routes.count; i++)
         if (esi_change.routes.all[i].from->kind == ESI_PART_HANDLER) {
-            is_concerned = true;
+            has_handlers = true;
             *may_fail |= esi_route_may_fail(&esi_change.routes.all[i]);
         }
-    return is_concerned;
+    return has_handlers;
 }
 
 struct esi_member *esi_member_add(uint64_t id, void (*function)(void))
@@ -52,7 +53,7 @@ struct esi_member *esi_member_add(uint64_t id, void (*function)(void))
     const struct esi_route *route = esi_route_from(&esi_change.routes, (const void *)(uintptr_t)function);
     bool may_fail = route && esi_route_may_fail(route);
     if (!route &&
-        ((uintptr_t)function != (uintptr_t)es_event_manager.main || !manager_is_concerned(&may_fail)))
+        ((uintptr_t)function != (uintptr_t)es_event_manager.main || !change_has_handlers(&may_fail)))
         return NULL;
     struct esi_member *member = esi_alloc_zeroed(1, sizeof *member);
     if (!member) {
@@ -81,16 +82,16 @@ struct esi_member *esi_member_add(uint64_t id, void (*function)(void))
 void esi_member_set_state(struct esi_member *member, enum esi_member_state state)
 {
     static const bool is_allowed[ESI_MEMBER_STATES][ESI_MEMBER_STATES] = {
-        [ESI_MEMBER_LAZY][ESI_MEMBER_WORKING] = true,  [ESI_MEMBER_FREE][ESI_MEMBER_ASKED] = true,
-        [ESI_MEMBER_ASKED][ESI_MEMBER_WORKING] = true, [ESI_MEMBER_WORKING][ESI_MEMBER_HELD] = true,
-        [ESI_MEMBER_WORKING][ESI_MEMBER_FREE] = true,  [ESI_MEMBER_HELD][ESI_MEMBER_WORKING] = true,
-        [ESI_MEMBER_HELD][ESI_MEMBER_RELEASED] = true, [ESI_MEMBER_RELEASED][ESI_MEMBER_WORKING] = true,
+        [ESI_MEMBER_LAZY][ESI_MEMBER_WORKING] = true,      [ESI_MEMBER_FREE][ESI_MEMBER_ASKED] = true,
+        [ESI_MEMBER_ASKED][ESI_MEMBER_WORKING] = true,     [ESI_MEMBER_WORKING][ESI_MEMBER_SUSPENDED] = true,
+        [ESI_MEMBER_WORKING][ESI_MEMBER_FREE] = true,      [ESI_MEMBER_SUSPENDED][ESI_MEMBER_WORKING] = true,
+        [ESI_MEMBER_SUSPENDED][ESI_MEMBER_RESUMED] = true, [ESI_MEMBER_RESUMED][ESI_MEMBER_WORKING] = true,
         [ESI_MEMBER_ASKED][ESI_MEMBER_LAZY] = true,
     };
     /* Its process may end in any state. */
     esi_assert(is_allowed[member->state][state] || state == ESI_MEMBER_DONE);
     esi_assert(!member->is_lazy || state != ESI_MEMBER_WORKING || esi_change.phase == ESI_CHANGE_COMMITTED);
-    esi_assert(state != ESI_MEMBER_HELD || member->move);
+    esi_assert(state != ESI_MEMBER_SUSPENDED || member->move);
     esi_assert(esi_change.count[member->state] > 0);
     esi_list_remove(&member->in_state);
     esi_change.count[member->state]--;
@@ -158,9 +159,9 @@ static enum action member_decide(const struct esi_member *member, enum esi_chang
         return phase == ESI_CHANGE_TRIED ? TRY : phase == ESI_CHANGE_PREPARED ? PREPARE : NOTHING;
     case ESI_MEMBER_WORKING: /* an error has aborted the last safe point */
         return member->has_crashed ? GIVE_UP : NOTHING;
-    case ESI_MEMBER_HELD:
+    case ESI_MEMBER_SUSPENDED:
         return phase == ESI_CHANGE_COMMITTED ? COMMIT : phase == ESI_CHANGE_UNDONE ? UNDO : STAY;
-    case ESI_MEMBER_RELEASED:
+    case ESI_MEMBER_RESUMED:
         return UNDO;
     default:
         return NOTHING;
@@ -211,7 +212,7 @@ static enum esi_member_state member_act(struct esi_member *member, enum action a
 {
     const bool is_committed = action == CHANGE || (action == GIVE_UP && member->is_lazy);
     if (action == PREPARE && member_prepare(member, false))
-        return ESI_MEMBER_HELD;
+        return ESI_MEMBER_SUSPENDED;
     if (action == TRY)
         (void)member_prepare(member, false);
     if (action == COMMIT || (action == CHANGE && member_prepare(member, true))) {
@@ -226,10 +227,10 @@ static enum esi_member_state member_act(struct esi_member *member, enum action a
 /* With the lock held. */
 static void member_finish(struct esi_member *member, enum esi_member_state state)
 {
-    const uint64_t now_ns = state == ESI_MEMBER_HELD || member->held_ns ? esi_clock_now_ns() : 0;
-    if (member->held_ns && now_ns - member->held_ns > esi_change.longest_pause_ns)
-        esi_change.longest_pause_ns = now_ns - member->held_ns;
-    member->held_ns = state == ESI_MEMBER_HELD ? now_ns : 0;
+    const uint64_t now_ns = state == ESI_MEMBER_SUSPENDED || member->suspended_ns ? esi_clock_now_ns() : 0;
+    if (member->suspended_ns && now_ns - member->suspended_ns > esi_change.longest_pause_ns)
+        esi_change.longest_pause_ns = now_ns - member->suspended_ns;
+    member->suspended_ns = state == ESI_MEMBER_SUSPENDED ? now_ns : 0;
     esi_member_set_state(
         member, state == ESI_MEMBER_FREE && esi_change.phase == ESI_CHANGE_UNDONE ? ESI_MEMBER_DONE : state);
     if (esi_change.count[ESI_MEMBER_ASKED] + esi_change.count[ESI_MEMBER_WORKING] == 0 &&
@@ -259,7 +260,7 @@ bool esi_member_safe_point(struct esi_process *self)
         self = esi_enter();
         pthread_mutex_lock(&esi_change.lock);
         member_finish(member, next);
-        action = next == ESI_MEMBER_HELD ? STAY : NOTHING;
+        action = next == ESI_MEMBER_SUSPENDED ? STAY : NOTHING;
     }
     pthread_mutex_unlock(&esi_change.lock);
     self->is_held = action == STAY;

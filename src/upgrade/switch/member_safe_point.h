@@ -3,17 +3,17 @@
  *
  * A member acts at a *safe point*: between two messages, when ESI_FLAG_SAFE_POINT is set. changeover.c leads.
  *
- *   FREE --asked--> ASKED --prepares--> WORKING --> HELD --commit or undo--> WORKING --> DONE
+ *   FREE --asked--> ASKED --prepares--> WORKING --> SUSPENDED --commit or undo--> WORKING --> DONE
  *    ^                                    | fails    |
- *    |                                    v          +--another member waits for it--> RELEASED
- *    |                                   DONE                                             |
- *    +------------------------------------ WORKING <-----------------undoes---------------+
+ *    |                                    v          +--another member waits for it-------> RESUMED
+ *    |                                   DONE                                                  |
+ *    +------------------------------------ WORKING <-----------------undoes--------------------+
  *
  * A *lazy* member is not asked before the commit. It prepares and commits in one safe point after it. The
  * leader may make a member lazy that is ASKED and reaches no safe point.
  *
- * I1  The change is committed only while all members that are not lazy are HELD.
- * I2  A member that is HELD handles no message, so its converted state is up to date.
+ * I1  The change is committed only while all members that are not lazy are SUSPENDED.
+ * I2  A member that is SUSPENDED handles no message, so its converted state is up to date.
  * I3  All members have the flag before the lock is released after the commit. So no process begins a message
  *     in the old version after another one has run the new version.
  * I4  A process that becomes a behaviour during a change is a member, or takes the new version.
@@ -40,8 +40,8 @@ enum esi_member_state {
     ESI_MEMBER_FREE,
     ESI_MEMBER_ASKED,
     ESI_MEMBER_WORKING,
-    ESI_MEMBER_HELD,
-    ESI_MEMBER_RELEASED,
+    ESI_MEMBER_SUSPENDED,
+    ESI_MEMBER_RESUMED,
     ESI_MEMBER_DONE,
     ESI_MEMBER_STATES
 };
@@ -58,7 +58,7 @@ struct esi_member {
     /* Only the member's process uses these. */
     bool has_crashed;
     struct esi_move *move;
-    uint64_t held_ns;
+    uint64_t suspended_ns;
 };
 
 /* The lock guards all of it. It is taken in the runtime only. The locks of the scheduler and of atoms may be

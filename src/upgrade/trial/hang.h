@@ -1,5 +1,5 @@
-/* upgrade/trial/hang.h - finds the behaviours of the current version that stay in one callback. Only the
- * release handler. */
+/* upgrade/trial/hang.h - finds the behaviours of the current version that stay in one callback.
+ * Call from: the release handler. */
 #ifndef UPGRADE_TRIAL_HANG_H
 #define UPGRADE_TRIAL_HANG_H
 

@@ -1,4 +1,4 @@
-/* upgrade/trial/health.h - runs the health check of the version on trial. Only the release handler. */
+/* upgrade/trial/health.h - runs the health check of the version on trial. Call from: the release handler. */
 #ifndef UPGRADE_TRIAL_HEALTH_H
 #define UPGRADE_TRIAL_HEALTH_H
 

@@ -1,5 +1,5 @@
-/* upgrade/trial/promotion.h - watches the version on trial, and decides when it is known good. Only the
- * release handler. */
+/* upgrade/trial/promotion.h - watches the version on trial, and decides when it is known good.
+ * Call from: the release handler. */
 #ifndef UPGRADE_TRIAL_PROMOTION_H
 #define UPGRADE_TRIAL_PROMOTION_H
 
