@@ -35,6 +35,7 @@ module_sources = files(
   'release/client_output.c',
   'release/open.c',
   'release/record.c',
+  'release/record_io.c',
   'release/starts.c',
   'release/state.c',
   'restart/restart.c',

@@ -62,6 +62,8 @@ struct esi_version *esi_release_version_of(const void *function);
 /* Adds up the reductions of the living processes of `version`, and counts them. */
 int64_t esi_release_reductions(const struct esi_version *version, int64_t *processes);
 
+/* ---- record_io.c ---- */
+
 /* Reads the record and the crashes of the node, and refuses versions for these. ES_ESYNTAX, ES_EOS. */
 es_err esi_release_read(void);
 
