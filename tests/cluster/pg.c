@@ -190,9 +190,9 @@ SHORT_STORY(a_local_process_is_not_taken_for_a_peer)
     const int fd = meet_scope(peer_name);
     const es_pid self = es_self();
     EXPECT(es_pg_join(scope, red, self) == ES_OK);
-    tell_scope(fd, ES_TUPLE(discover, self));
-    tell_scope(fd, ES_TUPLE(leave, self, self, ES_LIST(red)));
-    tell_scope(fd, ES_TUPLE(es_am_gen_cast, ES_TUPLE(sync_, self, ES_NIL)));
+    send_to_scope(fd, ES_TUPLE(discover, self));
+    send_to_scope(fd, ES_TUPLE(leave, self, self, ES_LIST(red)));
+    send_to_scope(fd, ES_TUPLE(es_am_gen_cast, ES_TUPLE(sync_, self, ES_NIL)));
     EXPECT(is_like(MEMBERS(red), ES_LIST(self)));
 }
 

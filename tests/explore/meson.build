@@ -43,8 +43,8 @@ if (not get_option('tests').disabled() and not get_option('house').disabled() an
     'timers': {'timer-alive': 'link/timer.c', 'timer-lock': 'link/timer.c'},
     'alias': {'alias-once': 'link/alias.c'},
     'known': {'known-lock': 'link/name.c'},
-    'chan': {'alt-again': 'chan/alt.c', 'chan-claim': 'chan/exchange.c', 'chan-copy': 'chan/waiter.c', 'chan-payload': 'chan/process_exit.c'},
-    'par': {'par-last': 'chan/par.c', 'par-frames': 'proc/schedule/worker.c', 'barrier-ends': 'chan/barrier_members.c'},
+    'chan': {'alt-again': 'chan/alt.c', 'chan-claim': 'chan/exchange.c', 'chan-copy': 'chan/waiter.c', 'chan-payload': 'chan/process_init_exit.c'},
+    'par': {'par-last': 'chan/par.c', 'par-frames': 'proc/schedule/worker.c', 'barrier-ends': 'chan/barrier_count.c'},
     'door': {'door-order': 'proc/node/outside.c', 'door-keeper': 'proc/node/outside.c'},
   }
   weak_bugs = ['enter-barrier', 'sleep-order']
@@ -53,9 +53,9 @@ if (not get_option('tests').disabled() and not get_option('house').disabled() an
   # No program links these large files. The linker tells if one comes to need them.
   not_explored = ['compress.c', 'decode.c', 'encode.c', 'external.c', 'loop.c', 'node.c', 'react.c', 'receive.c', 'send_wait.c',
     'suspend.c', 'waiter.c']
-  foreach module : ['base', 'platform', 'term', 'backtrace', 'proc', 'link', 'chan']
+  foreach module : ['base', 'platform', 'term', 'backtrace', 'proc', 'link', 'chan', 'contract']
     foreach source : module_files[module]
-      if module == 'chan' or fs.name(source) not in not_explored
+      if module in ['chan', 'contract'] or fs.name(source) not in not_explored
         explored_modules += source
       endif
     endforeach

@@ -85,7 +85,7 @@ static void connects_and_plays(void)
 static void play_connected(void (*body)(void))
 {
     connected_story = body;
-    esi_remote_hooks = (struct esi_remote_hooks){.carrier = find_carrier,
+    esi_remote_hooks = (struct esi_remote_hooks){.connection = find_carrier,
                                                  .linked = note_link,
                                                  .monitored = note_monitor,
                                                  .demonitored = note_demonitor};

@@ -17,10 +17,11 @@
 #include "cluster/conn/connection_table.h"
 #include "cluster/conn/control.h"
 #include "cluster/conn/encode.h"
+#include "cluster/conn/tick.h"
 #include "cluster/node/identity.h"
 #include "cluster/signal/link_table.h"
 #include "cluster/signal/monitor_table.h"
-#include "cluster/signal/old_peer.h"
+#include "cluster/signal/peer_capabilities.h"
 #include "link/remote.h"
 #include "platform/clock.h"
 #include "port/stream.h"
@@ -38,7 +39,6 @@ ES_ATOM(nothing, "");
 enum {
     OUT_BYTES = 65536,     /* a batch of this size is written */
     SIGNALS_MAX = 1000000, /* the connection ends when so many are queued */
-    TICKS = 4,             /* ticks in one tick time, as in OTP */
     CHECK_MS = 100,        /* how often a blocked write checks the queue */
 };
 
@@ -56,7 +56,7 @@ struct writer {
     int64_t logged_ns;  /* when the busy connection was last logged */
     int64_t written_ns; /* when the last write began */
     int64_t expire_ns;  /* the next call of esi_link_table_expire_unlinks() */
-    uint64_t lacks;     /* esi_old_peer_lacks() */
+    uint64_t lacks;     /* esi_peer_capabilities_lacks() */
     struct esi_monitor_table monitors;
     struct esi_outgoing out;
     struct waiter *waiters;
@@ -227,7 +227,7 @@ static bool write_pieces(struct writer *w, const struct iovec *pieces, size_t co
 {
     size_t done = 0;
     int64_t now_ns = es_now_ns();
-    const int64_t deadline_ns = now_ns + esi_tick_ms() * ESI_NS_PER_MS;
+    const int64_t deadline_ns = esi_tick_deadline_ns(now_ns);
     esi_assert(!w->is_cut);
     w->written_ns = now_ns;
     for (;;) {
@@ -267,8 +267,7 @@ static bool write_tick(struct writer *w)
 /* The time until a tick is due. It counts from the last write: not each message leads to one. */
 static int64_t tick_left_ms(const struct writer *w)
 {
-    const int64_t time_ms = esi_tick_ms() / TICKS - (es_now_ns() - w->written_ns) / ESI_NS_PER_MS;
-    return time_ms > 0 ? time_ms : 0;
+    return esi_tick_left_ms(es_now_ns() - w->written_ns);
 }
 
 /* Expires unlinks and writes a tick, if they are due. False: the connection ends. */
@@ -276,7 +275,7 @@ static bool write_if_due(struct writer *w)
 {
     if (w->written_ns >= w->expire_ns) {
         esi_link_table_expire_unlinks();
-        w->expire_ns = w->written_ns + esi_tick_ms() * ESI_NS_PER_MS;
+        w->expire_ns = esi_tick_deadline_ns(w->written_ns);
     }
     return tick_left_ms(w) > 0 || write_tick(w);
 }
@@ -308,7 +307,7 @@ static void wait_until_encrypted(void)
 
 static inline void write_signal(struct writer *w, es_term control, es_term payload, int64_t weight)
 {
-    if (!w->lacks || !esi_old_peer_replace(w->lacks, control, &w->out))
+    if (!w->lacks || !esi_peer_capabilities_replace(w->lacks, control, &w->out))
         esi_outgoing_add(&w->out, control, payload, weight);
     else if (weight && esi_conn_table_add_bytes(es_self().id, -weight) <= esi_busy_bytes())
         waiters_release(w);
@@ -339,7 +338,7 @@ static __attribute__((noinline)) bool write_take_other(struct writer *w, es_term
     else if (es_match(message, ES_TUPLE(es_am_DOWN, &here, ES_ANY, ES_ANY, &payload)))
         down(w, here, payload);
     else if (es_match(message, ES_TUPLE(take, &late, ES_ANY, ES_ANY)))
-        es_close(late); /* the other node has called, too */
+        es_close(late); /* simultaneous connect: the connection is up, so this socket is not needed */
     else if (es_match(message, ES_TUPLE(es_am_gen_call, &from, busy)))
         waiter_add(w, from);
     else if (es_match(message, ES_TUPLE(es_am_EXIT, ES_ANY, &payload))) {
@@ -356,7 +355,7 @@ void esi_write_signals(int fd, es_atom node, uint64_t flags, const struct esi_al
                        .node = node,
                        .logged_ns = now_ns - LOG_AGAIN_NS,
                        .written_ns = now_ns,
-                       .lacks = esi_old_peer_lacks(flags)};
+                       .lacks = esi_peer_capabilities_lacks(flags)};
     bool is_up = true;
     esi_outgoing_init(&w.out, flags, alias);
     while (is_up) {

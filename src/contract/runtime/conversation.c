@@ -10,7 +10,7 @@
 #include "chan/misuse.h"
 #include "contract/runtime/compatible.h"
 #include "chan/exchange.h"
-#include "chan/transfer.h"
+#include "chan/send_recv.h"
 #include "chan/fast_path.h"
 #include "chan/boxed_value.h"
 #include "platform/clock.h"

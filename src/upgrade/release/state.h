@@ -62,6 +62,8 @@ struct esi_version *esi_release_version_of(const void *function);
 /* Adds up the reductions of the living processes of `version`, and counts them. */
 int64_t esi_release_reductions(const struct esi_version *version, int64_t *processes);
 
+/* ---- record_io.c ---- */
+
 /* Reads the record and the crashes of the node, and refuses versions for these. ES_ESYNTAX, ES_EOS. */
 es_err esi_release_read(void);
 
@@ -73,6 +75,8 @@ void esi_release_follow_link(void);
 es_err esi_release_save(void);
 void esi_release_forget_crashes(void);
 
+/* ---- client_output.c ---- */
+
 /* Sends a line to the client. esi_release_log() also logs it. */
 void esi_release_reply(const char *format, ...) __attribute__((format(printf, 1, 2)));
 void esi_release_log(const char *format, ...) __attribute__((format(printf, 1, 2)));
@@ -83,6 +87,8 @@ bool esi_release_reaches(es_pid client);
 
 /* Copies the last line that was logged. Any process. */
 void esi_release_last_line(char *out, size_t size);
+
+/* ---- alarm.c ---- */
 
 /* Kills a process. For a while its supervisor does not give up. */
 void esi_release_kill(es_pid pid);
