@@ -1,19 +1,13 @@
-/* commands.c - the table of a node's commands: the name of each in a request, and its function. */
+/* commands.c - finds a node's command by its name, and runs it. */
 #include "upgrade/command/commands.h"
 #include <string.h>
 #include "base/assert.h"
 
+#define ROW(verb, name) [verb] = {#name, esi_command_##name},
 static const struct {
     const char *name;
     es_err (*run)(const struct esi_release_request *request);
-} commands[] = {
-    [ES_RELEASE_STATUS] = {"status", esi_command_status},
-    [ES_RELEASE_LOAD] = {"load", esi_command_load},
-    [ES_RELEASE_UPGRADE] = {"upgrade", esi_command_upgrade},
-    [ES_RELEASE_PROMOTE] = {"promote", esi_command_promote},
-    [ES_RELEASE_ROLLBACK] = {"rollback", esi_command_rollback},
-    [ES_RELEASE_PURGE] = {"purge", esi_command_purge},
-};
+} commands[] = {ESI_COMMANDS(ROW)};
 enum { COMMAND_COUNT = sizeof commands / sizeof *commands };
 
 const char *esi_command_name(es_release_verb verb)

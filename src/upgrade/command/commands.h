@@ -6,6 +6,18 @@
 #include "upgrade/command/request.h"
 #include "upgrade/release/state.h"
 
+/* Each command has its es_release_verb, and its name in a request. Its function is esi_command_NAME(). */
+#define ESI_COMMANDS(X)              \
+    X(ES_RELEASE_STATUS, status)     \
+    X(ES_RELEASE_LOAD, load)         \
+    X(ES_RELEASE_UPGRADE, upgrade)   \
+    X(ES_RELEASE_PROMOTE, promote)   \
+    X(ES_RELEASE_ROLLBACK, rollback) \
+    X(ES_RELEASE_PURGE, purge)
+
+#define ESI_COMMAND_DECLARE(verb, name) es_err esi_command_##name(const struct esi_release_request *request);
+ESI_COMMANDS(ESI_COMMAND_DECLARE)
+
 /* ---- commands.c ---- */
 
 /* Returns the name of a command in a request. NULL: there is no such command. Any thread. */
@@ -15,12 +27,7 @@ bool esi_command_find(const char *name, es_release_verb *out);
 /* Runs the command of a request that esi_release_request_read() has accepted. */
 es_err esi_command_run(const struct esi_release_request *request);
 
-/* ---- upgrade.c, promote.c, rollback.c, fall_back.c ---- */
-
-es_err esi_command_load(const struct esi_release_request *request);
-es_err esi_command_upgrade(const struct esi_release_request *request);
-es_err esi_command_promote(const struct esi_release_request *request);
-es_err esi_command_rollback(const struct esi_release_request *request);
+/* ---- fall_back.c, promote.c ---- */
 
 /* Returns to the known good version, because esi_release.alarm is raised. */
 void esi_upgrade_fall_back(void);
@@ -30,14 +37,8 @@ int64_t esi_upgrade_check_trial(void);
 
 /* ---- purge.c ---- */
 
-es_err esi_command_purge(const struct esi_release_request *request);
-
 /* Retires or unloads the versions that have `may_retire` and that nothing holds. False: one is left. */
 bool esi_purge_unused(void);
-
-/* ---- status.c ---- */
-
-es_err esi_command_status(const struct esi_release_request *request);
 
 /* ---- restart/restart.c ---- */
 

@@ -292,6 +292,7 @@ static void finish_all_in(enum esi_member_state state)
 static void decide(struct esi_version *to)
 {
     esi_assert(!to || late_count() + change->count[ESI_MEMBER_FREE] == 0); /* I1 */
+    esi_assert(pthread_mutex_trylock(&change->lock) != 0); /* I3: the flags are set under the lock */
     changeover_set_phase(to ? ESI_CHANGE_COMMITTED : ESI_CHANGE_UNDONE);
     if (!to) {
         finish_all_in(ESI_MEMBER_LAZY);
