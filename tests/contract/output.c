@@ -86,11 +86,13 @@ static const struct {
      "is_integer(A0), A0 >= -16#80000000, A0 =< 16#7fffffff"},
     {"i64", "int64_t a;", "I64, NULL", "integer()",
      "is_integer(A0), A0 >= -16#8000000000000000, A0 =< 16#7fffffffffffffff"},
-    {"f32", "float a;", "FLOAT, NULL", "float()", "is_number(A0)"},
-    {"f64", "double a;", "DOUBLE, NULL", "float()", "is_number(A0)"},
+    {"f32", "float a;", "FLOAT, NULL", "float() | infinity | neg_infinity | nan",
+     "(is_number(A0) orelse A0 =:= infinity orelse A0 =:= neg_infinity orelse A0 =:= nan)"},
+    {"f64", "double a;", "DOUBLE, NULL", "float() | infinity | neg_infinity | nan",
+     "(is_number(A0) orelse A0 =:= infinity orelse A0 =:= neg_infinity orelse A0 =:= nan)"},
     {"bool", "bool a;", "BOOL, NULL", "boolean()", "is_boolean(A0)"},
     {"atom", "es_atom a;", "ATOM, NULL", "atom()", "is_atom(A0)"},
-    {"pid", "es_pid a;", "PID, NULL", "pid()", "is_pid(A0)"},
+    {"pid", "es_pid a;", "PID, NULL", "pid() | none", "(is_pid(A0) orelse A0 =:= none)"},
     {"u8[3]", "uint8_t a[3];", "U8 + ESI_FIELD_ARRAY, NULL", "binary()", "byte_size(A0) =< 3"},
     {"i8[3]", "int8_t a[3];", "I8 + ESI_FIELD_ARRAY, NULL", "[-128..127]", "length(A0) =:= 3"},
     {"string[3]", "char a[3];", "CHAR + ESI_FIELD_ARRAY, NULL", "binary()", "byte_size(A0) < 3"},
@@ -342,7 +344,7 @@ static void test_a_call_of_erlang_waits_five_seconds_or_as_long_as_it_is_told(vo
     (void)state;
     write_as(ERLANG, "interface t { call a(u8 n) -> (bool x, pid y); call b() -> (atom z); cast c(); }");
     has("-export([a/2, a/3, b/1, b/2, c/1]).");
-    has("-> {X :: boolean(), Y :: pid()}. a(To, N) -> gen_server:call(To, {a, N}, 5000).");
+    has("-> {X :: boolean(), Y :: pid() | none}. a(To, N) -> gen_server:call(To, {a, N}, 5000).");
     has("Timeout_ms :: timeout()) -> Z :: atom(). b(To, Timeout_ms) -> gen_server:call(To, b, Timeout_ms).");
     has("-> ok. c(To) -> gen_server:cast(To, c).");
 }
@@ -376,7 +378,7 @@ static void test_a_module_of_elixir_has_a_function_for_each_request(void **state
     write_as(ELIXIR, "struct p { u8 x; } interface large_screen { call moveTo(p place) -> (bool x, pid y); "
                      "call b() -> (atom z); cast c(u8 n); }");
     has("defmodule LargeScreen do");
-    has("@spec move_to(GenServer.server(), {:p, 0..255}, timeout()) :: {boolean(), pid()} "
+    has("@spec move_to(GenServer.server(), {:p, 0..255}, timeout()) :: {boolean(), pid() | :none} "
         "def move_to(to, place, timeout_ms \\\\ 5000), do: GenServer.call(to, {:move_to, place}, "
         "timeout_ms)");
     has("timeout()) :: atom() def b(to, timeout_ms \\\\ 5000), do: GenServer.call(to, :b, timeout_ms)");

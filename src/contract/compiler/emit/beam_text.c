@@ -21,7 +21,7 @@ static bool is_among(const char *words, const char *word)
     return false;
 }
 
-static void put_plain_type(FILE *to, const struct esi_plain *plain)
+static void put_plain_type(FILE *to, const struct esi_plain *plain, bool is_elixir)
 {
     static const char *const types[][2] = {{"u8", "0..255"},
                                            {"u16", "0..65535"},
@@ -39,6 +39,10 @@ static void put_plain_type(FILE *to, const struct esi_plain *plain)
     for (unsigned i = 0; i < sizeof types / sizeof types[0]; i++)
         if (strcmp(plain->name, types[i][0]) == 0)
             fputs(types[i][1], to);
+    if (plain->name[0] == 'f')
+        fputs(is_elixir ? " | :infinity | :neg_infinity | :nan" : " | infinity | neg_infinity | nan", to);
+    if (strcmp(plain->name, "pid") == 0)
+        fputs(is_elixir ? " | :none" : " | none", to);
 }
 
 bool esi_beam_is_binary(const struct esi_type *type)
@@ -59,7 +63,7 @@ void esi_beam_put_type(FILE *to, const struct esi_type *type, bool is_elixir)
     }
     fputs(type->count || type->element ? "[" : "", to);
     if (type->kind == ESI_TYPE_PLAIN)
-        put_plain_type(to, type->plain);
+        put_plain_type(to, type->plain, is_elixir);
     else if (type->kind == ESI_TYPE_BOUNDED)
         esi_beam_put_type(to, type->element, is_elixir);
     else if (type->kind == ESI_TYPE_ENUM)
@@ -81,6 +85,7 @@ void esi_beam_put_type(FILE *to, const struct esi_type *type, bool is_elixir)
     } else
         fputs("tuple()", to);
     fputs(type->count || type->element ? "]" : "", to);
+    fputs(type->count == 1 && type->record ? " | tuple()" : "", to);
 }
 
 void esi_beam_put_atom(FILE *to, const char *name)

@@ -201,6 +201,9 @@ static void put_guard(FILE *to, const struct esi_type *type, const char *value)
         fprintf(to, "byte_size(%s) < %u", value, (unsigned)type->count);
     else if (type->kind == ESI_TYPE_BYTES || (type->count && is_u8))
         fprintf(to, "byte_size(%s) =< %u", value, (unsigned)type->count);
+    else if (type->count == 1 && type->record) /* wire.c has the tuple without a list */
+        fprintf(to, "(is_record(%s, '%s', %u) orelse length(%s) =:= 1)", value, type->record->name.text,
+                type->record->field_count + 1, value);
     else if (type->count)
         fprintf(to, "length(%s) =:= %u", value, (unsigned)type->count);
     else if (type->kind == ESI_TYPE_RECORD) {
@@ -211,11 +214,12 @@ static void put_guard(FILE *to, const struct esi_type *type, const char *value)
         fprintf(to, "element(1, %s) =:= ", value);
         esi_beam_put_atom(to, type->object->name.text);
     } else if (type->kind == ESI_TYPE_PLAIN && type->plain->name[0] == 'f')
-        fprintf(to, "is_number(%s)", value);
+        fprintf(to, "(is_number(%s) orelse %s =:= infinity orelse %s =:= neg_infinity orelse %s =:= nan)",
+                value, value, value, value);
     else if (type->kind == ESI_TYPE_PLAIN && strlen(type->plain->name) > 3)
         fprintf(to, strcmp(type->plain->name, "bool") == 0 ? "is_boolean(%s)" : "is_atom(%s)", value);
     else if (type->kind == ESI_TYPE_PLAIN && strcmp(type->plain->name, "pid") == 0)
-        fprintf(to, "is_pid(%s)", value);
+        fprintf(to, "(is_pid(%s) orelse %s =:= none)", value, value);
     else
         for (unsigned i = 0; i < sizeof ranges / sizeof ranges[0]; i++)
             if (strcmp(ranges[i].name, type->plain->name) == 0)
