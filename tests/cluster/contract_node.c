@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include "../contract/pairs.h"
 #include "screen.h"
-#include "shop.h"
 #include "tcp.h"
 
 ES_ATOMS(done, refused, gone);
@@ -57,30 +56,12 @@ static void line(void)
         }
 }
 
-static void old_shop(void)
-{
-    es_term from, request;
-    es_receive
-        es_case_call(from, &request) {
-            shop_server_Open *s = shop_accept(from, request);
-            if (!s)
-                return;
-            shop_server_Open_RECV(s, m)
-                ES_ON(Order, next)
-                    shop_server_Paid_close(shop_server_Asked_send_Sold(next, (uint32_t)strlen(m.Order.what)));
-                ES_ON(PEER_GONE)
-                    return;
-            ES_ON_END
-        }
-}
-
 static es_term start(es_term arguments)
 {
     es_atom name;
     if (!es_match(arguments, ES_LIST(&name)))
         es_exit(es_am_badarg);
-    bool is_line = strcmp(es_atom_text(name), "line") == 0;
-    es_pid pid = es_spawn_opt(ES_WITH(.name = es_atom_text(name)), is_line ? line : old_shop);
+    es_pid pid = es_spawn_opt(ES_WITH(.name = es_atom_text(name)), line);
     return es_keep(pid);
 }
 ES_EXPORT(contract_node, start, 1, start);
@@ -110,17 +91,6 @@ static es_term dial(es_term arguments)
     return es_from_atom(refused);
 }
 ES_EXPORT(contract_node, dial, 1, dial);
-
-/* [Server]: takes the client's part in the conversations of pairs.h. [none]: starts their server. */
-static es_term pairs(es_term arguments)
-{
-    es_pid server;
-    if (!es_match(arguments, ES_LIST(&server)))
-        return es_keep(es_spawn(pairs_server));
-    pairs_client(es_lend(ES_T(server)));
-    return es_from_atom(done);
-}
-ES_EXPORT(contract_node, pairs, 1, pairs);
 
 /* ------------------------ an interface */
 
@@ -183,6 +153,7 @@ ES_EXPORT(contract_node, use, 1, use);
 ES_MAIN(args)
 {
     es_start_opt(ES_WITH(.name = "screen"), &screen_server, 0);
+    es_spawn_opt(ES_WITH(.name = "pairs"), pair_starter);
     if (es_node_join(args.values[1], NULL) != ES_OK) {
         fprintf(stderr, "contract_node: %s\n", es_last_detail());
         es_halt(1);

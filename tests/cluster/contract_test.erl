@@ -4,18 +4,15 @@
 -export([tests/0, init/1, handle_call/3, handle_cast/2]).
 
 -define(PATIENCE, 30000).
+-define(GONE, [{peer_gone, normal}]).
 
 tests() ->
     [{client_of_a_c_process, "", fun client_of_a_c_process/1},
      {server_of_a_c_process, "", fun server_of_a_c_process/1},
-     {closing_ends_the_other_side, "", fun closing_ends_the_other_side/1},
-     {a_breach_by_erlang_ends_both_sides, "", fun a_breach_by_erlang_ends_both_sides/1},
      {a_message_that_c_did_not_expect_ends_both_sides, "", fun a_message_that_c_did_not_expect_ends_both_sides/1},
      {a_wrong_argument_is_not_sent, "", fun a_wrong_argument_is_not_sent/1},
      {a_limit_of_time, "", fun a_limit_of_time/1},
-     {an_old_server_does_not_know_a_message, "", fun an_old_server_does_not_know_a_message/1},
      {two_erlang_processes, "", fun two_erlang_processes/1},
-     {closing_leaves_an_erlang_process_alive, "", fun closing_leaves_an_erlang_process_alive/1},
      {two_erlang_processes_agree_on_a_release, "", fun two_erlang_processes_agree_on_a_release/1},
      {pairs_with_a_c_server, "", fun pairs_with_a_c_server/1},
      {pairs_with_a_c_client, "", fun pairs_with_a_c_client/1},
@@ -52,25 +49,6 @@ server_of_a_c_process(N) ->
     receive {'$gen_call', From, Request} -> serve(From, Request) end,
     done = rpc:yield(Key).
 
-closing_ends_the_other_side(N) ->
-    {S, Pid, Ref} = open(N),
-    ok = tcp:close(S),
-    normal = ended(Pid, Ref).
-
-a_breach_by_erlang_ends_both_sides(N) ->
-    Self = self(),
-    {Client, Mine} = spawn_monitor(fun() ->
-        {S, Pid, Ref} = open(N),
-        Self ! {started, Pid},
-        demonitor(Ref),
-        receive go -> tcp:send_ok(S) end
-    end),
-    Pid = receive {started, P} -> P end,
-    Ref = monitor(process, Pid),
-    Client ! go,
-    {protocol, tcp, 'Ready', ['Connect', 'Close'], ok} = ended(Client, Mine),
-    {protocol, tcp, 'Ready', ['Connect', 'Close'], ok} = ended(Pid, Ref).
-
 a_message_that_c_did_not_expect_ends_both_sides(N) ->
     {S, Pid, Ref} = open(N),
     {conversation, client, 'Ready', Conversation, Peer, _, _} = S,
@@ -95,31 +73,12 @@ a_limit_of_time(N) ->
     {close, over} = tcp:recv(tcp:send_ok(S5)),
     done = rpc:yield(Key).
 
-an_old_server_does_not_know_a_message(N) ->
-    _ = rpc:call(N, contract_node, start, [shop]),
-    {ok, S} = large_shop:open({shop, N}),
-    {not_supported, S} = large_shop:send_order_many(S, <<"bread">>, 2),
-    {{sold, 5}, Paid} = large_shop:recv(large_shop:send_order(S, <<"bread">>)),
-    {{peer_gone, _}, over} = large_shop:recv(Paid).
-
 two_erlang_processes(_) ->
     Server = spawn_link(fun() -> receive {'$gen_call', From, Request} -> serve(From, Request) end end),
     {ok, S1} = tcp:open(Server),
     {{could_not, 5}, S2} = tcp:recv(tcp:send_connect(S1, 0, 80)),
     {ok, S3} = tcp:recv(tcp:send_connect(S2, 1, 80)),
     over = tcp:send_close(S3).
-
-closing_leaves_an_erlang_process_alive(_) ->
-    Server = spawn_link(fun() -> receive {'$gen_call', From, Request} -> outlive(From, Request) end end),
-    {ok, S} = tcp:open(Server),
-    ok = tcp:close(S),
-    Server ! {are_you_there, self()},
-    receive yes -> ok after ?PATIENCE -> exit(it_has_ended) end.
-
-outlive(From, Request) ->
-    {ok, S} = tcp:accept(From, Request),
-    {{peer_gone, normal}, over} = tcp:recv(S),
-    receive {are_you_there, Client} -> Client ! yes end.
 
 two_erlang_processes_agree_on_a_release(_) ->
     {error, no_conversation} = tcp:accept({self(), make_ref()}, another_call),
@@ -156,21 +115,126 @@ calls_and_casts(N) ->
     ok = screen:reset(To),
     0 = screen:add(To, 0).
 
-%% ---- the conversations of ../contract/pairs.h ----
+%% ---- the stories of ../contract/pairs ----
 
-pairs_with_a_c_server(N) -> pairs_with(rpc:call(N, contract_node, pairs, [none])).
+pairs_with_a_c_server(N) -> pairs(N, erlang, c).
+pairs_with_a_c_client(N) -> pairs(N, c, erlang).
+pairs_of_erlang_processes(N) -> pairs(N, erlang, erlang).
 
-pairs_of_erlang_processes(_) -> pairs_with(spawn(fun pairs_server/0)).
+%% The C node lists the stories, so one that sides/1 lacks fails.
+pairs(N, Client, Server) ->
+    [_ | _] = Pairs = gen_server:call({pairs, N}, list, ?PATIENCE),
+    [] = [{Name, Got} || {Name, ClientReason, ServerReason} <- Pairs,
+                         Got <- [play(side(N, Name, 0, Client), side(N, Name, 1, Server))],
+                         Got =/= [reason(Client, ClientReason), reason(Client, ServerReason)]].
 
-pairs_with(Server) ->
-    Ref = monitor(process, Server),
-    [begin {ok, S} = Module:open(Server, ?PATIENCE), client(Module, S) end || Module <- [crossing, typed, upload, hasty, pop3]],
-    normal = ended(Server, Ref).
+%% Erlang cannot receive in another state than its own: its breach is to send `ok`.
+reason(erlang, Text) -> binary:replace(Text, <<"'receive'">>, <<"ok">>);
+reason(c, Text) -> Text.
 
-pairs_with_a_c_client(N) ->
-    {Server, Ref} = spawn_monitor(fun pairs_server/0),
-    done = rpc:call(N, contract_node, pairs, [Server]),
-    normal = ended(Server, Ref).
+side(N, Name, Side, c) -> gen_server:call({pairs, N}, {Name, Side}, ?PATIENCE);
+side(_, Name, Side, erlang) ->
+    Steps = element(Side + 1, sides(binary_to_atom(Name))),
+    spawn(fun() -> receive {go, Peer} -> put(peer, Peer), follow(none, over, Steps) end end).
+
+play(Client, Server) ->
+    Monitors = [{Pid, monitor(process, Pid)} || Pid <- [Client, Server]],
+    Client ! {go, Server},
+    Server ! {go, Client},
+    [receive {'DOWN', Ref, _, Pid, Reason} -> iolist_to_binary(io_lib:format("~w", [Reason])) after ?PATIENCE -> no_end end
+     || {Pid, Ref} <- Monitors].
+
+%% The steps of the client and of the server.
+sides(one_process_offers_races_streams_and_types) ->
+    {lists:append([[{open, M}, fun(S) -> client(M, S) end] || M <- [crossing, typed, upload, hasty, pop3]]), [fun(_) -> pairs_server() end]};
+%% ending.c
+sides(a_side_that_closes_lives_on_and_the_reason_is_normal) -> {[{open, tcp}, close, wait, {exit, cause}], [{accept, tcp}, ?GONE, notify]};
+sides(the_reason_of_a_client_reaches_the_server) -> {[{open, tcp}, {exit, {cause, 1}}], [{accept, tcp}, end_with_peer]};
+sides(both_sides_get_the_reason_of_a_breach) -> {[{open, tcp}, {send_ok, []}], [{accept, tcp}, end_with_peer]};
+sides(the_reason_of_a_server_that_never_receives_reaches_the_client) -> % an earlier end is `noproc`
+    {[{open, tcp}, {send_connect, [1, 80]}, end_with_peer], [{accept, tcp}, {arrived, connect}, {exit, {cause, 2}}]};
+sides(the_reason_of_a_server_that_owes_an_answer_reaches_the_client) ->
+    {[{open, tcp}, {send_connect, [1, 80]}, end_with_peer], [{accept, tcp}, [{connect, 1, 80}], {exit, kill}]};
+sides(a_guard_leaves_the_message_for_the_receive_and_sees_the_end_of_the_peer) ->
+    {[{open, upload}, wait, {send_block, [0, []]}, wait], [{accept, upload}, nothing, notify, [{block, 0, []}], nothing, notify, ?GONE]};
+sides(the_reason_is_that_of_the_last_peer_that_was_gone) ->
+    {[{open, upload}, close, {open, upload}, {send_block, [0, []]}, {exit, {cause, 3}}],
+     [{accept, upload}, fun(S) -> follow(upload, S, [{accept, upload}, [{block, 0, []}], [{peer_gone, {cause, 3}}]]), S end, ?GONE]};
+sides(a_server_may_be_called_by_its_name_and_node) ->
+    {[fun(_) -> receive {cashier, _} = To -> put(peer, To) end end, {open, tcp}, close],
+     [fun(_) -> register(cashier, self()), get(peer) ! {cashier, node()} end, {accept, tcp}, ?GONE]};
+sides(a_server_that_is_late_or_missing_gives_no_conversation) ->
+    {[fun(_) -> {'EXIT', {timeout, _}} = (catch tcp:open(get(peer), 100)) end, notify,
+      fun(_) -> {'EXIT', {noproc, _}} = (catch tcp:open({nobody, node(get(peer))}, ?PATIENCE)) end],
+     [wait, {accept, tcp}, gone]};
+%% releases.c
+sides(a_new_message_goes_to_a_new_server) -> sale([{send_order_many, [<<"bread">>, 2]}], large_shop, {order_many, <<"bread">>, 2}, 600);
+sides(the_sender_handles_that_an_old_server_does_not_know_a_message) ->
+    sale([{not_supported, {send_order_many, [<<"bread">>, 2]}}, {send_order, [<<"bread">>]}], shop, {order, <<"bread">>}, 300);
+sides(a_new_message_moves_an_object) -> sale([{send_order_form, [{form, 7}]}], large_shop, {order_form, {form, 7}}, 7);
+sides(what_a_message_moves_stays_with_the_sender_of_an_unknown_one) ->
+    {[{open, large_shop}, {not_supported, {send_order_form, [{form, 7}]}}, close], [{accept, shop}, ?GONE]};
+sides(a_new_message_can_end_the_conversation) -> {[{open, large_shop}, {send_complain, []}], [{accept, large_shop}, [complain], {exit, complaint}]};
+sides(an_unknown_message_does_not_end_the_conversation) ->
+    {[{open, large_shop}, {not_supported, {send_complain, []}}, close], [{accept, shop}, ?GONE]};
+sides(an_optional_message_that_the_peer_does_not_know_is_dropped) ->
+    {[{open, long_note}, {send_hint, []}, {send_write, []}, close], [{accept, note}, [write], close]};
+sides(a_level_is_common_if_its_name_version_and_hash_and_all_before_it_are_the_same) ->
+    {[fun(_) -> connect_as_each_release() end],
+     times(5, [{accept, large_shop}, close]) ++ [fun(_) -> {error, no_common_version} = accept(large_shop) end]};
+sides(code_for_the_base_uses_a_derived_endpoint_with_its_smaller_messages) ->
+    {[{open, files}, [{hello, 5}], {send_bye, [6]}], [{accept, service}, {send_hello, [5]}, [{bye, 6}]]};
+%% waiting.c
+sides(the_time_of_a_state_counts_from_its_entry_however_the_side_waits) -> unpaid({poll, timeout});
+sides(a_guard_is_ready_when_the_time_of_its_state_is_over_also_beside_a_busy_one) -> unpaid([timeout]);
+sides(a_timeout_that_stays_in_its_state_begins_the_time_again) ->
+    {[{open, note}, {send_write, []}, [timeout], [timeout], [timeout], notify, {poll, stored}],
+     [{accept, note}, [write], wait, {send_stored, []}]};
+sides(the_earlier_of_the_callers_time_and_that_of_the_state_counts) ->
+    {lists:append([[{open, hasty}, fun(S) -> {timeout, over} = hasty:recv(S, Ms) end] || Ms <- [20, 21, 1000, infinity]])
+     ++ [{open, hasty}, {poll, timeout}], times(5, [{accept, hasty}, ?GONE])};
+sides(a_message_that_has_lost_a_race_makes_no_guard_ready) ->
+    {[{open, booking}, {send_ask, [2]}, {send_withdraw, []}, nothing, notify, [{withdrawn, 1}]],
+     grant() ++ [wait, {arrived, withdraw}, [withdraw], {send_withdrawn, [1]}]};
+%% written.c
+sides(plain_values_structs_and_terms_arrive) ->
+    {[{open, desk}, {send_plain, plain(<<"Ada">>)}], [{accept, desk}, [list_to_tuple([plain | plain(<<"Ada">>)])]]};
+sides(an_object_arrives) -> {[{open, desk}, {send_fill, [{form, 7}]}], [{accept, desk}, [{fill, {form, 7}}]]};
+sides(a_string_that_does_not_fit_ends_its_sender) ->
+    {[{open, desk}, fun(S) -> try step(desk, S, {send_plain, plain(binary:copy(<<"n">>, 64))}) catch error:Reason -> exit(Reason) end end],
+     [{accept, desk}, end_with_peer]};
+sides(infinite_numbers_and_arrays_of_one_value_arrive) ->
+    Floats = [infinity, neg_infinity, [nan], none],
+    Singles = [[1], <<2>>, <<3>>, {spot, 4}, [symbolic_link], [-5, 6], [false, true]],
+    {[{open, edges}, {send_floats, Floats}, {send_singles, Singles}],
+     [{accept, edges}, [list_to_tuple([floats | Floats])], [list_to_tuple([singles | Singles])]]};
+sides(a_cancel_that_crosses_the_answer_wins) ->
+    {[{open, tpm}, {send_send, [<<"a command">>]}, {send_cancel, []}, [cancelled], close],
+     [{accept, tpm}, [{send, <<"a command">>}], {send_complete, [<<"an answer">>]}, [cancel], {send_cancelled, []}, close]};
+sides(a_wait_with_a_limit_stays_in_the_state) -> {[{open, tcp}, ?GONE], [{accept, tcp}, nothing, nothing, nothing, close]};
+sides(functions_are_called_for_each_message_end_and_timeout) ->
+    {[{open, tcp}, {send_connect, [1, 80]}, close, {open, tcp}, close], [{accept, tcp}, [{connect, 1, 80}], close, {accept, tcp}, ?GONE]}.
+
+times(Count, Steps) -> lists:append(lists:duplicate(Count, Steps)).
+
+sale(Sends, Module, Order, Cents) ->
+    {[{open, large_shop} | Sends] ++ [[{sold, Cents}], ?GONE], [{accept, Module}, [Order], {send_sold, [Cents]}, close]}.
+
+grant() -> [{accept, booking}, {poll, {ask, 2}}, {send_granted, [7, {<<"ticket">>}]}].
+
+unpaid(Wait) -> {times(2, [{open, booking}, {send_ask, [2]}, [{granted, 7, {<<"ticket">>}}], ?GONE]), times(2, grant() ++ [Wait])}.
+
+plain(Name) -> [Name, <<16:128>>, [1, 2, 3, 4], {point, -1, 2}, {blue, <<"a text that needs memory">>}].
+
+%% Takes the levels from a call of the module, and changes them.
+connect_as_each_release() ->
+    Self = self(),
+    spawn(fun() -> catch large_shop:open(Self) end),
+    [Base, {Name, Version, Hash} = Top] = receive {'$gen_call', _, Request} -> element(5, Request) end,
+    Call = fun(Levels) -> element(2, gen_server:call(get(peer), {'$converse', Self, make_ref(), Name, Levels}, ?PATIENCE)) end,
+    [2, 1, 1, 1, 1] = [Call([Base, Level]) || Level <- [Top, {<<"large_ship">>, Version, Hash}, {<<"large_shops">>, Version, Hash},
+                                                        {Name, Version + 1, Hash}, {Name, Version, Hash + 1}]],
+    no_common_version = Call([setelement(3, Base, 0), Top]).
 
 pairs_server() ->
     Modules = [crossing, typed, upload, hasty, pop3],
@@ -182,11 +246,31 @@ pairs_server() ->
              server(Module, S)
      end || Module <- Modules].
 
-%% Sends each {Function, Arguments}, and expects each [Message].
-follow(Module, First, Steps) ->
-    lists:foldl(fun({Send, Arguments}, S) -> apply(Module, Send, [S | Arguments]);
-                   ([Message], S) -> {Message, Next} = Module:recv(S, ?PATIENCE), Next
-                end, First, Steps).
+accept(Module) -> receive {'$gen_call', From, Request} -> Module:accept(From, Request) end.
+
+follow(_, S, []) -> S;
+follow(_, _, [{open, Module} | Steps]) -> {ok, S} = Module:open(get(peer), ?PATIENCE), follow(Module, S, Steps);
+follow(_, _, [{accept, Module} | Steps]) -> {ok, S} = accept(Module), follow(Module, S, Steps);
+follow(Module, S, [Step | Steps]) -> follow(Module, step(Module, S, Step), Steps).
+
+%% [Message] expects it, and {Function, Arguments} sends. Returns the next state.
+step(M, S, [Message]) -> {Message, Next} = M:recv(S, ?PATIENCE), Next;
+step(M, S, nothing) -> {nothing, Next} = M:recv(S, 5), Next;
+step(M, S, {poll, Message}) ->
+    case M:recv(S, 5) of
+        {Message, Next} -> Next;
+        {Event, Next} when Event =:= nothing; Event =:= timeout -> step(M, Next, {poll, Message})
+    end;
+step(M, S, gone) -> {{peer_gone, _}, over} = M:recv(S);
+step(M, S, end_with_peer) -> {{peer_gone, Reason}, over} = M:recv(S), exit(Reason);
+step(M, S, close) -> ok = M:close(S);
+step(_, S, notify) -> get(peer) ! go, S;
+step(_, S, wait) -> receive go -> S end;
+step(_, S, {arrived, Name}) -> receive Term when element(3, Term) =:= Name -> self() ! Term, S end; % the peer must wait
+step(_, _, {exit, Reason}) -> exit(Reason);
+step(M, S, {not_supported, Send}) -> {not_supported, S} = step(M, S, Send), S;
+step(M, S, {Send, Arguments}) -> apply(M, Send, [S | Arguments]);
+step(_, S, Fun) -> Fun(S).
 
 values() ->
     [[{entry, <<"a">>, file, []}, {entry, <<"b">>, symbolic_link, [7, 8]}], [symbolic_link, file], <<1, 0, 2>>,

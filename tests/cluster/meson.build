@@ -13,14 +13,14 @@ caller_node = executable('caller_node', 'caller_node.c', dependencies: engset_de
 # The same contracts for C, Erlang and Elixir.
 contract_sources = files('../compile/contract/screen.contract', '../compile/contract/shop.contract', '../compile/contract/tcp.contract')
 contract_sources += files('../contract/typed.contract', '../../examples/contracts/pop3.contract')
-contract_c = custom_target('contracts_of_c', input: contract_sources,
-  output: ['screen.h', 'screen.c', 'shop.h', 'shop.c', 'tcp.h', 'tcp.c', 'typed.h', 'typed.c', 'pop3.h', 'pop3.c'],
-  command: [engset_command, 'contract', '-o', '@OUTDIR@', '@INPUT@'])
+contract_sources += files('../contract/booking.contract', '../compile/contract/desk.contract', '../../examples/contracts/tpm.contract')
 contract_modules = custom_target('contracts_of_erlang', input: contract_sources,
   output: ['screen.erl', 'large_screen.erl', 'shop.erl', 'large_shop.erl', 'tcp.erl', 'screen.ex', 'large_screen.ex',
-    'typed.erl', 'crossing.erl', 'upload.erl', 'service.erl', 'files.erl', 'binder.erl', 'hasty.erl', 'pop3.erl'],
+    'typed.erl', 'crossing.erl', 'upload.erl', 'service.erl', 'files.erl', 'binder.erl', 'hasty.erl', 'pop3.erl',
+    'edges.erl', 'note.erl', 'long_note.erl', 'booking.erl', 'desk.erl', 'tpm.erl'],
   command: [engset_command, 'contract', '--erlang', '--elixir', '-o', '@OUTDIR@', '@INPUT@'])
-contract_node = executable('contract_node', 'contract_node.c', contract_c, dependencies: engset_dep, include_directories: include_directories('../compile/contract'),
+contract_node = executable('contract_node', 'contract_node.c', dependencies: [engset_dep, pairs_dep], override_options: unoptimized)
+contract_examples_node = executable('contract_examples_node', 'contract_examples_node.c', dependencies: [engset_dep, example_steps_dep],
   override_options: unoptimized)
 erlang_node = executable('erlang_node_tested', '../../examples/cluster/erlang_node.c', dependencies: engset_dep, override_options: cold_options)
 cluster_chat = executable('cluster_chat_tested', '../../examples/cluster/cluster_chat.c', dependencies: engset_dep, override_options: unoptimized)
@@ -30,6 +30,7 @@ erlang_programs = {
   'epmd global_test': [caller_node, 'c1@127.0.0.1'],
   'epmd restricted_test': [caller_node, 'c1@127.0.0.1', 'restricted'],
   'epmd contract_test': [contract_node, 'c1@127.0.0.1'],
+  'epmd contract_examples_test': [contract_examples_node, 'c1@127.0.0.1'],
   'epmd node_test': ['env', 'ES_PROCESS_LIMIT=1024', erlang_node, '--name', 'c1@127.0.0.1'],
 }
 if openssl.found()
@@ -63,8 +64,8 @@ foreach release, erlang : erlang_releases
   foreach what, program : erlang_programs
     test('cluster/' + what.split()[1] + '/' + release, import('python').find_installation(),
       args: [with_otp, files('against_erlang.py'), what.split()[0] == 'tls' ? 'tls:' + engset_command.full_path() : what.split()[0], what.split()[1],
-        meson.current_source_dir() + ':' + meson.current_build_dir(), erlang, program],
-      depends: contract_modules,
+        meson.current_source_dir() + ':' + (what.contains('contract_examples') ? example_modules_folder : meson.current_build_dir()), erlang, program],
+      depends: [contract_modules, example_modules],
       suite: ['cluster'] + erlang_suites, env: test_env, timeout: 900)
   endforeach
   test('cluster/fixed_port/' + release, import('python').find_installation(),

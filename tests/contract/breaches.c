@@ -1,4 +1,4 @@
-/* breaches.c - proves the time limits, reasons and breaches of conversations, and their messages as terms. */
+/* breaches.c - proves the breaches of conversations, and their messages as terms. */
 #include "outcome.h"
 #include <engset/contract.h>
 #include "contract/runtime/wire.h"
@@ -59,33 +59,6 @@ static void *sends(void *client, unsigned step)
     return esi_talk_send(client, &client_open, step, &(letter){0});
 }
 
-/* ---- time ---- */
-
-SIMULATED_STORY(the_earlier_of_the_callers_time_and_that_of_the_state_counts, "")
-{
-    static const struct {
-        int64_t timeout_ms, took_ms;
-        unsigned result;
-    } rows[] = {{0, 0, ESI_TALK_NOTHING},
-                {49, 49, ESI_TALK_NOTHING},
-                {50, 50, ESI_TALK_TIMEOUT},
-                {51, 50, ESI_TALK_TIMEOUT},
-                {ES_INFINITY, 50, ESI_TALK_TIMEOUT}};
-    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        void *c, *s;
-        unsigned result;
-        letter m;
-        pen = release_of(levels, 2);
-        esi_talk_new(&pen, &c, &s);
-        EXPECT(took_ms(result = esi_talk_recv(s, &server_open, &m, &s, 70)) == 70 &&
-               result == ESI_TALK_NOTHING);
-        c = sends(c, 0);
-        EXPECT(took_ms(result = esi_talk_recv(c, &client_busy, &m, &c, rows[i].timeout_ms)) ==
-               rows[i].took_ms);
-        EXPECT(result == rows[i].result && (c == NULL) == (result == ESI_TALK_TIMEOUT));
-    }
-}
-
 static bool is_ready_within(void *endpoint, int64_t time_ms)
 {
     bool is_ready = false;
@@ -97,49 +70,6 @@ static bool is_ready_within(void *endpoint, int64_t time_ms)
     }
     return is_ready;
 }
-
-static void hints_and_exits(void *client)
-{
-    es_sleep(10);
-    (void)sends(client, 1);
-    es_sleep(10);
-    es_exit(ES_TUPLE(first, "why"));
-}
-
-SIMULATED_STORY(a_guard_leaves_the_message_for_the_receive_and_sees_the_end_of_the_peer, "")
-{
-    void *c, *s;
-    letter m;
-    pen = release_of(levels, 2);
-    esi_talk_new(&pen, &c, &s);
-    es_spawn(hints_and_exits, c);
-    EXPECT(!is_ready_within(NULL, 0) && !is_ready_within(s, 5) && is_ready_within(s, 10) &&
-           is_ready_within(s, 0));
-    EXPECT(esi_talk_recv(s, &server_open, &m, &s, 0) == 1 && !is_ready_within(s, 0));
-    EXPECT(is_ready_within(s, 20) && is_ready_within(s, 0));
-    EXPECT(esi_talk_recv(s, &server_open, &m, &s, 0) == ESI_TALK_GONE);
-}
-
-SIMULATED_STORY(the_reason_is_that_of_the_last_peer_that_was_gone, "")
-{
-    void *c, *s;
-    letter m;
-    pen = release_of(levels, 2);
-    EXPECT(es_is(es_peer_reason(), es_am_normal));
-    esi_talk_new(&pen, &c, &s);
-    wait_for_end(es_spawn(hints_and_exits, c));
-    EXPECT(esi_talk_recv(s, &server_open, &m, &s, 0) == 1 &&
-           esi_talk_recv(s, &server_open, &m, &s, 0) == ESI_TALK_GONE);
-    for (int i = 0; i < 2; i++)
-        EXPECT(es_match(es_peer_reason(), ES_TUPLE(first, "why")));
-    esi_talk_new(&pen, &c, &s);
-    esi_talk_close(c);
-    esi_talk_close(NULL);
-    EXPECT(esi_talk_recv(s, &server_open, &m, &s, 0) == ESI_TALK_GONE &&
-           es_is(es_peer_reason(), es_am_normal));
-}
-
-/* ---- releases ---- */
 
 /* Accepts one client with the contract `other`, and exits with the step of its first message. */
 static void serves(void)
@@ -159,45 +89,6 @@ static void serves(void)
 static void *connects(es_pid server)
 {
     return esi_talk_connect(&pen, es_lend(ES_T(server)), 100);
-}
-
-SIMULATED_STORY(a_level_is_common_if_its_name_version_and_hash_and_all_before_it_are_the_same, "")
-{
-    static const struct {
-        struct es_contract_level levels[2];
-        int common;
-    } rows[] = {{{{"pen", 1, 5}, {"pen2", 2, 7}}, 2},  {{{"pen", 1, 5}, {"pen3", 2, 7}}, 1},
-                {{{"pen", 1, 5}, {"pen22", 2, 7}}, 1}, {{{"pen", 1, 5}, {"pen2", 3, 7}}, 1},
-                {{{"pen", 1, 5}, {"pen2", 2, 8}}, 1},  {{{"pen", 1, 6}, {"pen2", 2, 7}}, 0}};
-    pen = release_of(levels, 2);
-    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        other = release_of(rows[i].levels, 2);
-        void *c = connects(es_spawn(serves));
-        EXPECT((c ? 1 + esi_talk_knows(c, &client_open, 1) : 0) == rows[i].common);
-        EXPECT(c || (es_last_error() == ES_EPROTO && detail_has("no_common_version")));
-        esi_talk_close(c);
-        let_all_come_to_rest();
-    }
-}
-
-SIMULATED_STORY(an_optional_message_that_the_peer_does_not_know_is_dropped, "")
-{
-    es_ref ref;
-    pen = release_of(levels, 2);
-    other = release_of(levels, 1);
-    void *c = connects(es_spawn_monitor(&ref, serves));
-    EXPECT(sends(sends(c, 1), 0) != NULL && got_down(ref, ES_ANY, 0));
-}
-
-SIMULATED_STORY(a_server_that_is_late_or_missing_gives_no_conversation, "")
-{
-    es_ref ref;
-    pen = other = release_of(levels, 2);
-    EXPECT(connects(dead_pid()) == NULL && es_last_error() == ES_ECLOSED && detail_has("noproc"));
-    es_pid server = es_spawn_monitor(&ref, serves);
-    EXPECT(es_suspend(server) == ES_OK);
-    EXPECT(took_ms(EXPECT(connects(server) == NULL && es_last_error() == ES_ETIMEOUT)) == 100);
-    EXPECT(es_resume(server) == ES_OK && got_down(ref, ES_ANY, es_am_normal));
 }
 
 /* ---- breaches ---- */
@@ -384,12 +275,6 @@ int main(void)
 {
     be_quiet();
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_earlier_of_the_callers_time_and_that_of_the_state_counts),
-        cmocka_unit_test(a_guard_leaves_the_message_for_the_receive_and_sees_the_end_of_the_peer),
-        cmocka_unit_test(the_reason_is_that_of_the_last_peer_that_was_gone),
-        cmocka_unit_test(a_level_is_common_if_its_name_version_and_hash_and_all_before_it_are_the_same),
-        cmocka_unit_test(an_optional_message_that_the_peer_does_not_know_is_dropped),
-        cmocka_unit_test(a_server_that_is_late_or_missing_gives_no_conversation),
         cmocka_unit_test(a_breach_names_the_contract_the_state_what_was_allowed_and_what_happened),
         cmocka_unit_test(a_breach_lists_all_of_many_messages),
         cmocka_unit_test(a_message_has_its_name_in_erlangs_way_and_its_fields_in_order),

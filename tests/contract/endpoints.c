@@ -1,37 +1,16 @@
-/* endpoints.c - proves derived endpoints, further start states, and what becomes of arguments out of
- * range. */
+/* endpoints.c - proves endpoints that are moved, derived or of the wrong side, further start states, and what
+ * becomes of arguments out of range. */
 #include <sys/mman.h>
 #include "contract/runtime/wire.h"
 #include "pairs.h"
 #include "quiet.h"
 #include "story.h"
+#include "booking.h"
+#include "desk.h"
+#include "pop3.h"
+#include "typed.h"
 
-static service_server_Start *bound_by_a_message(files_server_Start *who)
-{
-    binder_client_Start *c;
-    binder_server_Start *s;
-    binder_to_server m;
-    binder_new(&c, &s);
-    binder_client_Start_send_Bind(c, who);
-    NEXT(binder, ESI_SERVER, Start, s, m, Bind);
-    return m.Bind.who;
-}
-
-STORY(code_for_the_base_uses_a_derived_endpoint_with_its_smaller_messages, "")
-{
-    files_client_Start *c;
-    files_server_Start *s;
-    files_to_client hello;
-    struct {
-        service_to_server m;
-        uint64_t behind;
-    } bye = {.behind = 42};
-    files_new(&c, &s);
-    void *base = service_server_Start_send_Hello(bound_by_a_message(s), 5);
-    files_client_Start_Hello_send_Bye(NEXT(files, ESI_CLIENT, Start, c, hello, Hello), 6);
-    NEXT(service, ESI_SERVER, Start_Hello, base, bye.m, Bye);
-    EXPECT(hello.Hello.number == 5 && bye.m.Bye.number == 6 && bye.behind == 42);
-}
+ES_ATOMS(wrong_side);
 
 STORY(only_a_derived_endpoint_becomes_one_again, "")
 {
@@ -56,6 +35,60 @@ STORY(a_conversation_begins_in_the_state_in_which_its_endpoint_is_handed_over, "
     binder_new_Handed(&c, &s);
     binder_server_Handed_send_Ready(s);
     EXPECT(NEXT(binder, ESI_CLIENT, Handed, c, m, Ready) == NULL);
+}
+
+static void takes_a_line(desk_server_Open *s)
+{
+    desk_to_server m;
+    NEXT(desk, ESI_SERVER, Open, s, m, Take);
+    tcp_client_ConnResult_close(tcp_client_Ready_send_Connect(m.Take.line, 1, 80));
+}
+
+STORY(the_end_of_another_conversation_arrives, "")
+{
+    desk_client_Open *c;
+    desk_server_Open *s;
+    tcp_client_Ready *line;
+    tcp_server_Ready *other_end;
+    tcp_new(&line, &other_end);
+    desk_new(&c, &s);
+    es_spawn_link(takes_a_line, s);
+    desk_client_Open_send_Take(c, line);
+    tcp_server_Ready_RECV(other_end, m)
+        ES_ON(Connect, next) {
+            EXPECT(m.Connect.ip == 1 && m.Connect.port == 80);
+            tcp_server_ConnResult_close(next);
+        }
+        ES_ON(Close)
+            EXPECT(false);
+        ES_ON(TIMEOUT)
+            EXPECT(false);
+        ES_ON(PEER_GONE)
+            EXPECT(false);
+    ES_ON_END
+}
+
+static void asks(void *end)
+{
+    booking_client_Deciding_close(booking_client_Start_send_Ask(end, 2));
+}
+
+static void grants(void *end)
+{
+    booking_to_server m;
+    NEXT(booking, ESI_SERVER, Start, end, m, Ask);
+}
+
+STORY(an_endpoint_of_the_wrong_side_ends_its_user, "")
+{
+    booking_client_Start *c;
+    booking_server_Start *s;
+    es_ref monitors[2];
+    booking_new(&c, &s);
+    es_spawn_monitor(&monitors[0], asks, (void *)s);
+    es_spawn_monitor(&monitors[1], grants, (void *)c);
+    for (int i = 0; i < 2; i++)
+        EXPECT(got_down(monitors[i], ES_ANY, ES_TUPLE(es_am_protocol, ES_ANY, ES_ANY, ES_ANY, wrong_side)));
 }
 
 static void sends_out_of_range(es_term which)
@@ -125,9 +158,10 @@ int main(void)
     esi_report_set_sink(quiet_report);
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_argument_out_of_range_ends_its_sender_and_is_named),
-        cmocka_unit_test(code_for_the_base_uses_a_derived_endpoint_with_its_smaller_messages),
         cmocka_unit_test(only_a_derived_endpoint_becomes_one_again),
         cmocka_unit_test(a_conversation_begins_in_the_state_in_which_its_endpoint_is_handed_over),
+        cmocka_unit_test(the_end_of_another_conversation_arrives),
+        cmocka_unit_test(an_endpoint_of_the_wrong_side_ends_its_user),
         cmocka_unit_test(a_term_out_of_range_is_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

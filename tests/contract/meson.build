@@ -25,10 +25,18 @@ written_headers = []
 foreach pair : written
   written_headers += pair[0]
 endforeach
-foreach name : ['written', 'interface', 'releases', 'mistakes', 'nodes', 'everywhere', 'endpoints', 'waiting']
+foreach name : ['interface', 'mistakes', 'nodes', 'endpoints']
   module_tests += name
   module_needs += {name: declare_dependency(sources: written_headers, link_whole: written_library, include_directories: written_include)}
 endforeach
+
+# The stories that run in one node, between two, and in ../cluster with Erlang.
+pairs_library = static_library('pairs', 'pairs/ending.c', 'pairs/offers.c', 'pairs/releases.c', 'pairs/starter.c', 'pairs/waiting.c',
+  'pairs/written.c', written_headers, include_directories: [written_include, public_include], c_args: test_args,
+  override_options: ['optimization=0'])
+pairs_dep = declare_dependency(sources: written_headers, link_whole: [pairs_library, written_library], include_directories: written_include)
+module_tests += 'everywhere'
+module_needs += {'everywhere': pairs_dep}
 
 if get_option('b_sanitize') == 'none'
   test('contract/strict', find_program('test_strict.py'), depends: written, suite: ['contract', 'compiler'], env: test_env, timeout: test_timeout,

@@ -1,5 +1,5 @@
-/* nodes.c - proves how a conversation between C processes of two nodes goes and ends. Each simulated machine
- * is a node. */
+/* nodes.c - proves what can happen to a conversation only between two nodes. Each simulated machine is a
+ * node. */
 #include <engset.h>
 #include <engset/cluster.h>
 #include <engset/simulate.h>
@@ -8,7 +8,7 @@
 #include "desk.h"
 #include "quiet.h"
 
-ES_ATOMS(clerk, cause, desk, Fill);
+ES_ATOMS(clerk, desk, Fill);
 ES_ATOM(converse, "$converse");
 
 /* What the machines have in common. */
@@ -87,35 +87,6 @@ static void assert_ends(void (*does)(void), const char *client, const char *serv
     assert_both_end(does, serves, client, server);
 }
 
-static void fills_a_form(void)
-{
-    form *filled = es_new(form);
-    filled->number = 42;
-    desk_client_Open_send_Fill(connects(), filled);
-}
-
-CASE(an_object_arrives_on_another_node, 1, "")
-{
-    assert_ends(fills_a_form, "normal", "42");
-}
-
-static void closes(void)
-{
-    desk_client_Open_close(connects());
-}
-
-static void exits(void)
-{
-    if (connects())
-        es_exit(ES_TUPLE(cause, 1));
-}
-
-CASE(the_other_side_gets_the_same_reason_as_in_one_node, 1, "")
-{
-    assert_ends(closes, "normal", "normal");
-    assert_ends(exits, "{cause,1}", "{cause,1}");
-}
-
 /* Ends with the number of monitors that its relay has. */
 static void accepts_and_counts(void)
 {
@@ -141,34 +112,6 @@ static void closes_later(void)
 CASE(the_client_is_monitored_when_the_server_has_answered, 1, "")
 {
     assert_both_end(closes_later, accepts_and_counts, "normal", "1");
-}
-
-static void accepts_and_exits(void)
-{
-    es_term from, request;
-    es_receive
-        es_case_call(from, &request)
-            if (tcp_accept(from, request))
-                es_exit(ES_TUPLE(cause, 2));
-}
-
-static void waits_for_an_answer(void)
-{
-    tcp_client_Ready *s = tcp_connect(es_lend(ES_TUPLE(clerk, node_of(1))), 5000);
-    tcp_client_ConnResult *asked = tcp_client_Ready_send_Connect(s, 1, 80);
-    tcp_client_ConnResult_RECV(asked, m)
-        ES_ON(OK, next)
-            tcp_client_Connected_close(next);
-        ES_ON(CouldNot, next)
-            tcp_client_Ready_close(next);
-        ES_ON(PEER_GONE)
-            es_exit(es_peer_reason());
-    ES_ON_END
-}
-
-CASE(the_reason_of_a_server_that_ends_at_once_reaches_the_client, 1, "")
-{
-    assert_both_end(waits_for_an_answer, accepts_and_exits, "{cause,2}", "{cause,2}");
 }
 
 static void sends_an_endpoint(void)
@@ -227,10 +170,7 @@ int main(void)
 {
     be_quiet();
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_object_arrives_on_another_node),
-        cmocka_unit_test(the_other_side_gets_the_same_reason_as_in_one_node),
         cmocka_unit_test(the_client_is_monitored_when_the_server_has_answered),
-        cmocka_unit_test(the_reason_of_a_server_that_ends_at_once_reaches_the_client),
         cmocka_unit_test(an_endpoint_is_refused_and_both_sides_get_the_reason),
         cmocka_unit_test(an_unknown_message_is_named_to_both_sides),
         cmocka_unit_test(a_lost_connection_is_a_peer_that_is_gone),

@@ -10,12 +10,11 @@
  *         state Answers { Balance! -> Open; }
  *     } */
 #include "story.h"
-#include <engset/cluster.h>
 #include <engset/contract.h>
 #include <stddef.h>
 #include <string.h>
 
-ES_ATOMS(cashier, done, note);
+ES_ATOMS(done, note);
 
 typedef struct {
     int64_t number;
@@ -75,9 +74,8 @@ static const struct es_contract_message messages[] = {
 static const struct es_contract_step open_steps[] = {
     {DEPOSIT, ANSWERS, false}, {PASS, OPEN, false}, {LEAVE, ESI_CONTRACT_END, false}};
 static const struct es_contract_step answers_steps[] = {{BALANCE, OPEN, false}};
-/* Only the test of the time limit shortens it: a teller's thread may wait long for a core. */
-static struct es_contract_state states[] = {{"Open", open_steps, 3, OPEN, 0},
-                                            {"Answers", answers_steps, 1, ANSWERS, STORY_PATIENCE_MS}};
+static const struct es_contract_state states[] = {{"Open", open_steps, 3, OPEN, 0},
+                                                  {"Answers", answers_steps, 1, ANSWERS, STORY_PATIENCE_MS}};
 static const struct es_contract_level levels[] = {{"bank", 1, 1}};
 static const struct es_contract bank = {"bank", messages, {states, states},
                                         levels, 4,        {2, 2},
@@ -238,8 +236,7 @@ static const struct es_contract_message new_messages[] = {
     {"Pass", pass_fields, 1, 1, ESI_CLIENT, false, true, sizeof(bank_Pass)},
     {"Balance", balance_fields, 2, 0, ESI_SERVER, false, true, sizeof(bank_Balance)},
 };
-static const struct es_contract_level two_levels[] = {{"bank", 1, 1}, {"bank2", 2, 7}},
-                                      other_levels[] = {{"bank", 3, 9}};
+static const struct es_contract_level two_levels[] = {{"bank", 1, 1}, {"bank2", 2, 7}};
 static const struct es_contract old_bank = {"bank", messages, {old_states, old_states},  levels, 4, {2, 2},
                                             1,      {1, 4},   {24, sizeof(bank_message)}},
                                 new_bank = {"bank",
@@ -250,16 +247,7 @@ static const struct es_contract old_bank = {"bank", messages, {old_states, old_s
                                             {2, 2},
                                             2,
                                             {1, 4},
-                                            {sizeof(bank_message), sizeof(bank_message)}},
-                                other_bank = {"bank",
-                                              messages,
-                                              {states, states},
-                                              other_levels,
-                                              4,
-                                              {2, 2},
-                                              1,
-                                              {1, 4},
-                                              {sizeof(bank_message), sizeof(bank_message)}};
+                                            {sizeof(bank_message), sizeof(bank_message)}};
 
 /* Serves one client with the contract, as a release of it. */
 static void accepts(const struct es_contract *contract)
@@ -293,27 +281,6 @@ static void *connects(const struct es_contract *client, const struct es_contract
     return esi_talk_connect(client, es_lend(ES_T(pid)), STORY_PATIENCE_MS);
 }
 
-STORY(a_conversation_begins_by_a_call, "")
-{
-    boss = es_self();
-    void *c = connects(&bank, &bank);
-    c = expect_balance(deposit(c, 5), 5);
-    esi_talk_close(c);
-    EXPECT(got(done));
-}
-
-STORY(a_server_may_be_called_by_its_name_and_node, "")
-{
-    boss = es_self();
-    es_pid pid = es_spawn(accepts, &bank);
-    EXPECT(got(go) && es_register(cashier, pid) == ES_OK);
-    void *c = esi_talk_connect(&bank, es_lend(ES_TUPLE(cashier, es_node_name())), STORY_PATIENCE_MS);
-    EXPECT(c != NULL);
-    c = expect_balance(deposit(c, 5), 5);
-    esi_talk_close(c);
-    EXPECT(got(done));
-}
-
 STORY(releases_of_a_contract_use_what_both_know, "")
 {
     const struct es_contract_place open = {&new_bank, ESI_CLIENT, OPEN},
@@ -333,12 +300,6 @@ STORY(releases_of_a_contract_use_what_both_know, "")
     c = connects(&new_bank, &new_bank);
     EXPECT(esi_talk_knows(c, &open, 1));
     esi_talk_close(c);
-}
-
-STORY(sides_without_a_common_release_get_no_conversation, "")
-{
-    boss = es_self();
-    EXPECT(connects(&other_bank, &bank) == NULL && es_last_error() == ES_EPROTO);
 }
 
 /* ---- what the compiler did not see ---- */
@@ -383,8 +344,6 @@ STORY(what_the_compiler_did_not_see_ends_the_process, "CHN-13")
     expect_breach(casts_to_another_state, "Open", "receive");
 }
 
-/* ---- time ---- */
-
 static void *copied;
 
 static void makes_and_ends(void)
@@ -409,34 +368,6 @@ STORY(a_copy_of_an_endpoint_is_over_when_its_owner_has_ended, "")
     expect_breach(uses_a_copy, "Open", "stale_state");
 }
 
-STORY(a_state_has_a_time_limit, "")
-{
-    void *c, *s, *next;
-    bank_message m;
-    esi_talk_new(&bank, &c, &s);
-    c = deposit(c, 1);
-    states[ANSWERS].timeout_ms = 50;
-    EXPECT(esi_talk_recv(c, &client_answers, &m, &next, 1) == ESI_TALK_NOTHING && next);
-    c = next;
-    EXPECT(esi_talk_recv(c, &client_answers, &m, &next, ES_INFINITY) == ESI_TALK_TIMEOUT && next);
-    states[ANSWERS].timeout_ms = STORY_PATIENCE_MS;
-    int chosen = 0;
-    es_alt {
-        es_alt_talk(s) chosen = 1;
-        es_alt_after(STORY_PATIENCE_MS) chosen = 2;
-    }
-    EXPECT(chosen == 1);
-    EXPECT(esi_talk_recv(s, &server_open, &m, &s, 0) == 0);
-    es_free(m.Deposit.slip);
-    s = answer(s, 1);
-    EXPECT(leave(expect_balance(next, 1)) == NULL);
-    es_alt {
-        es_alt_talk(s) chosen = 3;
-        es_alt_after(STORY_PATIENCE_MS) chosen = 4;
-    }
-    EXPECT(chosen == 3 && esi_talk_recv(s, &server_open, &m, &next, 0) == 2 && next == NULL);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -445,13 +376,9 @@ int main(void)
         cmocka_unit_test(the_other_side_is_notified_when_the_holder_ends),
         cmocka_unit_test(so_it_is_when_the_holder_never_used_its_end),
         cmocka_unit_test(a_fault_is_reported_to_the_partners_of_a_call_a_channel_and_a_conversation),
-        cmocka_unit_test(a_conversation_begins_by_a_call),
-        cmocka_unit_test(a_server_may_be_called_by_its_name_and_node),
         cmocka_unit_test(releases_of_a_contract_use_what_both_know),
-        cmocka_unit_test(sides_without_a_common_release_get_no_conversation),
         cmocka_unit_test(what_the_compiler_did_not_see_ends_the_process),
         cmocka_unit_test(a_copy_of_an_endpoint_is_over_when_its_owner_has_ended),
-        cmocka_unit_test(a_state_has_a_time_limit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

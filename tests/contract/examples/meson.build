@@ -14,5 +14,12 @@ example_steps = custom_target('example_steps', input: 'write_steps.py', output: 
   depends: examples_written, depend_files: example_contracts,
   command: [import('python').find_installation(), '@INPUT@', meson.project_source_root() / 'examples/contracts', '@OUTPUT@'])
 module_tests += 'conversations'
-module_needs += {'conversations': declare_dependency(sources: [examples_written, example_steps],
-  include_directories: include_directories('.', '../../../examples/contracts'))}
+example_steps_dep = declare_dependency(link_whole: static_library('example_steps', 'steps.c', examples_written, example_steps,
+  include_directories: [public_include, include_directories('../../../examples/contracts')], c_args: test_args,
+  override_options: ['optimization=0']))
+module_needs += {'conversations': example_steps_dep}
+
+# For ../../cluster/contract_examples_test.erl. One module stands for all.
+example_modules = custom_target('example_modules', input: example_contracts, output: 'smtp.erl',
+  command: [engset_command, 'contract', '--erlang', '-o', '@OUTDIR@', '@INPUT@'])
+example_modules_folder = meson.current_build_dir()

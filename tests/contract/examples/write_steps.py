@@ -1,4 +1,4 @@
-"""write_steps.py FOLDER OUTPUT - writes C for ../conversations.c that takes each step of each contract in FOLDER.
+"""write_steps.py FOLDER OUTPUT - writes C for steps.c that takes each step of each contract in FOLDER.
 
 The steps and the arguments come from the contract files, not from `engset contract`. Its headers, which are beside OUTPUT, give only
 the handlers that a state needs. A step is a function: one side sends, and the other side receives and compares each argument.
@@ -111,7 +111,9 @@ def main() -> None:
     for name, contract in contracts.items():
         for state, message, _, after in contract.steps:
             closing = '' if after == 'end' else f' {name}_client_{after}_close(t->client); {name}_server_{after}_close(t->server);'
-            lines += [f'{contract.way_to(state)} TAKE(t, {name}_{state}_{message}_step);{closing}']
+            way = f'{contract.way_to(state)} TAKE(t, {name}_{state}_{message}_step);{closing}'
+            moves_an_endpoint = any('@' in kind for sent in re.findall(r'_([^_]+)_step', way) for kind, _ in contract.messages[sent])
+            lines += [f'if (es_pid_is_none(t->proxies)) {{ {way} }}' if moves_an_endpoint else way]
     output.write_text('\n'.join(lines + ['}']) + '\n')
 
 
