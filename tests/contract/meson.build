@@ -1,6 +1,6 @@
 # The contract compiler: src/contract/compiler. What C compilers say of its output is in tests/source/test_mistakes.py.
-module_tests = ['syntax', 'names', 'rules', 'races', 'agreement', 'requests']
-module_tests += ['errors', 'limits', 'meaning', 'output', 'protocols']
+module_tests = ['compiler/syntax', 'compiler/names', 'compiler/rules', 'compiler/races', 'compiler/agreement', 'compiler/interfaces']
+module_tests += ['compiler/error_locations', 'compiler/limits', 'compiler/hash_and_capacity', 'compiler/generated_text', 'compiler/protocols']
 foreach name : module_tests
   module_needs += {name: declare_dependency(dependencies: contract_dep,
     compile_args: '-DEXAMPLES="' + meson.project_source_root() / 'examples/contracts' + '"')}

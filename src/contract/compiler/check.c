@@ -5,7 +5,7 @@
 #include <assert.h>
 #include <string.h>
 #include "contract/compiler/check.h"
-#include "contract/compiler/sides.h"
+#include "contract/compiler/projection.h"
 
 static const char *const sides[] = {"client", "server"};
 
@@ -152,7 +152,7 @@ static void mark_sent_paths(const struct esi_contract *contract, const struct es
 }
 
 /* Checks a state in which both sides send. In the cycle of a stream each race rule would break a rule of
- * sides.c, whose errors do not name the cause. */
+ * projection.c, whose errors do not name the cause. */
 static void check_mixed_state(struct checker *c, struct esi_state *state, unsigned number)
 {
     for (int side = ESI_SIDE_CLIENT; side <= ESI_SIDE_SERVER; side++) {

@@ -1,10 +1,10 @@
-/* contract/compiler/interface.c - checks the rules for the calls and casts of an interface.
+/* contract/compiler/check_interface.c - checks the rules for the calls and casts of an interface.
  *
  * A request is a term, which is written as a literal of the C program: a tuple and a list have at most 32
  * elements there. An object that moves is a message of its own, so its request has no other argument. */
 #include <assert.h>
 #include <string.h>
-#include "contract/compiler/interface.h"
+#include "contract/compiler/check_interface.h"
 
 enum { ARGUMENTS_MAX = 31, LIST_MAX = 32, VALUES_MAX = 256 };
 

@@ -1,6 +1,6 @@
-/* contract/compiler/interface.h - checks the rules for the calls and casts of an interface. */
-#ifndef CONTRACT_COMPILER_INTERFACE_H
-#define CONTRACT_COMPILER_INTERFACE_H
+/* contract/compiler/check_interface.h - checks the rules for the calls and casts of an interface. */
+#ifndef CONTRACT_COMPILER_CHECK_INTERFACE_H
+#define CONTRACT_COMPILER_CHECK_INTERFACE_H
 
 #include "contract/compiler/model.h"
 

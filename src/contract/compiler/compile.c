@@ -10,7 +10,7 @@
 #include "contract/compiler/hash.h"
 #include "contract/compiler/resolve.h"
 #include "contract/compiler/parser.h"
-#include "contract/compiler/sides.h"
+#include "contract/compiler/projection.h"
 #include "contract/compiler/moved_endpoints.h"
 
 /* Reads a whole file. Returns NULL and the cause if that fails. */

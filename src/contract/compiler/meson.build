@@ -20,12 +20,12 @@ contract_files = files(
   'emit/request_text.c',
   'explore.c',
   'hash.c',
-  'interface.c',
+  'check_interface.c',
   'lexer.c',
   'moved_endpoints.c',
   'parser.c',
   'resolve.c',
-  'sides.c',
+  'projection.c',
   'spelling.c',
 )
 contract_include = source_include

@@ -1,6 +1,6 @@
 /* contract/compiler/model.h - the syntax tree of a file of contracts, which the passes annotate.
  *
- * The parser fills in the words; resolve.c resolves them and adds what a contract inherits; sides.c makes the
+ * The parser fills in the words; resolve.c resolves them and adds what a contract inherits; projection.c makes the
  * view of each side. A state and a message have their number as in engset/contract.h. */
 #ifndef CONTRACT_COMPILER_MODEL_H
 #define CONTRACT_COMPILER_MODEL_H

@@ -1,4 +1,4 @@
-/* contract/compiler/sides.c - projects a contract onto its two sides, and sizes their queues.
+/* contract/compiler/projection.c - projects a contract onto its two sides, and sizes their queues.
  *
  * Without a race both sides have the same steps, and what one sends the other one receives. In a race
  *
@@ -19,7 +19,7 @@
  *   R4  the loser ends the conversation only if the winner does so, too. */
 #include "contract/compiler/explore.h"
 #include <assert.h>
-#include "contract/compiler/sides.h"
+#include "contract/compiler/projection.h"
 
 static const char *const side_names[] = {"client", "server"};
 

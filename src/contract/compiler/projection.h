@@ -1,6 +1,6 @@
-/* contract/compiler/sides.h - projects a contract onto its two sides, and sizes their queues. */
-#ifndef CONTRACT_COMPILER_SIDES_H
-#define CONTRACT_COMPILER_SIDES_H
+/* contract/compiler/projection.h - projects a contract onto its two sides, and sizes their queues. */
+#ifndef CONTRACT_COMPILER_PROJECTION_H
+#define CONTRACT_COMPILER_PROJECTION_H
 
 #include "contract/compiler/model.h"
 

@@ -3,7 +3,7 @@
 #include <string.h>
 #include "contract/compiler/spelling.h"
 #include "contract/compiler/hash.h"
-#include "contract/compiler/interface.h"
+#include "contract/compiler/check_interface.h"
 #include "contract/compiler/resolve.h"
 
 enum { FIELDS_MAX = 32, DECLARED_MAX = 1000, MESSAGE_MAX = 16384 };

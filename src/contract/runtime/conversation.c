@@ -67,7 +67,7 @@ static void leave_to_crash(void)
     esi_leave();
 }
 
-/* A breach by the caller itself. In the runtime, which it leaves. */
+/* A breach by the caller itself. Call it after esi_enter(); it calls esi_leave(). */
 static __attribute__((noinline)) ES_NORETURN void breach(const struct es_contract_place *place,
                                                          const char *got)
 {
@@ -123,7 +123,7 @@ static __attribute__((noinline)) void conversation_rebind(struct esi_process *se
     esi_chan_unlock(in);
 }
 
-/* `got`: what the caller is about to do. An endpoint of another state comes from a cast, and an old one
+/* `got`: what the caller is about to do. An endpoint of another state comes from a pointer cast, and an old one
  * from a variable that was kept. NULL: the endpoint is of a derived contract. */
 static inline struct esi_chan *check(struct esi_process *self, const void *endpoint,
                                      const struct es_contract_place *place, const char *got)
@@ -436,7 +436,7 @@ static __attribute__((noinline, cold)) unsigned recv_as_base(void *endpoint,
     unsigned result = esi_talk_recv(endpoint, &place, larger, next, timeout_ms);
     if (result < ESI_TALK_GONE) {
         const struct es_contract_step *step = find_step(state_of(base), *larger);
-        if (!step) /* the endpoint comes from a cast */
+        if (!step) /* the endpoint comes from a pointer cast */
             breach(base, place.contract->messages[*larger].name);
         result = (unsigned)(step - state_of(base)->steps);
         memcpy(message, larger, base->contract->size[place.side]);

@@ -118,7 +118,7 @@ static void random_contract(char *text, size_t size, unsigned seed)
     assert_int_equal(fclose(to), 0);
 }
 
-/* The rules of sides.c refuse all contracts whose exploration would find a fault, so their reason is
+/* The rules of projection.c refuse all contracts whose exploration would find a fault, so their reason is
  * shown. */
 static void test_the_rules_for_races_are_enough(void **state)
 {

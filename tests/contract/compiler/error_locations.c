@@ -1,4 +1,4 @@
-/* errors.c - proves that each mistake in a contract is reported at its word. In the texts a ^ marks that
+/* error_locations.c - proves that each mistake in a contract is reported at its word. In the texts a ^ marks that
  * word. */
 #include "compiled.h"
 #include "contract/compiler/spelling.h"

@@ -1,4 +1,4 @@
-/* output.c - proves what the written files declare for C, Erlang, Elixir and Graphviz. written.c runs such
+/* generated_text.c - proves what the written files declare for C, Erlang, Elixir and Graphviz. written.c runs such
  * files. */
 #include "compiled.h"
 #include "contract/compiler/emit/c_text.h"

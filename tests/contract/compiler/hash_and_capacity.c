@@ -1,4 +1,4 @@
-/* meaning.c - proves what the contract compiler makes of a correct text: its hash, its timeouts, and its
+/* hash_and_capacity.c - proves what the contract compiler makes of a correct text: its hash, its timeouts, and its
  * capacities. */
 #include "compiled.h"
 

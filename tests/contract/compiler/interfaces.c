@@ -1,4 +1,4 @@
-/* requests.c - proves what the contract compiler reports about the calls and casts of an interface. */
+/* interfaces.c - proves what the contract compiler reports about the calls and casts of an interface. */
 #include "compiled.h"
 
 static void test_an_interface_has_calls_and_casts(void **state)

@@ -3,7 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 #include "contract/compiler/emit/c_text.h"
-#include "contract/compiler/interface.h"
+#include "contract/compiler/check_interface.h"
 #include "contract/compiler/emit/macro.h"
 #include "contract/compiler/emit/request_text.h"
 #include "contract/compiler/emit/emit.h"

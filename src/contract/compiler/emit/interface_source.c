@@ -2,7 +2,7 @@
  * answers are literals, as a program would write them; tables tell the library how to read them. */
 #include <string.h>
 #include "contract/compiler/emit/c_text.h"
-#include "contract/compiler/interface.h"
+#include "contract/compiler/check_interface.h"
 #include "contract/compiler/emit/request_text.h"
 #include "contract/compiler/emit/emit.h"
 
