@@ -5,6 +5,7 @@
 #include <engset/simulate.h>
 #include "../simulate/joined.h"
 #include "case.h"
+#include "rounds.h"
 #include "desk.h"
 #include "quiet.h"
 
@@ -78,7 +79,7 @@ static void assert_both_end(void (*client_side)(void), void (*server_side)(void)
     server_does = server_side;
     expected.client = client;
     expected.server = server;
-    for (es_simulation how = {.seed = 1}; how.seed <= 3; how.seed++)
+    for (es_simulation how = {.seed = test_seed_or(1)}; how.seed <= test_seed_or(3); how.seed++)
         assert_int_equal(es_simulate_cluster(2, runs_a_side, sizeof(struct world), &how), 0);
 }
 
