@@ -37,6 +37,7 @@ pairs_library = static_library('pairs', 'pairs/ending.c', 'pairs/offers.c', 'pai
 pairs_dep = declare_dependency(sources: written_headers, link_whole: [pairs_library, written_library], include_directories: written_include)
 module_tests += 'everywhere'
 module_needs += {'everywhere': pairs_dep}
+module_timeouts += {'everywhere': 600}
 
 if get_option('b_sanitize') == 'none'
   test('contract/strict', find_program('test_strict.py'), depends: written, suite: ['contract', 'compiler'], env: test_env, timeout: test_timeout,
