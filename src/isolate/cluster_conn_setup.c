@@ -1,4 +1,4 @@
-/* connection.c - the connection between the node and an isolated child. Both sides use this file. */
+/* cluster_conn_setup.c - the connection between the node and an isolated child. Both sides use this file. */
 #include "isolate/isolate.h"
 
 #include <engset/external.h>

@@ -1,6 +1,6 @@
 /* isolate/isolate.h - children that run in an OS process of their own: es_child_spec.isolated.
  *
- *     supervisor === parent.c === connection.c ......... connection.c === child.c === the child
+ *     supervisor === parent.c === cluster_conn_setup.c ......... connection.c === child.c === the child
  *     '------------ the node ------------'         '--- its own OS process ---------'
  *
  * The process of parent.c is the child's proxy in the node: it has the pid, the name, the links and the

@@ -1,6 +1,6 @@
 module_sources = files(
   'child.c',
-  'connection.c',
+  'cluster_conn_setup.c',
   'filter.c',
   'message_policy.c',
   'parent.c',

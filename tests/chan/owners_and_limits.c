@@ -1,4 +1,4 @@
-/* channel_ends.c - proves the limits of a channel, the order of those that wait, and who owns its ends. */
+/* owners_and_limits.c - proves the limits of a channel, the order of those that wait, and who owns its ends. */
 #include "outcome.h"
 #include <engset/chan.h>
 #include <engset/contract.h>

@@ -1,4 +1,4 @@
-/* channel.c - proves what a channel promises: rendezvous, order, closing, timeouts. */
+/* rendezvous_and_close.c - proves what a channel promises: rendezvous, order, closing, timeouts. */
 #include "story.h"
 #include <engset/chan.h>
 #include <engset/link.h>

@@ -1,6 +1,6 @@
 /* hanging_program.c - two processes, `left` and `right`, that wait in the way that the variable CASE names.
  *
- * test_reports.py finds the lines at which they wait by the comments. */
+ * test_cycle_kinds.py finds the lines at which they wait by the comments. */
 #include <engset.h>
 #include <stdio.h>
 #include <stdlib.h>

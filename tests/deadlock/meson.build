@@ -9,7 +9,7 @@ test('deadlock/generated', executable('test_deadlock_generated', 'generated.c',
 
 echo_contract = custom_target('deadlock_echo', input: 'echo.contract', output: ['echo.c', 'echo.h'],
   command: [engset_command, 'contract', '-o', '@OUTDIR@', '@INPUT@'])
-test('deadlock/reports', find_program('test_reports.py'),
+test('deadlock/cycle_kinds', find_program('test_cycle_kinds.py'),
   args: [engset_command,
     executable('deadlock_hangs', 'hanging_program.c', echo_contract, c_args: '-g', dependencies: engset_dep, override_options: unoptimized),
     executable('deadlock_static_link', 'static_link.c', c_args: [consumer_cflags, '-g'], include_directories: public_include,

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""test_reports.py ENGSET HANGS STATIC_LINK - proves that a program that hangs logs who waits for whom, and at which line."""
+"""test_cycle_kinds.py ENGSET HANGS STATIC_LINK - proves that a program that hangs logs who waits for whom, and at which line."""
 import concurrent.futures
 import fnmatch
 import os

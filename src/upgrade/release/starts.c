@@ -48,7 +48,8 @@ void esi_starts_add(const struct esi_version *version)
     struct starts starts;
     if (esi_node.is_sim || starts_read(version, &starts))
         return;
-    snprintf(text, sizeof text, "%s%s%s", format, starts.line + 1, starts.lines + 1);
+    snprintf(text, sizeof text, "%s%.*s%.*s", format, LINE_BYTES, starts.line + 1, LINES_BYTES,
+             starts.lines + 1);
     if (es_file_write_all(starts.path, es_bytes(text, strlen(text))) != ES_OK)
         es_log(ES_LOG_WARNING,
                "release: %s cannot be written: if a later start of version %s fails, the node tries the "
