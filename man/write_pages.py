@@ -89,7 +89,7 @@ def library_pages(headers: list[pathlib.Path]) -> dict[str, str]:
         body = f'{synopsis}.SH DESCRIPTION\n{prose(about[:1].upper() + about[1:])}'
         for kind, text, *entry in items:
             if kind != 'entry':
-                body += f'.SS {escaped(text[:1].upper() + text[1:])}\n' if kind == 'title' else prose(text)
+                body += f'.SS {escaped(text if text.startswith("es_") else text[:1].upper() + text[1:])}\n' if kind == 'title' else prose(text)
                 continue
             names = [name for name in entry[0] if name not in pages and name.startswith(('es_', 'ES_'))]
             if names:
