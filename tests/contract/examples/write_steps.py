@@ -107,13 +107,16 @@ def main() -> None:
     lines += [f'static struct conversation *{name}_in_{state}(struct conversation *t);' for name, state in sorted(moved)]
     lines += [step_function(contract, step, headers) for contract in contracts.values() for step in contract.steps]
     lines += [f'static struct conversation *{name}_in_{state}(struct conversation *t) {{ {contracts[name].way_to(state)} return t; }}' for name, state in sorted(moved)]
-    lines += [f'enum {{ CONTRACT_COUNT = {len(contracts)} }};', 'static void take_each_step(struct conversation *t)', '{']
+    lines += [f'enum {{ CONTRACT_COUNT = {len(contracts)} }};']
     for name, contract in contracts.items():
+        lines += [f'static void take_{name}(struct conversation *t)', '{']  # one frame for all would fill the stack
         for state, message, _, after in contract.steps:
             closing = '' if after == 'end' else f' {name}_client_{after}_close(t->client); {name}_server_{after}_close(t->server);'
             way = f'{contract.way_to(state)} TAKE(t, {name}_{state}_{message}_step);{closing}'
             moves_an_endpoint = any('@' in kind for sent in re.findall(r'_([^_]+)_step', way) for kind, _ in contract.messages[sent])
             lines += [f'if (es_pid_is_none(t->proxies)) {{ {way} }}' if moves_an_endpoint else way]
+        lines += ['}']
+    lines += ['static void take_each_step(struct conversation *t)', '{', *(f'take_{name}(t);' for name in contracts)]
     output.write_text('\n'.join(lines + ['}']) + '\n')
 
 
