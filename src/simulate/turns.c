@@ -327,6 +327,7 @@ void esi_world_begin(void)
 {
     w->has_begun = true;
     w->real_start_ms = turns_real_ms();
+    w->checked_at_ns = esi_clock_now_ns();
     /* A machine that starts again keeps the phases of its cluster. Otherwise its faults might never end. */
     const uint64_t start_ns = esi_sim_machine() >= 0 ? ESI_SIM_CLUSTER_START_NS : esi_clock_now_ns();
     w->faults_from_ns = later(start_ns, w->how.faults_from_ms);
