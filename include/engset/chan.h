@@ -315,7 +315,7 @@ static inline bool esi_alt_is(struct esi_alt *alt)
     } else
 
 /* Waits until one of the guards in the block that follows is ready, performs its operation, and runs its
- * statement:
+ * statement. A closed channel is ready, too, and leaves the variable as it is: see es_alt_error().
  *
  *     es_alt {
  *         es_alt_recv(left, &x)            use(x);
@@ -328,8 +328,7 @@ static inline bool esi_alt_is(struct esi_alt *alt)
  * text. All others are as if they had not been there. The block runs twice: first to collect the guards,
  * whose arguments are evaluated once, then for the chosen one. So no statement may stand between the guards,
  * but they may stand in an ordinary loop. Guards that are all false, and no timeout, end the process with
- * {badarg, alt}. `break` and `continue` in a statement leave the es_alt, not a loop around it.
- * A closed channel is ready, too, and leaves the variable unchanged: check es_alt_error() first. */
+ * {badarg, alt}. `break` and `continue` in a statement leave the es_alt, not a loop around it. */
 #define es_alt     ESI_ALT(false)
 #define es_pri_alt ESI_ALT(true)
 
