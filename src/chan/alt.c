@@ -40,9 +40,10 @@ static struct esi_process *enter(void)
 
 void esi_alt_end(struct esi_alt *alt)
 {
-    if (alt->guards != alt->few)
-        es_free(alt->guards);
+    struct esi_guard *guards = alt->guards;
     alt->guards = alt->few;
+    if (guards != alt->few)
+        es_free(guards);
 }
 
 /* The process owns the memory: a kill runs no cleanup of its blocks. */
@@ -116,7 +117,7 @@ ESI_FAST_PATH es_err try_exchange(struct esi_chan *chan, const struct esi_guard 
                                   struct esi_process **woken, struct esi_payload *payload)
 {
     *payload = chan->payload;
-    if (guard->kind == ESI_GUARD_RECV)
+    if (__builtin_expect(guard->kind == ESI_GUARD_RECV, 1))
         return esi_fast_path_exchange(chan, ESI_CHAN_IN, guard->value, woken);
     if (guard->kind == ESI_GUARD_CONVERSATION)
         return chan->count > 0 || chan->is_closed[ESI_CHAN_OUT] || chan->is_closed[ESI_CHAN_IN]
@@ -135,6 +136,16 @@ static inline es_err take_end(struct esi_process *self, struct esi_chan *chan, c
         esi_misuse_not_owner(self, end_of_guard(guard));
     }
     return error;
+}
+
+/* The most frequent guard. relaxed: without the lock it is a hint. */
+static inline bool guard_receives_as_owner(const struct esi_guard *guard, const struct esi_chan *chan,
+                                           struct esi_process *self)
+{
+    return __builtin_expect(guard->kind == ESI_GUARD_RECV &&
+                                atomic_load_explicit(&chan->owner[ESI_CHAN_IN], memory_order_relaxed) ==
+                                    esi_process_pid(self).id,
+                            1);
 }
 
 /* The caller takes the channel end even if another guard is chosen. relaxed: a hint without the lock. */
@@ -157,7 +168,7 @@ static inline es_err try_channel(struct esi_process *self, struct esi_chan_waite
     if (!esi_chan_lock(chan, guard->chan))
         return ES_ECLOSED;
     *bytes += (chan->size + 15) / 16 * 16;
-    es_err error = take_end(self, chan, guard, waiter);
+    es_err error = guard_receives_as_owner(guard, chan, self) ? ES_OK : take_end(self, chan, guard, waiter);
     if (error == ES_OK)
         error = try_exchange(chan, guard, &woken, payload);
     esi_chan_unlock_or_free(chan);
@@ -440,24 +451,26 @@ static __attribute__((noinline)) bool alt_undo_choice(struct esi_process *self, 
     return true;
 }
 
-static void alt_choose(struct esi_alt *alt, uintptr_t call_site)
+/* Not inline: two of three calls of esi_alt_next() would pay for its frame. */
+static __attribute__((noinline)) void alt_choose(struct esi_alt *alt, uintptr_t call_site)
 {
     struct esi_process *self = enter();
     struct round r = {.self = self, .alt = alt, .waiter = esi_chan_waiter_of(self), .call_site = call_site};
     if (!r.waiter)
         esi_end_with(self, es_from_atom(es_am_system_limit));
-    for (int i = 0; i < alt->count; i++) {
-        struct esi_guard *guard = &alt->guards[i];
+    r.channels = alt->count;
+    for (struct esi_guard *guard = alt->guards, *end = guard + alt->count; guard < end; guard++) {
         if (guard_has_generation(guard)) {
-            r.channels++;
             if (__builtin_expect(!esi_value_is_plain(guard->chan, guard->size), 0) &&
                 guard->kind != ESI_GUARD_CONVERSATION)
                 alt_box_guard(self, alt, guard, &r.nothing);
-            use_end(self, guard, r.waiter);
+            if (!guard_receives_as_owner(guard, esi_chan_of(guard->chan), self))
+                use_end(self, guard, r.waiter);
         } else {
             if ((uintptr_t)guard->chan > ESI_HANDLE_OUT)
                 esi_misuse_badarg(self, "alt", "a guard has no channel. Pass the handle, not its address");
             guard->chan = NULL; /* es_in() and es_out() of NULL are never ready */
+            r.channels--;
             r.has_descriptor |= is_descriptor(guard);
             r.sees_messages |= guard->kind == ESI_GUARD_MESSAGE;
         }
