@@ -355,7 +355,7 @@ enum { FEW_PROCESSES = 16 };
  * each channel, which takes longer. Not if there are many: a partner would then wake it earlier. */
 static bool let_others_run(struct round *r)
 {
-    const struct esi_scheduler *scheduler = esi_worker_here()->scheduler;
+    const struct esi_scheduler *scheduler = esi_worker_now()->scheduler;
     int32_t others = scheduler ? atomic_load_explicit(&scheduler->runq.length, memory_order_relaxed) : 0;
     if (r->alt->count < 2 || !scheduler || others > FEW_PROCESSES || (others == 0 && !scheduler->next))
         return false;
@@ -479,7 +479,7 @@ static __attribute__((noinline)) void alt_choose(struct esi_alt *alt, uintptr_t 
         esi_misuse_badarg(
             self, "alt",
             "no guard can become ready: each is false or NULL. Add es_alt_after() or es_alt_skip");
-    struct esi_scheduler *scheduler = esi_worker_here()->scheduler;
+    struct esi_scheduler *scheduler = esi_worker_now()->scheduler;
     const struct esi_guard *chosen;
     if (!alt->is_ordered && alt->count > 1 && scheduler)
         r.random = esi_random_next(&scheduler->random) | 1;
