@@ -40,6 +40,7 @@ fuzz_of += {'handshake': {
   'sources': files('../../src/cluster/conn/handshake.c', '../../src/cluster/conn/md5.c'),
   'include': [public_include, source_include],
   'dependencies': threads,
+  'modules': 'term',
   'with_bug': meson.project_source_root() / 'src/cluster/conn/handshake.c',
 }}
 fuzz_of += {'contract': {
