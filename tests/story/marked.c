@@ -76,6 +76,9 @@ static es_err ignore_event(const es_log_event *event, void *unused)
     return ES_OK;
 }
 
+/* The release handler writes to it as long as the node runs. */
+static char folder[] = "/tmp/engset-marked-XXXXXX";
+
 static int remove_entry(const char *path, const struct stat *about, int type, struct FTW *walk)
 {
     (void)about, (void)type, (void)walk;
@@ -86,10 +89,8 @@ static int remove_entry(const char *path, const struct stat *about, int type, st
 REAL_STORY(an_isolated_child_reaches_no_process_of_the_library, 1, "")
 {
     static const char *const nobody[] = {"absent@127.0.0.1", NULL};
-    char folder[] = "/tmp/engset-marked-XXXXXX";
     es_pid pids[PROCESSES_MAX];
     be_quiet();
-    EXPECT(mkdtemp(folder) != NULL);
     EXPECT(es_release_open(&(es_release_options){.folder = folder,
                                                  .builtin = &plain_application,
                                                  .node = "marked@127.0.0.1",
@@ -108,7 +109,6 @@ REAL_STORY(an_isolated_child_reaches_no_process_of_the_library, 1, "")
         if (!EXPECT(is_reached(pids[i]) == is_of_program) && es_process_info(pids[i], &info))
             print_message("%s %s\n", info.name.w ? es_atom_text(info.name) : "no name", info.label);
     }
-    EXPECT(nftw(folder, remove_entry, 4, FTW_DEPTH | FTW_PHYS) == 0);
 }
 
 int main(void)
@@ -118,5 +118,8 @@ int main(void)
         cmocka_unit_test(an_isolated_child_reaches_the_processes_that_run_the_code_of_the_program),
         cmocka_unit_test(an_isolated_child_reaches_no_process_of_the_library),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    if (!mkdtemp(folder))
+        return 1;
+    const int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    return nftw(folder, remove_entry, 4, FTW_DEPTH | FTW_PHYS) != 0 || failed;
 }
