@@ -251,8 +251,8 @@ a_loopback_node_calls_no_host_that_it_has_only_learnt_of() ->
     false = call(Node, {whereis, there}),
     false = lists:member(Node, rpc:call(Remote, erlang, nodes, [])),
     0 = count_logged("in clear text", Node),
-    ok = call(Node, {send, Remote}),
-    await(fun() -> lists:member(Node, rpc:call(Remote, erlang, nodes, [])) end),
+    %% Remote refuses the connection while its own attempt, which cannot succeed, is pending.
+    await(fun() -> ok = call(Node, {send, Remote}), lists:member(Node, rpc:call(Remote, erlang, nodes, [])) end),
     true = rpc:call(Remote, erlang, disconnect_node, [Node]),
     await(fun() -> call(Node, {send, Remote}), lists:member(Node, rpc:call(Remote, erlang, nodes, [])) end),
     1 = count_logged("in clear text", Node),
