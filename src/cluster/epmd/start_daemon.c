@@ -4,6 +4,7 @@
 #include <engset/child.h>
 #include <engset/logger.h>
 #include <engset/process.h>
+#include <engset/stream.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,18 +14,31 @@
 
 enum { START_MS = 4000, PROBE_AGAIN_MS = 5 };
 
+/* A connection proves nothing: epmd listens at loopback before it fails at another address. */
+static bool epmd_answers(int64_t deadline_ns)
+{
+    static const char names_request[] = {0, 1, 'n'};
+    const es_address local = esi_epmd_local();
+    char answer[256];
+    const int fd = (int)es_connect(&local, deadline_ns);
+    if (fd < 0)
+        return false;
+    const bool answers = es_write(fd, names_request, sizeof names_request, deadline_ns) > 0 &&
+                         es_read(fd, answer, sizeof answer, deadline_ns) > 0;
+    return es_close(fd) == ES_OK && answers;
+}
+
 /* Polls the port, since the daemon reports neither that it listens nor that it has failed. */
 static es_err epmd_await(es_child child, int64_t deadline_ns)
 {
-    const es_address local = esi_epmd_local();
     int status = 0;
     const es_err error = es_child_wait(child, deadline_ns, &status);
     if (error != ES_OK || status != 0)
         return error != ES_OK ? error : es_fail(ES_EOS, "its exit status is %d", status);
-    int64_t fd;
-    while ((fd = es_connect(&local, deadline_ns)) < 0 && es_now_ns() < deadline_ns)
+    bool answers;
+    while (!(answers = epmd_answers(deadline_ns)) && es_now_ns() < deadline_ns)
         es_sleep(PROBE_AGAIN_MS);
-    return fd >= 0 ? es_close((int)fd) : es_fail(ES_ETIMEOUT, "it does not listen; run `epmd` to see why");
+    return answers ? ES_OK : es_fail(ES_ETIMEOUT, "it does not listen; run `epmd` to see why");
 }
 
 bool esi_epmd_start(void)

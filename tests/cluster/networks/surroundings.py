@@ -221,6 +221,16 @@ def an_epmd_that_fails_is_logged_and_replaced() -> None:
     remote.expect_to_reach(node)
 
 
+def an_epmd_that_listens_and_ends_is_logged_and_replaced() -> None:
+    box, remote = two_hosts()
+    Path("epmd").write_text(f"#!{sys.executable}\nimport os, socket\n"
+                            "listener = socket.create_server(('127.0.0.1', 4369))\nos.fork() or listener.accept()\n")
+    Path("epmd").chmod(0o755)
+    node = engset_node(box, "c1@box", {"PATH": f"{Path.cwd()}:{os.environ['PATH']}"})
+    expect("epmd does not start" in node.log.read_text(), "c1 logs nothing")
+    remote.expect_to_reach(node)
+
+
 def a_node_that_leaves_passes_the_port_mapper_on() -> None:
     box, remote = two_hosts()
     first, second = engset_node(box, "c1@box", NO_EPMD), engset_node(box, "c2@box", NO_EPMD)
@@ -278,7 +288,7 @@ CASES: dict[str, Callable[[], None]] = {case.__name__: case for case in (
     a_variable_forbids_epmd, an_address_is_served_as_long_as_a_node_listens_there, erl_epmd_address_limits_both_port_mappers,
     an_epmd_that_fails_is_logged_and_replaced, a_node_that_leaves_passes_the_port_mapper_on,
     another_host_lists_the_nodes_and_registers_none, a_command_is_no_port_mapper, discovery_reads_the_name_server,
-    a_node_listens_at_16_addresses_of_its_name)}
+    a_node_listens_at_16_addresses_of_its_name, an_epmd_that_listens_and_ends_is_logged_and_replaced)}
 
 
 # ---- outside the namespaces ----
