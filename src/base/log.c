@@ -12,6 +12,7 @@
 #include <unistd.h>
 #include "base/log.h"
 #include "base/log_frame.h"
+#include "base/log_tap.h"
 #include "base/uninterrupted.h"
 
 enum { NS_PER_S = 1000000000 };
@@ -24,6 +25,7 @@ static _Atomic bool is_coloured;
 static _Atomic(esi_log_sink *) the_sink;
 static _Atomic(esi_log_who_hook *) the_who;
 static _Atomic(esi_log_clock *) the_clock;
+static _Atomic(esi_log_tap *) the_tap;
 static _Atomic(const struct esi_log_back *) the_back;
 
 static const struct {
@@ -52,6 +54,11 @@ void esi_log_set_who(esi_log_who_hook *who)
 void esi_log_set_clock(esi_log_clock *clock)
 {
     atomic_store_explicit(&the_clock, clock, memory_order_release);
+}
+
+void esi_log_set_tap(esi_log_tap *tap)
+{
+    atomic_store_explicit(&the_tap, tap, memory_order_release);
 }
 
 void esi_log_set_back(const struct esi_log_back *back)
@@ -470,6 +477,9 @@ bool esi_log_offer(const struct esi_log_event *event)
     /* An event that the level does not let through counts as handled. */
     if (!esi_log_is_on(event->level))
         return true;
+    esi_log_tap *tap = atomic_load_explicit(&the_tap, memory_order_acquire);
+    if (tap)
+        tap(event);
     const struct esi_log_back *back = back_now();
     return back && back->take(event);
 }

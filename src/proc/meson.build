@@ -10,5 +10,5 @@ module_sources = files(
   'mailbox/typed.c',
   # what happens when code of a process faults, and what is said of it
   'fault/decide.c', 'fault/report_text.c', 'fault/dump.c', 'fault/fault.c', 'fault/fault_rules.c', 'fault/leaf.c', 'fault/loader.c', 'fault/module_kind.c', 'fault/wrong_free.c',
-  'fault/fortify.c', 'fault/libc_code.c', 'fault/cxx_runtime.c', 'fault/uncaught.c',
+  'fault/crash_history.c', 'fault/fortify.c', 'fault/libc_code.c', 'fault/cxx_runtime.c', 'fault/uncaught.c',
   'fault/panic.c', 'fault/place.c', 'fault/report.c', 'fault/error_trace.c', 'fault/where.c')

@@ -32,6 +32,7 @@
 #include "proc/fault/panic.h"
 #include "proc/fault/loader.h"
 #include "proc/fault/module_kind.h"
+#include "proc/fault/crash_history.h"
 #include "proc/fault/report.h"
 #include "proc/fault/error_trace.h"
 #include "proc/fault/uncaught.h"
@@ -442,6 +443,7 @@ void esi_fault_landed(struct esi_worker *w, struct esi_process *p)
         esi_code_hooks.crashed(p, reason);
     if (!has_more_to_say(p, reason))
         esi_process_doom(p, reason);
+    esi_crash_history_add(p, reason, fault, fault->is_admitted);
     if (fault->is_admitted)
         esi_report_fault(p, fault, reason);
     fault->is_handling = 0;

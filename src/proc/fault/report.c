@@ -6,6 +6,7 @@
 #include <string.h>
 #include "backtrace/symbol.h"
 #include "proc/process/attachment.h"
+#include "proc/fault/crash_history.h"
 #include "proc/fault/module_kind.h"
 #include "proc/fault/report_text.h"
 #include "proc/fault/error_trace.h"
@@ -479,7 +480,11 @@ void esi_report_crash(struct esi_process *p, es_term reason)
 {
     uintptr_t frames[ESI_FAULT_FRAMES];
     bool is_over = was_over_its_limit(p, reason);
-    if ((is_passed_over(reason) && !is_over) || !esi_report_text_is_admitted())
+    if (is_passed_over(reason) && !is_over)
+        return;
+    bool is_admitted = esi_report_text_is_admitted();
+    esi_crash_history_add(p, reason, NULL, is_admitted);
+    if (!is_admitted)
         return;
     struct esi_report_text *r = esi_report_text_begin(ESI_LOG_ERROR, "E0101", p->id);
     if (!r)
@@ -504,6 +509,12 @@ void esi_report_crash(struct esi_process *p, es_term reason)
 bool esi_report_is_awaited(struct esi_process *p)
 {
     return !esi_report_text_is_off() && !is_passed_over(p->reason) && esi_report_decider(p);
+}
+
+void esi_report_note_exit(struct esi_process *p, es_term reason, uintptr_t return_address)
+{
+    if (!esi_report_text_is_off() && !is_passed_over(reason) && esi_report_decider(p))
+        esi_crash_history_note_exit(p->id, return_address);
 }
 
 void esi_report_held(struct esi_process *p, int64_t count)

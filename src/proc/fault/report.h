@@ -33,6 +33,9 @@ void esi_report_crash(struct esi_process *p, es_term reason);
  * of `p`, before its links are told. */
 bool esi_report_is_awaited(struct esi_process *p);
 
+/* `p` has called es_exit(). Records where, if its end will be reported for its supervisor. */
+void esi_report_note_exit(struct esi_process *p, es_term reason, uintptr_t return_address);
+
 /* Should the exit of a process by itself with `reason` be reported? True if ES_REPORTS=all is set and
  * esi_report_crash() reports the reason. */
 bool esi_report_wants_exit(es_term reason);

@@ -8,6 +8,7 @@
 #include <sys/mman.h>
 #include "base/log_frame.h"
 #include "base/unmap.h"
+#include "proc/fault/crash_history.h"
 #include "proc/fault/report.h"
 #include "term/print.h"
 
@@ -183,6 +184,8 @@ void esi_report_text_publish(struct esi_report_text *d)
                                   .field_count = d->field_count};
     esi_text_init(&event.who.pid, pid, sizeof pid);
     esi_print_short(&event.who.pid, esi_from_local_pid(d->id));
+    if (d->level == ESI_LOG_ERROR)
+        esi_crash_history_add_report(d->id, &event);
     esi_report_sink *sink = atomic_load_explicit(&the_sink, memory_order_acquire);
     if (sink || !esi_log_offer(&event))
         report_text_put_out(sink, d, &event);

@@ -17,6 +17,7 @@ enum { NUMBERS = sizeof numbers / sizeof *numbers, STOPS = 2 /* the first two st
 
 static bool is_ours[NUMBERS];
 static void (*on_stop)(void);
+static _Atomic(bool) is_started; /* on_stop is that of the node that runs */
 static volatile sig_atomic_t was_told[STOPS];
 
 /* The second signal has its default action (SA_RESETHAND). The kernel does not apply the default action to
@@ -42,6 +43,7 @@ void esi_stop_signal_start(void (*stop)(void))
 {
     const int once = getpid() == 1 ? 0 : (int)SA_RESETHAND;
     on_stop = stop;
+    is_started = true;
     was_told[0] = was_told[1] = false;
     for (int i = 0; i < NUMBERS; i++) {
         struct sigaction now, ours = {.sa_handler = i < STOPS ? stops : stop_signal_does_nothing,
@@ -51,8 +53,21 @@ void esi_stop_signal_start(void (*stop)(void))
     }
 }
 
+bool esi_stop_signal_request(void)
+{
+    struct sigaction now;
+    if (sigaction(SIGTERM, NULL, &now) == 0 && now.sa_handler != stops && now.sa_handler != SIG_DFL &&
+        now.sa_handler != SIG_IGN)
+        return kill(getpid(), SIGTERM) == 0;
+    if (!is_started)
+        return false;
+    on_stop();
+    return true;
+}
+
 void esi_stop_signal_end(void)
 {
+    is_started = false;
     for (int i = 0; i < NUMBERS; i++) {
         struct sigaction now, usual = {.sa_handler = SIG_DFL};
         if (is_ours[i] && sigaction(numbers[i], NULL, &now) == 0 &&

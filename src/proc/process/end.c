@@ -169,6 +169,7 @@ ES_NORETURN void esi_exit(es_term reason)
     if (!esi_term_is_word(reason) && !esi_term_flat_words(reason) &&
         esi_term_measure(reason, &words) == ES_EINVAL)
         esi_badarg(self, "exit");
+    esi_report_note_exit(self, reason, (uintptr_t)__builtin_return_address(0));
     esi_end_with(self, reason);
 }
 
