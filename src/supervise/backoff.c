@@ -27,7 +27,7 @@ static void tries_again_in(struct esi_child *child, int64_t time_ms)
 
 /* Sets the time of the next try if the child's spec has a back-off. Returns the wait in milliseconds, or -1:
  * no back-off. */
-static int64_t backs_off(struct esi_child *child)
+static int64_t backs_off(struct esi_supervisor *s, struct esi_child *child)
 {
     const es_backoff *backoff = &child->spec->backoff;
     if (backoff->first_ms <= 0)
@@ -40,6 +40,7 @@ static int64_t backs_off(struct esi_child *child)
         child->tries++;
     double chance = (double)(es_random() >> 11) / 9007199254740992.0;
     int64_t wait_ms = esi_backoff_ms(backoff, child->tries, chance);
+    ESI_CHILD_PUBLISH(esi_child_summary(&s->children, child)->backoff_ms, wait_ms);
     tries_again_in(child, wait_ms);
     return wait_ms;
 }
@@ -78,7 +79,7 @@ static void could_not(struct esi_gen *gen, struct esi_supervisor *s, struct esi_
     child->waits_for_room = lack;
     if (lack)
         try_when_there_is_room(s, child, lack);
-    else if (backs_off(child) < 0)
+    else if (backs_off(s, child) < 0)
         try_again(child);
 }
 
@@ -93,6 +94,8 @@ static bool is_started_again(struct esi_gen *gen, struct esi_supervisor *s, stru
         esi_child_go(&s->children, child, ESI_CHILD_DOWN, ES_NO_PID);
         return true;
     }
+    if (!child->waits_for_room)
+        esi_child_count_restart(&s->children, child, s->restart_ns);
     es_err error = esi_sup_start(s, child, ESI_START_URGENT, could_not, &why);
     if (error == ES_EIGNORE && (child->spec->restart == ES_TEMPORARY || esi_sup_is_simple(s)))
         esi_child_list_remove(&s->children, child);
@@ -206,8 +209,11 @@ void esi_sup_restart(struct esi_gen *gen, struct esi_supervisor *s, struct esi_c
             return;
         too_often(gen, s, child, ended);
     }
-    if (!goes_on)
+    s->restart_ns = now_ns;
+    if (!goes_on) {
         note_restart(s, now_ns);
+        esi_restart_history_add(&s->entry, child, now_ns);
+    }
     if (ended)
         esi_sup_restarts(s, child, ended);
     bool is_up = restart_by_strategy(gen, s, child, goes_on);
@@ -248,7 +254,7 @@ void esi_sup_child_ended(struct esi_gen *gen, struct esi_supervisor *s, struct e
     }
     if (verdict.deed == ESI_RESTART) {
         esi_child_go(&s->children, child, ESI_CHILD_DOWN, ES_NO_PID);
-        int64_t wait_ms = backs_off(child);
+        int64_t wait_ms = backs_off(s, child);
         if (wait_ms < 0) {
             esi_sup_restart(gen, s, child, ended);
             return;

@@ -125,6 +125,7 @@ void esi_sup_start_failed(struct esi_gen *gen)
     es_term why = s->crash;
     s->starting = NULL;
     s->crash = es_none();
+    ESI_CHILD_PUBLISH(s->children.starting, NULL);
     esi_sup_undecided();
     s->if_it_fails(gen, s, child, why);
 }
@@ -161,9 +162,12 @@ es_err esi_sup_start(struct esi_supervisor *s, struct esi_child *child, enum esi
     s->if_it_fails = if_it_fails;
     /* Holds until the next start: the supervisor spawns nothing else */
     esi_reserve_use(urgency == ESI_START_URGENT);
+    ESI_CHILD_PUBLISH(s->children.starting, child);
     es_err error = child_do_start(s, child, &pid, why);
+    ESI_CHILD_PUBLISH(s->children.starting, NULL);
     child->waits_for_room = false;
     if (error == ES_OK) {
+        esi_sup_adopt(pid);
         esi_child_go(&s->children, child, ESI_CHILD_UP, pid);
         child->since_ns = child->spec->backoff.first_ms > 0 ? es_now_ns() : 0;
         watch_heart(child);

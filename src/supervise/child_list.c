@@ -14,6 +14,7 @@
 void esi_child_list_init(struct esi_child_list *f)
 {
     *f = (struct esi_child_list){.count = 0};
+    esi_spin_init(&f->lock);
     esi_list_init(&f->order);
     esi_map_init(&f->by_pid);
     esi_map_init(&f->by_id);
@@ -30,6 +31,28 @@ es_term esi_child_id(const struct esi_child *child)
     return child->is_named ? es_from_atom(named(child)->id) : es_none();
 }
 
+struct esi_child_summary *esi_child_summary(struct esi_child_list *f, struct esi_child *child)
+{
+    return child->is_named ? &named(child)->summary : &f->unnamed;
+}
+
+void esi_child_summarize(struct esi_child_summary *summary, const es_child_spec *spec)
+{
+    ESI_CHILD_PUBLISH(summary->code, spec->start ? (uintptr_t)spec->start : (uintptr_t)spec->behaviour);
+    ESI_CHILD_PUBLISH(summary->is_supervisor, spec->type == ES_CHILD_SUPERVISOR);
+    ESI_CHILD_PUBLISH(summary->is_isolated, spec->isolated);
+}
+
+void esi_child_count_restart(struct esi_child_list *f, struct esi_child *child, int64_t now_ns)
+{
+    struct esi_child_summary *summary = esi_child_summary(f, child);
+    ESI_CHILD_PUBLISH(summary->restarts, summary->restarts + 1);
+    ESI_CHILD_PUBLISH(summary->restarted_ns, now_ns);
+    ESI_CHILD_PUBLISH(f->last_restarted, child->number);
+    if (child->restarts < UINT16_MAX)
+        ESI_CHILD_PUBLISH(child->restarts, (uint16_t)(child->restarts + 1));
+}
+
 static size_t bytes_of(bool is_named)
 {
     return is_named ? sizeof(struct esi_named_child) : sizeof(struct esi_child);
@@ -39,6 +62,8 @@ static void name(struct esi_child_list *f, struct esi_child *child, es_term id)
 {
     struct esi_named_child *n = named(child);
     (void)!es_get_atom(id, &n->id);
+    n->summary = (struct esi_child_summary){0};
+    esi_child_summarize(&n->summary, child->spec);
     esi_map_insert(&f->by_id, &n->by_id, (struct esi_key){id.w, 0});
 }
 
@@ -49,12 +74,14 @@ struct esi_child *esi_child_list_add(struct esi_child_list *f, const es_child_sp
     esi_enter();
     struct esi_child *child = esi_block_alloc(bytes_of(is_named));
     if (child) {
+        esi_spin_lock(&f->lock);
         *child =
             (struct esi_child){.spec = spec, .args = args, .number = f->next_number++, .is_named = is_named};
         esi_list_push_back(&f->order, &child->in_order);
         if (is_named)
             name(f, child, id);
         f->count++;
+        esi_spin_unlock(&f->lock);
         f->supervisors += spec->type == ES_CHILD_SUPERVISOR;
     }
     esi_leave();
@@ -72,6 +99,7 @@ void esi_child_list_describe(struct esi_child_list *f, struct esi_child *child, 
     es_child_spec *before = own_spec(child);
     f->supervisors += (spec->type == ES_CHILD_SUPERVISOR) - (child->spec->type == ES_CHILD_SUPERVISOR);
     child->spec = spec;
+    esi_child_summarize(esi_child_summary(f, child), spec);
     child->has_own_spec = false;
     es_free(before);
 }
@@ -84,10 +112,14 @@ void esi_child_list_remove(struct esi_child_list *f, struct esi_child *child)
     es_term args = child->args;
     esi_enter();
     esi_child_go(f, child, ESI_CHILD_DOWN, ES_NO_PID);
+    esi_spin_lock(&f->lock);
+    if (f->cursor == &child->in_order)
+        f->cursor = f->cursor->next;
     esi_list_remove(&child->in_order);
+    f->count--;
+    esi_spin_unlock(&f->lock);
     if (child->is_named)
         esi_map_remove(&f->by_id, &named(child)->by_id);
-    f->count--;
     f->supervisors -= child->spec->type == ES_CHILD_SUPERVISOR;
     esi_block_free(child, bytes_of(child->is_named));
     esi_leave();
@@ -146,11 +178,12 @@ void esi_child_go(struct esi_child_list *f, struct esi_child *child, enum esi_ch
     struct esi_map *map = map_of(f, child);
     if (map)
         esi_map_remove(map, &child->in_map);
-    f->up -= child->state == ESI_CHILD_UP;
-    child->state = (uint8_t)state;
+    ESI_CHILD_PUBLISH(f->up, f->up + (state == ESI_CHILD_UP) - (child->state == ESI_CHILD_UP));
+    ESI_CHILD_PUBLISH(f->restarting, f->restarting + (state == ESI_CHILD_RESTARTING) -
+                                         (child->state == ESI_CHILD_RESTARTING));
     if (state == ESI_CHILD_UP)
-        child->pid = pid;
-    f->up += child->state == ESI_CHILD_UP;
+        ESI_CHILD_PUBLISH(child->pid.id, pid.id); /* a child is local */
+    ESI_CHILD_PUBLISH(child->state, (uint8_t)state);
     map = map_of(f, child);
     if (map)
         esi_map_insert(map, &child->in_map,

@@ -6,6 +6,11 @@
 #include <engset/supervisor.h>
 #include "base/list.h"
 #include "base/map.h"
+#include "platform/spin.h"
+
+/* Writes a field that snapshot.c reads in another thread. Only the supervisor writes. relaxed: each field is
+ * only shown. */
+#define ESI_CHILD_PUBLISH(field, value) __atomic_store_n(&(field), (value), __ATOMIC_RELAXED)
 
 enum esi_child_state {
     ESI_CHILD_DOWN,       /* kept, but does not run */
@@ -29,6 +34,7 @@ struct esi_child {
         uint64_t id, pid;
     } timer;               /* the reference of a delayed restart or a heartbeat; id 0: none */
     int32_t tries;         /* restarts in a row, for the back-off */
+    uint16_t restarts;     /* stays at UINT16_MAX */
     uint8_t state;         /* enum esi_child_state */
     bool has_answered : 1; /* since the last heartbeat request */
     bool has_own_spec : 1; /* `spec` is freed with the child, by es_free() */
@@ -39,16 +45,32 @@ struct esi_child {
 };
 _Static_assert(sizeof(struct esi_child) <= 128, "a million of them are to be small");
 
+/* What is shown of a child. The children without an id have one summary together. */
+struct esi_child_summary {
+    uintptr_t code; /* the address of its behaviour or start function */
+    int64_t restarts;
+    int64_t restarted_ns, backoff_ms; /* of the last restart; 0: none */
+    bool is_supervisor, is_isolated;
+};
+
 struct esi_named_child {
     struct esi_child child;
     struct esi_map_node by_id; /* {the atom's word, 0} */
     es_atom id;
+    struct esi_child_summary summary;
 };
 
 struct esi_child_list {
     struct esi_list order;
     struct esi_map by_pid, by_id, by_ticket; /* by_ticket: the children that are restarting */
-    int64_t count, next_number, up, supervisors;
+    int64_t count, next_number, up, restarting, supervisors;
+
+    /* For snapshot.c. The lock guards the changes of order, count, next_number and cursor; it is taken last. */
+    struct esi_spin lock;
+    struct esi_list *cursor;          /* the child that a reader copies next */
+    const struct esi_child *starting; /* the supervisor waits for its start; or NULL */
+    int64_t last_restarted;           /* the number of that child */
+    struct esi_child_summary unnamed;
 };
 
 void esi_child_list_init(struct esi_child_list *children);
@@ -64,6 +86,14 @@ es_term esi_child_id(const struct esi_child *child);
 /* The child is started by `spec` from now on. */
 void esi_child_list_describe(struct esi_child_list *children, struct esi_child *child,
                              const es_child_spec *spec);
+
+struct esi_child_summary *esi_child_summary(struct esi_child_list *children, struct esi_child *child);
+
+/* Copies to `summary` what it shows of `spec`. */
+void esi_child_summarize(struct esi_child_summary *summary, const es_child_spec *spec);
+
+/* Counts a try to restart the child. */
+void esi_child_count_restart(struct esi_child_list *children, struct esi_child *child, int64_t now_ns);
 
 /* Removes the child's record and frees it. */
 void esi_child_list_remove(struct esi_child_list *children, struct esi_child *child);

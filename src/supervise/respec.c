@@ -1,6 +1,7 @@
 /* respec.c - a supervisor that runs takes another specification: at es_sys_change_code(), or from another version
  * of its module. */
 #include <string.h>
+#include "base/text.h"
 #include "behaviour/answer.h"
 #include "behaviour/move.h"
 #include "proc/process/memory.h"
@@ -17,10 +18,29 @@ es_answer esi_sup_wanted_spec(const es_behaviour *behaviour, const struct esi_su
     return a;
 }
 
+static void respec_publish(struct esi_supervisor *s)
+{
+    struct esi_sup_flags flags = {.strategy = esi_sup_is_on_top(&s->spec, s->partition) ? ES_ONE_FOR_ONE
+                                                                                        : s->spec.strategy,
+                                  .intensity = s->intensity.limit,
+                                  .period_ns = s->intensity.period_ns};
+    struct esi_text text;
+    esi_text_init(&text, flags.name, sizeof flags.name);
+    esi_text_str(&text, s->name);
+    if (flags.strategy == ES_SIMPLE_ONE_FOR_ONE) {
+        const es_child_spec *spec = s->spec.children;
+        esi_text_init(&text, flags.child_name, sizeof flags.child_name);
+        esi_text_str(&text, spec->id ? spec->id : spec->behaviour ? spec->behaviour->name : "child");
+        esi_child_summarize(&s->children.unnamed, spec);
+    }
+    esi_sup_publish(&s->entry, &s->children, &flags);
+}
+
 void esi_sup_take_flags(struct esi_supervisor *s)
 {
     s->intensity.limit = esi_intensity_of(&s->spec);
     s->intensity.period_ns = esi_period_ns_of(&s->spec);
+    respec_publish(s);
 }
 
 static es_err respec_check(const struct esi_supervisor *s, const es_supervisor_spec *spec)

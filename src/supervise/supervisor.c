@@ -111,6 +111,7 @@ static void supervisor_forget(struct esi_gen *gen)
     struct esi_supervisor *s = esi_sup_of(gen);
     if (!s)
         return;
+    esi_sup_unpublish(&s->entry);
     esi_child_list_fini(&s->children);
     esi_block_free(s, sizeof *s);
 }

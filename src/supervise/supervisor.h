@@ -9,6 +9,7 @@
 #include "proc/fault/decide.h"
 #include "supervise/child_list.h"
 #include "supervise/restart.h"
+#include "supervise/snapshot.h"
 
 struct esi_supervisor;
 
@@ -30,6 +31,8 @@ struct esi_supervisor {
     struct esi_child *starting;
     esi_sup_failure *if_it_fails;
     es_term crash;
+    struct esi_sup_entry entry;
+    int64_t restart_ns; /* when the last restart began */
 };
 
 static inline struct esi_supervisor *esi_sup_of(struct esi_gen *gen)
@@ -179,7 +182,7 @@ void esi_sup_start_soon(struct esi_supervisor *s, struct esi_child *child);
 es_answer esi_sup_wanted_spec(const es_behaviour *behaviour, const struct esi_supervisor *s,
                               es_supervisor_spec *spec);
 
-/* Takes the restart intensity from s->spec. */
+/* Takes the restart intensity from s->spec, and publishes the flags (snapshot.h). */
 void esi_sup_take_flags(struct esi_supervisor *s);
 
 /* For struct esi_gen_kind. */
