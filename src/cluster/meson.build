@@ -36,6 +36,7 @@ module_sources = files(
   'node/address.c',
   'node/cookie.c',
   'node/dynamic_name.c',
+  'node/failure_history.c',
   'node/identity.c',
   'node/join.c',
   'node/listeners.c',

@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "base/uninterrupted.h"
+#include "platform/clock.h"
 #include "proc/node/hooks.h"
 #include "proc/process/process.h"
 #include "term/atom.h"
@@ -18,6 +19,7 @@ struct entry {
     bool is_up, is_visible, is_given_up, has_failed;
     int64_t queued_bytes;
     uint64_t flags;
+    int64_t up_ns, in_bytes, out_bytes;
 };
 
 /* Guards the list. No other lock is taken while it is held. */
@@ -119,6 +121,7 @@ void esi_conn_table_up(es_atom node, es_pid conn, bool is_visible)
     struct entry *entry = entry_of(node);
     if (entry && es_pid_equal(entry->conn, conn)) {
         entry->is_up = true;
+        entry->up_ns = (int64_t)esi_clock_now_ns();
         entry->is_visible = is_visible;
     }
     esi_uninterrupted_unlock(&lock, before);
@@ -202,6 +205,31 @@ int64_t esi_conn_table_add_bytes(uint64_t conn, int64_t bytes)
     int64_t queued_bytes = entry ? entry->queued_bytes += bytes : 0;
     esi_uninterrupted_unlock(&lock, before);
     return queued_bytes;
+}
+
+void esi_conn_table_add_traffic(uint64_t conn, int64_t in_bytes, int64_t out_bytes)
+{
+    uint32_t before = esi_uninterrupted_lock(&lock);
+    struct entry *entry = entry_by_id(conn);
+    if (entry) {
+        entry->in_bytes += in_bytes;
+        entry->out_bytes += out_bytes;
+    }
+    esi_uninterrupted_unlock(&lock, before);
+}
+
+size_t esi_conn_table_read(struct esi_conn_snapshot *out, size_t max)
+{
+    size_t count = 0;
+    uint32_t before = esi_uninterrupted_lock(&lock);
+    for (size_t i = 0; i < entry_count && count < max; i++) {
+        const struct entry *e = &entries[i];
+        if (strchr(es_atom_text(e->node), '@') && !esi_process_has_ended(e->conn.id))
+            out[count++] = (struct esi_conn_snapshot){e->node,  e->conn,     e->is_up,     e->is_visible,
+                                                      e->up_ns, e->in_bytes, e->out_bytes, e->queued_bytes};
+    }
+    esi_uninterrupted_unlock(&lock, before);
+    return count;
 }
 
 void esi_conn_table_drop(es_atom node, es_pid conn)

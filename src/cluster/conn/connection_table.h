@@ -38,6 +38,20 @@ bool esi_conn_table_has_failed(uint64_t conn);
  * may be negative for a moment, since a message may be written before it is counted. */
 int64_t esi_conn_table_add_bytes(uint64_t conn, int64_t bytes);
 
+/* Counts bytes that were read from and written to the connection of `conn`. */
+void esi_conn_table_add_traffic(uint64_t conn, int64_t in_bytes, int64_t out_bytes);
+
+struct esi_conn_snapshot {
+    es_atom node;
+    es_pid conn;
+    bool is_up, is_visible;
+    int64_t up_ns, in_bytes, out_bytes, queued_bytes;
+};
+
+/* Copies at most `max` connections to nodes of the cluster, also those that are not up yet. Returns the number
+ * of copies. */
+size_t esi_conn_table_read(struct esi_conn_snapshot *out, size_t max);
+
 /* Removes the entry of `conn`. The next signal to the node makes a new connection. */
 void esi_conn_table_drop(es_atom node, es_pid conn);
 

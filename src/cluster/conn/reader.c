@@ -14,6 +14,7 @@
 #include "base/assert.h"
 #include "behaviour/retry.h"
 #include "cluster/conn/control.h"
+#include "cluster/conn/connection_table.h"
 #include "cluster/conn/dispatch.h"
 #include "cluster/conn/read_coalescing.h"
 #include "cluster/conn/handshake.h"
@@ -21,6 +22,7 @@
 #include "cluster/conn/tick.h"
 #include "cluster/node/address.h"
 #include "cluster/node/identity.h"
+#include "cluster/node/failure_history.h"
 #include "cluster/security/atom_quota.h"
 #include "platform/clock.h"
 #include "platform/os.h"
@@ -83,9 +85,12 @@ static const char *read_failed(int64_t got)
     return got == ES_ETIMEOUT ? "it was silent for the tick time" : closed;
 }
 
-static int64_t read_some(int fd, uint8_t *to, size_t size)
+static int64_t read_some(int fd, const struct esi_peer *peer, uint8_t *to, size_t size)
 {
-    return es_read(fd, to, size, esi_tick_deadline_ns(es_now_ns()));
+    const int64_t got = es_read(fd, to, size, esi_tick_deadline_ns(es_now_ns()));
+    if (got > 0 && !peer->child)
+        esi_conn_table_add_traffic(peer->conn.id, got, 0);
+    return got;
 }
 
 enum { HEAD = 4 + ESI_FRAGMENT_HEAD };
@@ -111,7 +116,7 @@ static const char *read_fragment(int fd, struct esi_peer *peer, const uint8_t *i
     esi_assert(done <= size);
     memcpy(destination, in + HEAD, done);
     for (int64_t got; done < size; done += (size_t)got)
-        if ((got = read_some(fd, destination + done, size - done)) <= 0)
+        if ((got = read_some(fd, peer, destination + done, size - done)) <= 0)
             return read_failed(got);
     *used = 0;
     uint32_t before = peer->new_atoms;
@@ -221,7 +226,7 @@ static const char *read_all(int fd, struct esi_peer *peer)
         if (is_in_fragment(in, used) && 4 + length_at(in) + HEAD < capacity)
             wanted = 4 + length_at(in) + HEAD - used; /* the next fragments need not be copied from here */
         esi_check(used + wanted <= capacity);
-        int64_t got = read_some(fd, in + used, wanted);
+        int64_t got = read_some(fd, peer, in + used, wanted);
         if (got <= 0)
             return read_failed(got);
         used += (size_t)got;
@@ -272,6 +277,9 @@ void esi_read_frames(es_term about)
     if (peer.flags & ESI_NODE_ATOM_CACHE)
         peer.list = es_alloc(sizeof *peer.list);
     const char *reason = read_all(fd, &peer);
+    /* Each command is a hidden node that closes its connection. */
+    if (!peer.child && (reason != closed || (peer.flags & ESI_NODE_PUBLISHED)))
+        esi_failure_history_add(es_atom_text(peer.node), reason);
     if (reason != closed)
         es_log(ES_LOG_WARNING, "the connection to %s ends: %s", es_atom_text(peer.node), reason);
     es_exit(ES_TUPLE(connection, reason));

@@ -21,6 +21,7 @@
 #include "cluster/epmd/client.h"
 #include "cluster/node/address.h"
 #include "cluster/node/dynamic_name.h"
+#include "cluster/node/failure_history.h"
 #include "cluster/node/identity.h"
 #include "cluster/node/node_events.h"
 #include "cluster/security/atom_quota.h"
@@ -311,6 +312,7 @@ static void connect_main(es_term node)
         connection_run(&c);
         return;
     }
+    esi_failure_history_add(es_atom_text(c.node), error);
     esi_conn_table_drop(c.node, es_self());
     es_log(ES_LOG_WARNING, "cannot connect to %s: %s", es_atom_text(c.node), error);
     es_exit(es_am_noconnection);
@@ -395,6 +397,7 @@ static bool accept_encrypted(struct connection *c, esi_encrypt encryption)
         result = encryption->encrypt(c->fd, NULL, deadline_ns, &c->certificate);
     if (result < 0) {
         (void)snprintf(c->refusal, sizeof c->refusal, "%s", es_last_detail());
+        esi_failure_history_add("", c->refusal);
         es_log(ES_LOG_WARNING, "refused a connection: %s", c->refusal);
         return false;
     }
@@ -422,6 +425,8 @@ static void accept_main(es_term unused)
         error = "the table of atoms is full";
     if (!error && esi_atom_quota_is_spent(c.node))
         error = too_many_atoms;
+    if (error && !c.handshake.is_refused_as_busy)
+        esi_failure_history_add(c.handshake.peer_name, error);
     if (!error)
         connection_use(&c);
     else

@@ -18,6 +18,7 @@
 #include "cluster/conn/control.h"
 #include "cluster/conn/encode.h"
 #include "cluster/conn/tick.h"
+#include "cluster/node/failure_history.h"
 #include "cluster/node/identity.h"
 #include "cluster/signal/link_table.h"
 #include "cluster/signal/monitor_table.h"
@@ -231,8 +232,10 @@ static bool write_pieces(struct writer *w, const struct iovec *pieces, size_t co
     esi_assert(!w->is_cut);
     w->written_ns = now_ns;
     for (;;) {
+        const size_t done_before = done;
         es_err error =
             esi_stream_write_pieces(w->fd, pieces, count, &done, now_ns + CHECK_MS * ESI_NS_PER_MS);
+        esi_conn_table_add_traffic(es_self().id, 0, (int64_t)(done - done_before));
         if (error != ES_ETIMEOUT)
             return error == ES_OK;
         now_ns = es_now_ns();
@@ -348,6 +351,19 @@ static __attribute__((noinline)) bool write_take_other(struct writer *w, es_term
     return true;
 }
 
+static void write_report_end(const struct writer *w, uint64_t flags)
+{
+    static const char overloaded[] = "there is no memory, or 1,000,000 signals wait for it";
+    const char *node = es_atom_text(w->node);
+    if (esi_conn_table_has_failed(es_self().id)) {
+        es_log(ES_LOG_WARNING, "the connection to %s ends: %s", node, overloaded);
+        esi_failure_history_add(node, overloaded);
+    } else if (!w->is_lost && (flags & ESI_NODE_PUBLISHED)) {
+        esi_failure_history_add(node, w->is_cut ? "the other node has closed it, or does not read"
+                                                : "this node has closed it");
+    }
+}
+
 void esi_write_signals(int fd, es_atom node, uint64_t flags, const struct esi_alias *alias)
 {
     const int64_t now_ns = es_now_ns();
@@ -374,10 +390,7 @@ void esi_write_signals(int fd, es_atom node, uint64_t flags, const struct esi_al
     do /* the last signals, if this node ends the connection */
         is_up = write_out(&w);
     while (is_up && (w.out.used || w.out.longs));
-    if (esi_conn_table_has_failed(es_self().id))
-        es_log(ES_LOG_WARNING,
-               "the connection to %s ends: there is no memory, or 1,000,000 signals wait for it",
-               es_atom_text(node));
+    write_report_end(&w, flags);
     if (is_up && !w.is_lost && esi_self()->encrypt && es_shutdown(fd, SHUT_WR) == ES_OK)
         wait_until_encrypted();
 }

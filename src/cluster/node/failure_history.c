@@ -1,0 +1,58 @@
+/* failure_history.c - see failure_history.h. */
+#include "cluster/node/failure_history.h"
+
+#include <stdio.h>
+#include <string.h>
+#include "base/uninterrupted.h"
+#include "platform/clock.h"
+#include "proc/node/hooks.h"
+
+/* Guards the following. No other lock is taken while it is held. */
+static pthread_mutex_t failures_lock = PTHREAD_MUTEX_INITIALIZER;
+static struct esi_peer_failure failures[ESI_FAILURES_KEPT];
+static size_t failure_count;
+
+/* Returns the slot of `name`, or else a free one, or else the oldest. */
+static struct esi_peer_failure *failure_slot(const char *name)
+{
+    size_t oldest = 0;
+    for (size_t i = 0; i < failure_count; i++) {
+        if (strcmp(failures[i].name, name) == 0)
+            return &failures[i];
+        if (failures[i].at_ns < failures[oldest].at_ns)
+            oldest = i;
+    }
+    return &failures[failure_count < ESI_FAILURES_KEPT ? failure_count++ : oldest];
+}
+
+void esi_failure_history_add(const char *name, const char *reason)
+{
+    const uint32_t before = esi_uninterrupted_lock(&failures_lock);
+    struct esi_peer_failure *failure = failure_slot(name);
+    (void)snprintf(failure->name, sizeof failure->name, "%s", name);
+    (void)snprintf(failure->reason, sizeof failure->reason, "%s", reason);
+    failure->at_ns = (int64_t)esi_clock_now_ns();
+    esi_uninterrupted_unlock(&failures_lock, before);
+}
+
+size_t esi_failure_history_read(struct esi_peer_failure out[ESI_FAILURES_KEPT])
+{
+    const uint32_t before = esi_uninterrupted_lock(&failures_lock);
+    const size_t count = failure_count;
+    memcpy(out, failures, count * sizeof *out);
+    esi_uninterrupted_unlock(&failures_lock, before);
+    return count;
+}
+
+static void failure_history_clear(void)
+{
+    pthread_mutex_lock(&failures_lock);
+    failure_count = 0;
+    pthread_mutex_unlock(&failures_lock);
+}
+
+__attribute__((constructor(150))) static void failure_history_register(void)
+{
+    static struct esi_node_hooks hooks = {.without_processes = failure_history_clear};
+    esi_node_hooks_add(&hooks);
+}

@@ -1,0 +1,21 @@
+/* cluster/node/failure_history.h - keeps why the connection to a peer last failed, for the peers that failed
+ * last. Names are text, since a peer that has not proved the cookie gets no atom. Any thread. */
+#ifndef CLUSTER_NODE_FAILURE_HISTORY_H
+#define CLUSTER_NODE_FAILURE_HISTORY_H
+
+#include "cluster/conn/handshake.h"
+
+enum { ESI_FAILURES_KEPT = 64 };
+
+struct esi_peer_failure {
+    char name[ESI_NODE_NAME_MAX + 1]; /* "": callers that gave no name */
+    char reason[256];
+    int64_t at_ns;
+};
+
+void esi_failure_history_add(const char *name, const char *reason);
+
+/* Copies the failures, and returns their number. */
+size_t esi_failure_history_read(struct esi_peer_failure out[ESI_FAILURES_KEPT]);
+
+#endif
