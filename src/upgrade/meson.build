@@ -36,6 +36,7 @@ module_sources = files(
   'release/open.c',
   'release/record.c',
   'release/record_io.c',
+  'release/snapshot.c',
   'release/starts.c',
   'release/state.c',
   'restart/restart.c',

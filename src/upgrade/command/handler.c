@@ -12,6 +12,7 @@
 #include "upgrade/command/commands.h"
 #include "upgrade/trial/health.h"
 #include "upgrade/trial/promotion.h"
+#include "upgrade/release/snapshot.h"
 #include "upgrade/release/starts.h"
 #include "upgrade/restart/successor.h"
 #include "proc/process/process.h"
@@ -46,6 +47,7 @@ static es_err handler_execute(es_term map)
         handler_free_slots();
     if (request.command.verb != ES_RELEASE_STATUS)
         esi_release_follow_link();
+    esi_release_publish_command(esi_command_name(request.command.verb), request.command.version);
     return esi_command_run(&request);
 }
 
@@ -55,6 +57,7 @@ static void handler_reply(es_term from, es_term map)
     const es_err error = handler_execute(map);
     snprintf(reason, sizeof reason, "%s", error == ES_OK ? "" : es_last_detail());
     esi_release.client = ES_NO_PID;
+    esi_release_publish_command("", NULL);
     ESI_RETRY(es_reply_to(from, ES_TUPLE((int)error, reason)));
 }
 
@@ -145,6 +148,14 @@ static int64_t handler_run_due_work(struct times *t)
     return wait_ms < 0 && next_ns != INT64_MAX ? 0 : wait_ms;
 }
 
+/* Does the work between commands, and returns the time until more is due. */
+static int64_t handler_idle(struct times *t)
+{
+    const int64_t wait_ms = handler_run_due_work(t);
+    esi_release_publish_command("", NULL);
+    return wait_ms;
+}
+
 /* The previous handler may have ended at any point of a command. */
 static void handler_recover(void)
 {
@@ -179,7 +190,7 @@ void esi_release_handler_main(void)
                 esi_health_on_down(monitor, reason);
             es_case(ES_ANY) {
             }
-            es_after(handler_run_due_work(&t)) {
+            es_after(handler_idle(&t)) {
             }
         }
 }

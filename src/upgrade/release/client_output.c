@@ -7,7 +7,7 @@
 #include <string.h>
 #include "base/uninterrupted.h"
 #include "term/atom.h"
-#include "upgrade/release/state.h"
+#include "upgrade/release/snapshot.h"
 
 ES_ATOMS(line, engset_release_nobody);
 
@@ -39,6 +39,7 @@ void esi_release_log(const char *format, ...)
     va_start(arguments, format);
     vsnprintf(text, sizeof text, format, arguments);
     va_end(arguments);
+    esi_release_publish();
     es_log(ES_LOG_NOTICE, "release: %s", text);
     uint32_t before = esi_uninterrupted_lock(&last_lock);
     memcpy(last_line, text, sizeof text);

@@ -21,6 +21,14 @@ bool esi_verdict_crashes_too_often(struct esi_crashes new, struct esi_crashes ol
     return new.count >= CRASHES_MIN &&esi_verdict_rate_is_higher(new, old);
 }
 
+int64_t esi_verdict_crashes_max(struct esi_crashes new, struct esi_crashes old)
+{
+    new.count = (int64_t)(CRASH_FACTOR * crash_rate(old) / crash_rate((struct esi_crashes){1, new.time_ns}));
+    while (!esi_verdict_crashes_too_often(new, old))
+        new.count++;
+    return new.count;
+}
+
 int esi_verdict_class_of(int64_t time_ns)
 {
     if (time_ns < 4)

@@ -16,6 +16,9 @@ struct esi_crashes {
  * than a second counts as a second: a few crashes in a row are too few for a rate. */
 bool esi_verdict_crashes_too_often(struct esi_crashes new, struct esi_crashes old);
 
+/* Returns the count at which the new version has crashed too often, in the time that it has run. */
+int64_t esi_verdict_crashes_max(struct esi_crashes new, struct esi_crashes old);
+
 /* Compares only the rates, without the minimum count. */
 bool esi_verdict_rate_is_higher(struct esi_crashes new, struct esi_crashes old);
 

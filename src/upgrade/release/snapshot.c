@@ -1,0 +1,59 @@
+/* snapshot.c - see snapshot.h. */
+#include "upgrade/release/snapshot.h"
+
+#include <stdio.h>
+#include "base/uninterrupted.h"
+#include "proc/node/hooks.h"
+
+/* Guards the copy. No other lock is taken while it is held. */
+static pthread_mutex_t published_lock = PTHREAD_MUTEX_INITIALIZER;
+static struct esi_release_snapshot published;
+
+static void release_publish(void)
+{
+    const uint32_t before = esi_uninterrupted_lock(&published_lock);
+    for (int i = 0; i < ESI_VERSIONS; i++) {
+        const struct esi_version *version = &esi_versions[i];
+        (void)snprintf(published.names[i], ESI_VERSION_BYTES, "%s", version->end ? version->name : "");
+        published.is_old[i] = version->may_retire;
+    }
+    published.current = esi_version_current;
+    published.trial_ms = esi_release.options.trial_ms;
+    published.record = esi_release.record;
+    esi_uninterrupted_unlock(&published_lock, before);
+}
+
+void esi_release_publish(void)
+{
+    if (es_self().id == esi_release.handler)
+        release_publish();
+}
+
+void esi_release_publish_command(const char *name, const char *version)
+{
+    release_publish();
+    const uint32_t before = esi_uninterrupted_lock(&published_lock);
+    (void)snprintf(published.command, sizeof published.command, "%s%s%s", name, version ? " " : "",
+                   version ? version : "");
+    esi_uninterrupted_unlock(&published_lock, before);
+}
+
+void esi_release_snapshot_read(struct esi_release_snapshot *out)
+{
+    pthread_mutex_lock(&published_lock);
+    *out = published;
+    pthread_mutex_unlock(&published_lock);
+}
+
+static void release_snapshot_clear(void)
+{
+    pthread_mutex_lock(&published_lock);
+    published.current = NULL;
+    pthread_mutex_unlock(&published_lock);
+}
+
+__attribute__((constructor(150))) static void release_snapshot_register(void)
+{
+    static struct esi_node_hooks hooks = {.without_processes = release_snapshot_clear};
+    esi_node_hooks_add(&hooks);
+}
