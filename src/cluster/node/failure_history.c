@@ -1,4 +1,4 @@
-/* failure_history.c - see failure_history.h. */
+/* failure_history.c - keeps the last failure of each peer in a table of fixed size. */
 #include "cluster/node/failure_history.h"
 
 #include <stdio.h>

@@ -1,4 +1,4 @@
-/* snapshot.c - see snapshot.h. */
+/* snapshot.c - copies the release handler's state under a lock. */
 #include "upgrade/release/snapshot.h"
 
 #include <stdio.h>
