@@ -38,6 +38,16 @@ size_t esi_parts_within(uintptr_t start, uintptr_t end, struct esi_part **out, s
     return count;
 }
 
+const struct esi_part *esi_part_of(const void *what)
+{
+    uint32_t before = esi_uninterrupted_lock(&lock);
+    const struct esi_part *part = parts;
+    while (part && part->what != what)
+        part = part->next;
+    esi_uninterrupted_unlock(&lock, before);
+    return part;
+}
+
 /* A retired part has its own address as `current`. */
 void esi_part_retire(struct esi_part *part)
 {

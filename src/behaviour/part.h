@@ -11,6 +11,9 @@
  * thread. */
 size_t esi_parts_within(uintptr_t start, uintptr_t end, struct esi_part **out, size_t most);
 
+/* Returns the part that declares the behaviour `what`; NULL: none. Any thread. */
+const struct esi_part *esi_part_of(const void *what);
+
 /* From now on esi_part_current() looks `part` up by its name, so that no upgrade has to change it. */
 void esi_part_retire(struct esi_part *part);
 

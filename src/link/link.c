@@ -431,3 +431,12 @@ void esi_link_spawn_undo(struct esi_process *self, struct esi_process *child)
     if (theirs)
         link_forget(child, theirs);
 }
+
+es_pid esi_link_peer(const struct esi_attachment *attachment)
+{
+    const struct link *link = (const struct link *)attachment;
+    const uint64_t key = attachment->node.key.b;
+    if (link->unlink_id)
+        return ES_NO_PID;
+    return key & ESI_REMOTE_KEY ? far_pid(link) : (es_pid){.id = key};
+}

@@ -11,4 +11,8 @@ ES_CHECKED es_err esi_link_spawn(struct esi_process *self, struct esi_process *c
 /* Removes that link on both sides, if it exists, without a signal: the child will not be started. */
 void esi_link_spawn_undo(struct esi_process *self, struct esi_process *child);
 
+/* Returns the other process of an attachment of the order LINK; none if the link is being removed. On behalf
+ * of the process that has the attachment. */
+es_pid esi_link_peer(const struct esi_attachment *attachment);
+
 #endif

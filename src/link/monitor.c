@@ -478,3 +478,8 @@ bool es_demonitor(es_ref monitor, int flags)
     esi_leave();
     return (flags & ES_DEMONITOR_INFO) ? was_there : true;
 }
+
+uint64_t esi_monitor_watched(const struct esi_attachment *attachment)
+{
+    return ((const struct watch *)attachment)->target;
+}

@@ -28,4 +28,7 @@ ES_CHECKED es_err esi_monitor_try(es_pid pid, es_ref *out);
  * process that has the attachment. */
 uint64_t esi_monitor_watcher(const struct esi_attachment *attachment);
 
+/* The same for the process that an attachment of the order MONITORS watches; 0: none. */
+uint64_t esi_monitor_watched(const struct esi_attachment *attachment);
+
 #endif

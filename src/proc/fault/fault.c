@@ -34,6 +34,7 @@
 #include "proc/fault/module_kind.h"
 #include "proc/fault/crash_history.h"
 #include "proc/fault/report.h"
+#include "proc/fault/sampler.h"
 #include "proc/fault/error_trace.h"
 #include "proc/fault/uncaught.h"
 #include "proc/fault/wrong_free.h"
@@ -348,6 +349,10 @@ static void try_to_leave(struct esi_worker *w, struct esi_process *p, const void
 
 static void on_kill(int signo, siginfo_t *info, void *context)
 {
+    if (info->si_code == SI_TIMER) {
+        esi_sampler_on_signal(info, context);
+        return;
+    }
     int saved_errno = errno;
     (void)signo, (void)info;
     struct esi_worker *w = esi_worker_self();

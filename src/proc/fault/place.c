@@ -103,17 +103,26 @@ static bool read_state(pid_t tid, char *bytes, size_t size)
     return got > 0;
 }
 
-bool esi_place_of(pid_t tid, struct esi_stack_span stack, void (*function)(void), struct esi_text *out)
+long esi_system_call_of(pid_t tid, struct esi_frame *frame)
 {
     char bytes[256], *rest;
-    if (!read_state(tid, bytes, sizeof bytes) || (bytes[0] != '-' && (bytes[0] < '0' || bytes[0] > '9')))
-        return false;
+    /* "-1": blocked, but not in a system call: for example in a page fault */
+    if (!read_state(tid, bytes, sizeof bytes) || bytes[0] < '0' || bytes[0] > '9')
+        return -1;
     long number = strtol(bytes, &rest, 10);
-    if (number < 0) /* blocked, but not in a system call: for example in a page fault */
-        return false;
     for (int i = 0; i < 6; i++)
         (void)strtoull(rest, &rest, 16);
-    uintptr_t sp = (uintptr_t)strtoull(rest, &rest, 16);
+    *frame = (struct esi_frame){.sp = (uintptr_t)strtoull(rest, &rest, 16)};
+    frame->pc = (uintptr_t)strtoull(rest, &rest, 16);
+    return number;
+}
+
+bool esi_place_of(pid_t tid, struct esi_stack_span stack, void (*function)(void), struct esi_text *out)
+{
+    struct esi_frame frame = {0};
+    long number = esi_system_call_of(tid, &frame);
+    if (number < 0)
+        return false;
     const char *name = esi_system_call_name(number);
     esi_text_str(out, "in ");
     if (name) {
@@ -123,7 +132,7 @@ bool esi_place_of(pid_t tid, struct esi_stack_span stack, void (*function)(void)
         esi_text_str(out, "system call ");
         esi_text_i64(out, number);
     }
-    uintptr_t caller = place_find_caller(stack, sp);
+    uintptr_t caller = place_find_caller(stack, frame.sp);
     if (caller) {
         struct esi_symbol symbol;
         esi_text_str(out, ", called at ");

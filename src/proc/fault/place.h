@@ -16,4 +16,8 @@ bool esi_place_of(pid_t tid, struct esi_stack_span stack, void (*function)(void)
 /* The name of a system call, or NULL. */
 const char *esi_system_call_name(long number);
 
+/* Returns the number of the system call in which the thread is blocked, and writes its pc and sp. -1: there is
+ * none, or it is unknown. Reads /proc. */
+long esi_system_call_of(pid_t tid, struct esi_frame *frame);
+
 #endif

@@ -22,4 +22,7 @@ bool esi_disown_fd(struct esi_process *self, int fd);
  * what close(2) returns. In the runtime. */
 int esi_close_fd(int fd);
 
+/* Returns the descriptor that `owned` stands for; -1: it is another resource. */
+int esi_owned_fd(const struct esi_owned *owned);
+
 #endif

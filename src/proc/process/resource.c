@@ -68,6 +68,11 @@ bool esi_disown_fd(struct esi_process *self, int fd)
     return esi_disown(self, (void *)(intptr_t)fd, close_owned);
 }
 
+int esi_owned_fd(const struct esi_owned *owned)
+{
+    return owned->destructor == close_owned ? (int)(intptr_t)owned->resource : -1;
+}
+
 es_err es_own_fd(int fd)
 {
     struct esi_process *self = esi_enter();

@@ -2,6 +2,7 @@
 #include "proc/schedule/runq.h"
 
 #include "base/assert.h"
+#include "proc/schedule/scheduler.h"
 #include "proc/schedule/worker.h"
 
 /* YOUTH is in units of `since`, about a millisecond each. A new process that has waited so long goes to the
@@ -238,4 +239,22 @@ int esi_runq_steal(struct esi_runq *q, struct esi_list *loot, int most)
     runq_count(q, -got);
     esi_spin_unlock(&q->lock);
     return got;
+}
+
+bool esi_runq_remove(struct esi_runq *q, struct esi_process *p, int64_t *steps)
+{
+    bool is_found = false;
+    esi_spin_lock(&q->lock);
+    for (int i = 0; i <= ESI_PRIORITIES && !is_found; i++) {
+        struct esi_list *list = i < ESI_PRIORITIES ? &q->of[i] : &q->young, *it = list->next;
+        while (it != list && it != &p->in_queue && --*steps > 0)
+            it = it->next;
+        is_found = it == &p->in_queue;
+        if (is_found) {
+            q->parent = 0; /* this process may be last_born */
+            runq_take_out(q, list == &q->young ? &q->of[ES_PRIORITY_NORMAL] : list, it);
+        }
+    }
+    esi_spin_unlock(&q->lock);
+    return is_found;
 }

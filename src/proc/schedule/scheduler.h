@@ -84,4 +84,12 @@ void esi_scheduler_resume(struct esi_worker *worker);
  * another worker is in the poller. The holder. */
 void esi_poll_now(struct esi_scheduler *scheduler);
 
+/* Takes `p` out of the queue. Each other process that the search passes costs one of `*steps`. False: it was
+ * not found. Any thread. */
+bool esi_runq_remove(struct esi_runq *runq, struct esi_process *p, int64_t *steps);
+
+/* While a thread holds this lock for reading, the memory of no worker is cleared for a new thread. For
+ * readers of esi_node.workers other than the watchdog. The writer never waits for it. */
+extern pthread_rwlock_t esi_workers_lock;
+
 #endif

@@ -29,6 +29,8 @@
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/scheduler.h"
 
+pthread_rwlock_t esi_workers_lock = PTHREAD_RWLOCK_INITIALIZER;
+
 /* From now on `w` holds `scheduler`; NULL: none. */
 static void hold(struct esi_worker *w, struct esi_scheduler *scheduler)
 {
@@ -91,9 +93,9 @@ static struct esi_worker *new_worker(void)
 /* Returns a worker whose thread can be started. It stays in its slot until the node is down. The memory of a
  * retired worker is used again, because a process may still point to it. The fields that other threads can
  * reach through such a pointer keep their values, above all the lock, which another thread may hold. */
-static struct esi_worker *ready_worker(struct esi_scheduler *scheduler)
+static struct esi_worker *clear_worker(struct esi_scheduler *scheduler, bool may_reuse)
 {
-    struct esi_worker *worker = retired_worker();
+    struct esi_worker *worker = may_reuse ? retired_worker() : NULL;
     if (!worker)
         worker = new_worker();
     if (!worker)
@@ -106,6 +108,15 @@ static struct esi_worker *ready_worker(struct esi_scheduler *scheduler)
     esi_list_init(&worker->in_spares);
     set_retired(worker, false); /* before its thread runs a process that is then pinned to it */
     atomic_store_explicit(&esi_node.workers[worker->index], worker, memory_order_release);
+    return worker;
+}
+
+static struct esi_worker *ready_worker(struct esi_scheduler *scheduler)
+{
+    const bool may_reuse = pthread_rwlock_trywrlock(&esi_workers_lock) == 0;
+    struct esi_worker *worker = clear_worker(scheduler, may_reuse);
+    if (may_reuse)
+        pthread_rwlock_unlock(&esi_workers_lock);
     return worker;
 }
 
@@ -326,7 +337,8 @@ bool esi_worker_look_at(struct esi_worker *w, void (*look)(struct esi_worker *, 
 {
     pthread_mutex_lock(&w->handover);
     uint32_t before = atomic_load_explicit(&w->lost, memory_order_relaxed);
-    bool is_caught = before != ESI_LOST_STRANDED && catch_outside(w, ESI_LOST_SCHEDULER);
+    /* STRANDED: as in esi_worker_answer_for(). */
+    bool is_caught = before != ESI_LOST_STRANDED && catch_outside(w, ESI_LOST_STRANDED);
     if (is_caught) {
         look(w, argument);
         atomic_store_explicit(&w->lost, before,

@@ -1,0 +1,262 @@
+/* backtrace.c - unwinds a stack from its saved context, from the registers that /proc shows of a blocked
+ * thread, or by a sample. */
+#include "inspect/backtrace.h"
+
+#include <engset/process.h>
+#include <string.h>
+#include "backtrace/module.h"
+#include "inspect/behaviour.h"
+#include "platform/clock.h"
+#include "proc/fault/module_kind.h"
+#include "proc/fault/place.h"
+#include "proc/schedule/hibernate.h"
+
+enum {
+    SAMPLE_PERIOD_NS = 100000,
+    WAIT_MS = 2000,
+    WAIT_IN_PROCESS_MS = 200,
+    OUTERMOST_FRAME_BYTES = 128,
+    SEARCH_BYTES = 128 << 10
+};
+
+/* ---- a blocked thread ---- */
+
+/* Can the call before `back` have led to the function at `pc`? A direct call of another function cannot. */
+static bool call_may_lead_to(uintptr_t back, uintptr_t pc)
+{
+#if defined(__x86_64__)
+    enum { CALL = 0xe8, CALL_BYTES = 5, PLT_JUMP_WITHIN = 7 };
+    const struct esi_module *module = esi_module_of(back - CALL_BYTES);
+    const uint8_t *call = (const uint8_t *)(back - CALL_BYTES);
+    uintptr_t start, end;
+    int32_t distance;
+    if (!module || !module->is_lasting || *call != CALL || !esi_function_bounds(pc, &start, &end))
+        return true;
+    memcpy(&distance, call + 1, sizeof distance);
+    const uintptr_t target = back + (uintptr_t)(intptr_t)distance;
+    if (target == start || esi_module_of(target) != module)
+        return true;
+    return esi_module_of(pc) != module && memmem((const void *)target, PLT_JUMP_WITHIN, "\xff\x25", 2);
+#else
+    (void)back, (void)pc;
+    return true;
+#endif
+}
+
+static bool frame_leads_to_top(struct esi_frame frame, struct esi_stack_span span)
+{
+    for (uintptr_t below = 0; frame.sp > below;) {
+        below = frame.sp;
+        if (!esi_unwind_step(&frame, span))
+            break;
+    }
+    return span.high - frame.sp <= OUTERMOST_FRAME_BYTES;
+}
+
+/* /proc shows neither the frame pointer nor the link register. Where a step needs them, this searches for a
+ * saved frame pointer and return address from which the unwinding reaches the top of the stack. */
+static bool frame_search_caller(struct esi_frame *frame, struct esi_stack_span span)
+{
+    struct esi_frame caller = {.is_call = true};
+    for (uintptr_t at = frame->sp; at - frame->sp < SEARCH_BYTES && esi_stack_read(span, at, &caller.fp) &&
+                                   esi_stack_read(span, at + sizeof at, &caller.pc);
+         at += sizeof at) {
+        caller.pc = esi_without_signature(caller.pc);
+#if defined(__aarch64__)
+        caller.sp = caller.fp;
+#else
+        caller.sp = at + 2 * sizeof at;
+#endif
+        if (caller.sp > at && esi_module_of(caller.pc) && call_may_lead_to(caller.pc, frame->pc - 1) &&
+            frame_leads_to_top(caller, span)) {
+            *frame = caller;
+            return true;
+        }
+    }
+    return false;
+}
+
+/* ---- reading ---- */
+
+struct reading {
+    struct esi_backtrace backtrace;
+    const void *function;
+    long system_call;
+    bool is_done;
+};
+
+static void reading_unwind(struct reading *reading, const struct esi_process *p, struct esi_frame frame)
+{
+    const struct esi_stack_span span = {(uintptr_t)p->fiber.stack->low, (uintptr_t)p->fiber.stack->high};
+    struct esi_backtrace *out = &reading->backtrace;
+    do
+        out->pcs[out->count++] = frame.pc - 1;
+    while (
+        out->count < ESI_BACKTRACE_MAX &&
+        (esi_unwind_step(&frame, span) || (reading->system_call >= 0 && frame_search_caller(&frame, span))));
+}
+
+static void reading_stopped(struct reading *reading, struct esi_process *p)
+{
+    const bool hibernates = p->is_hibernated == ESI_HIBERNATED;
+    struct esi_frame frame = {.is_call = true};
+    if (hibernates)
+        esi_hibernate_restore(p);
+    if (p->fiber.sp && esi_context_place(p->fiber.sp, &frame.pc, &frame.sp, &frame.fp))
+        reading_unwind(reading, p, frame);
+    if (hibernates)
+        esi_hibernate_stack(p);
+}
+
+/* False: the thread is not blocked, or has gone on meanwhile. */
+static bool reading_blocked(struct reading *reading, const struct esi_held *held)
+{
+    struct esi_frame frame, after;
+    reading->system_call = esi_system_call_of(held->worker->tid, &frame);
+    if (reading->system_call < 0)
+        return false;
+    reading_unwind(reading, held->process, frame);
+    /* In the runtime the thread waits only for this reader. */
+    if (esi_system_call_of(held->worker->tid, &after) == reading->system_call && after.sp == frame.sp &&
+        !held->worker->in_runtime)
+        return true;
+    reading->system_call = -1;
+    reading->backtrace.count = 0;
+    return false;
+}
+
+static __attribute__((noinline)) void reading_visit(const struct esi_held *held, void *context)
+{
+    struct reading *reading = context;
+    reading->is_done = true;
+    if (!held->process->fiber.stack)
+        reading->function = esi_held_callback(held);
+    else if (!held->worker)
+        reading_stopped(reading, held->process);
+    else if (held->worker == esi_worker_self())
+        reading_unwind(reading, held->process, ESI_FRAME_OF_CALLER());
+    else
+        reading->is_done = reading_blocked(reading, held);
+}
+
+/* Returns the thread that seems to run the process; 0: none. */
+static pid_t thread_of(es_pid pid)
+{
+    struct esi_running running[ESI_WORKERS_MAX];
+    for (int i = esi_running_read(running) - 1; i >= 0; i--)
+        if (running[i].id == pid.id)
+            return running[i].tid;
+    return 0;
+}
+
+static void reading_take_samples(struct reading *reading, struct esi_sampler *sampler, es_pid pid)
+{
+    for (struct esi_sample sample; !reading->is_done && esi_sampler_take(sampler, &sample);) {
+        reading->is_done = sample.id == pid.id && sample.backtrace.count > 0;
+        if (reading->is_done)
+            reading->backtrace = sample.backtrace;
+    }
+}
+
+static void reading_run(struct reading *reading, es_pid pid)
+{
+    const uint64_t wait_ms = esi_node.is_sim ? 0 : esi_worker_self() ? WAIT_IN_PROCESS_MS : WAIT_MS;
+    const uint64_t deadline_ns = esi_clock_now_ns() + wait_ms * ESI_NS_PER_MS;
+    struct esi_sampler *sampler = NULL;
+    pid_t sampled = 0;
+    int64_t steps = ESI_HOLD_STEPS;
+    for (int round = 1; !reading->is_done; round++) {
+        if (esi_hold_try(pid, &steps, reading_visit, reading) == ESI_HOLD_GONE || reading->is_done ||
+            esi_clock_now_ns() >= deadline_ns)
+            break;
+        const pid_t tid = thread_of(pid);
+        if (tid && tid != sampled) {
+            esi_sampler_close(&sampler);
+            sampler = esi_sampler_open(tid, SAMPLE_PERIOD_NS);
+            sampled = tid;
+        }
+        nanosleep(&(struct timespec){.tv_nsec = (long)round * SAMPLE_PERIOD_NS}, NULL);
+        if (sampler)
+            reading_take_samples(reading, sampler, pid);
+    }
+    esi_sampler_close(&sampler);
+}
+
+/* ---- names ---- */
+
+/* In a static link only the source file tells the runtime's static functions from the program's. */
+static bool file_is_of_runtime(const char *file)
+{
+    static const char *const folders[] = {"src/base/",     "src/platform/",  "src/term/",      "src/proc/",
+                                          "src/link/",     "src/log/",       "src/port/",      "src/chan/",
+                                          "src/contract/", "src/behaviour/", "src/supervise/", "src/inspect/",
+                                          "src/cluster/"};
+    for (size_t i = 0; i < sizeof folders / sizeof *folders; i++)
+        if (strstr(file, folders[i]))
+            return true;
+    return false;
+}
+
+static void frame_resolve(uintptr_t pc, struct esi_source_frame *out)
+{
+    const char *name = out->symbol.function;
+    esi_symbol_find(pc, true, &out->symbol);
+    out->is_program = esi_module_kind_of(pc) == ESI_MODULE_MARKED && strncmp(name, "es_", 3) != 0 &&
+                      strncmp(name, "esi_", 4) != 0;
+    if (out->is_program && strstr(out->symbol.file, ".h"))
+        esi_symbol_find_outer(pc, &out->symbol);
+    if (esi_module_of(pc) == esi_module_of((uintptr_t)frame_resolve) && file_is_of_runtime(out->symbol.file))
+        out->is_program = false;
+}
+
+void esi_backtrace_resolve(const struct esi_backtrace *backtrace, const void *function,
+                           struct esi_source_stack *out)
+{
+    out->count = 0;
+    out->system_call = -1;
+    for (int i = 0; i < backtrace->count; i++) {
+        frame_resolve(backtrace->pcs[i], &out->frames[i]);
+        if (!out->frames[i].is_program)
+            continue;
+        if (!out->count)
+            out->location = i;
+        out->count = i + 1;
+        if (strcmp(out->frames[i].symbol.function, ESI_SYMBOL_MAIN) == 0)
+            break;
+    }
+    if (out->count)
+        return;
+    /* The stack ends at `function`, which is added if its frame is gone. */
+    int last = 0;
+    uintptr_t start = 0, end = 0;
+    for (; last < backtrace->count; last++)
+        if (esi_function_bounds(backtrace->pcs[last], &start, &end) &&
+            (start == (uintptr_t)function || start == (uintptr_t)esi_life.main))
+            break;
+    if (last == backtrace->count || start != (uintptr_t)function)
+        frame_resolve((uintptr_t)function, &out->frames[last]);
+    out->location = last;
+    out->count = last + 1;
+}
+
+bool esi_process_stack(es_pid pid, struct esi_source_stack *out)
+{
+    es_info info;
+    if (!es_process_info(pid, &info) || !esi_inspect_enter())
+        return false;
+    struct reading reading = {.function = info.function, .system_call = -1};
+    reading_run(&reading, pid);
+    esi_backtrace_resolve(&reading.backtrace, reading.function, out);
+    out->system_call = reading.system_call;
+    esi_inspect_leave();
+    return true;
+}
+
+bool esi_process_locate(es_pid pid, struct esi_source_frame *out)
+{
+    struct esi_source_stack stack;
+    if (!esi_process_stack(pid, &stack))
+        return false;
+    *out = stack.frames[stack.location];
+    return true;
+}

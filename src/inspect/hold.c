@@ -1,0 +1,164 @@
+/* hold.c - finds a process asleep, in a queue or on a thread, and holds it there. */
+#include "inspect/hold.h"
+
+#include <time.h>
+#include "deadlock/read_process_wait.h"
+#include "proc/node/node.h"
+#include "proc/node/outside.h"
+#include "proc/schedule/schedule.h"
+#include "proc/schedule/scheduler.h"
+
+enum { PAUSE_NS = 200000, ATTEMPTS_MAX = 800 };
+
+struct attempt {
+    struct esi_process *process;
+    uint64_t id;
+    esi_held_visit *visit;
+    void *context;
+    enum esi_hold result;
+};
+
+bool esi_inspect_enter(void)
+{
+    return esi_enter() || esi_outside_enter();
+}
+
+void esi_inspect_leave(void)
+{
+    if (esi_worker_self())
+        esi_leave();
+    else
+        esi_outside_leave();
+}
+
+void esi_hold_pause(void)
+{
+    nanosleep(&(struct timespec){.tv_nsec = PAUSE_NS}, NULL);
+}
+
+/* The caller holds the control block, which may belong to a later process by now. */
+static void attempt_visit(struct attempt *attempt, struct esi_worker *worker, bool is_asleep)
+{
+    struct esi_process *p = attempt->process;
+    const bool lives = esi_process_is(p, attempt->id) && !p->is_ending && !p->is_doomed;
+    if (lives)
+        attempt->visit(&(struct esi_held){p, worker, is_asleep}, attempt->context);
+    attempt->result = lives ? ESI_HOLD_DONE : ESI_HOLD_GONE;
+}
+
+static void attempt_asleep(struct attempt *attempt)
+{
+    esi_waits_lock();
+    if (esi_inbox_wake(&attempt->process->inbox)) {
+        attempt_visit(attempt, NULL, true);
+        esi_park_again(attempt->process);
+    }
+    esi_waits_unlock();
+}
+
+/* `w` is the calling thread, or cannot enter the runtime. */
+static void attempt_caught(struct esi_worker *w, void *context)
+{
+    struct attempt *attempt = context;
+    if (!w->current)
+        return;
+    if (w->current == attempt->process)
+        attempt_visit(attempt, w, false);
+    else if (w->scheduler && w->scheduler->next == attempt->process)
+        attempt_visit(attempt, NULL, false);
+}
+
+/* A hint. */
+__attribute__((noinline, no_sanitize("thread"))) static bool worker_seems_to_have(struct esi_worker *w,
+                                                                                  const struct esi_process *p)
+{
+    const volatile struct esi_scheduler *scheduler = w->holds;
+    return !w->in_runtime && (w->current == p || (scheduler && scheduler->next == p));
+}
+
+static bool worker_remove_pinned(struct esi_worker *w, struct esi_process *p, int64_t *steps)
+{
+    if (!w->pinned_count)
+        return false;
+    pthread_spin_lock(&w->pinned_lock);
+    const struct esi_list *it = w->pinned.next;
+    while (it != &w->pinned && it != &p->in_queue && --*steps > 0)
+        it = it->next;
+    if (it == &p->in_queue) {
+        esi_list_remove(&p->in_queue);
+        w->pinned_count--;
+    }
+    pthread_spin_unlock(&w->pinned_lock);
+    return it == &p->in_queue;
+}
+
+static void attempt_awake(struct attempt *attempt, int64_t *steps)
+{
+    struct esi_process *p = attempt->process;
+    const struct esi_worker *self = esi_worker_self();
+    bool is_removed = false;
+    for (int i = 0; i < ESI_WORKERS_MAX && !is_removed; i++) {
+        struct esi_worker *w = esi_node.workers[i];
+        if (!w)
+            continue;
+        if (w == self)
+            attempt_caught(w, attempt);
+        else if (worker_seems_to_have(w, p))
+            esi_worker_look_at(w, attempt_caught, attempt);
+        if (attempt->result != ESI_HOLD_AGAIN)
+            return;
+        is_removed = worker_remove_pinned(w, p, steps);
+    }
+    for (int i = 0; i < esi_node.scheduler_count && !is_removed && p->state == ES_STATE_RUNNABLE; i++)
+        is_removed = esi_runq_remove(&esi_node.schedulers[i].runq, p, steps);
+    if (is_removed) {
+        attempt_visit(attempt, NULL, false);
+        esi_make_runnable(p, false);
+    }
+}
+
+enum esi_hold esi_hold_try(es_pid pid, int64_t *steps, esi_held_visit *visit, void *context)
+{
+    struct esi_process *p = pid.node || !pid.id ? NULL : esi_process_slot(pid.id);
+    if (!p || !esi_process_is(p, pid.id) || p->inbox == ESI_INBOX_CLOSED)
+        return ESI_HOLD_GONE;
+    struct attempt attempt = {p, pid.id, visit, context, ESI_HOLD_AGAIN};
+    if (esi_inbox_is_waiting(&p->inbox)) {
+        attempt_asleep(&attempt);
+    } else {
+        pthread_rwlock_rdlock(&esi_workers_lock);
+        attempt_awake(&attempt, steps);
+        pthread_rwlock_unlock(&esi_workers_lock);
+    }
+    return attempt.result;
+}
+
+bool esi_process_hold(es_pid pid, esi_held_visit *visit, void *context)
+{
+    int64_t steps = ESI_HOLD_STEPS;
+    for (int i = 0; i < ATTEMPTS_MAX && esi_inspect_enter(); i++) {
+        const enum esi_hold result = esi_hold_try(pid, &steps, visit, context);
+        esi_inspect_leave();
+        if (result != ESI_HOLD_AGAIN)
+            return result == ESI_HOLD_DONE;
+        esi_hold_pause();
+    }
+    return false;
+}
+
+int esi_running_read(struct esi_running out[ESI_WORKERS_MAX])
+{
+    int count = 0;
+    if (!esi_outside_enter())
+        return 0;
+    pthread_rwlock_rdlock(&esi_workers_lock);
+    for (int i = 0; i < ESI_WORKERS_MAX; i++) {
+        const struct esi_worker *w = esi_node.workers[i];
+        const struct esi_process *p = w ? w->current : NULL;
+        out[i] = w ? (struct esi_running){w->tid, w->slice, p ? p->id : 0} : (struct esi_running){0};
+        count = w ? i + 1 : count;
+    }
+    pthread_rwlock_unlock(&esi_workers_lock);
+    esi_outside_leave();
+    return count;
+}

@@ -1,0 +1,1 @@
+module_sources = files('hold.c', 'behaviour.c', 'backtrace.c', 'process.c')
