@@ -7,6 +7,7 @@
 #include <time.h>
 #include "behaviour/say.h"
 #include "platform/clock.h"
+#include "proc/process/sensitive.h"
 
 ES_ATOMS(in, out, print, statistics, no_debug, no_statistics, unknown_debug, start_time, current_time,
          messages_in, messages_out);
@@ -150,6 +151,8 @@ void esi_debug_in(struct esi_gen *gen, es_term message)
 {
     struct esi_debug *debug = gen->more->debug;
     debug->messages_in++;
+    if (esi_is_sensitive(es_self()))
+        return;
     if (debug->is_traced)
         trace_in(gen, message);
     if (debug->log_size)
@@ -168,6 +171,8 @@ void esi_debug_out(struct esi_gen *gen, es_term reply, es_from to)
 {
     struct esi_debug *debug = gen->more->debug;
     debug->messages_out++;
+    if (esi_is_sensitive(es_self()))
+        return;
     if (debug->is_traced)
         trace_out(gen, reply, to);
     if (debug->log_size)

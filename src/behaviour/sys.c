@@ -11,6 +11,7 @@
 #include "behaviour/retry.h"
 #include "proc/call/call.h"
 #include "proc/process/memory.h"
+#include "proc/process/sensitive.h"
 #include "proc/schedule/enter.h"
 #include "proc/schedule/schedule.h"
 #include "proc/node/hooks.h"
@@ -36,10 +37,19 @@ static void sys_tell(es_from from, es_literal x)
 }
 #define TELL(from, x) sys_tell((from), ES_T(x))
 
+/* A sensitive process shows its state to no other node. */
+static es_term sys_state_for(struct esi_gen *gen, es_from from)
+{
+    es_pid caller;
+    if (es_match(from, ES_TUPLE(&caller, ES_ANY)) && caller.node && esi_is_sensitive(es_self()))
+        return es_none();
+    return gen->kind->state(gen, es_am_normal);
+}
+
 static void get_state(struct esi_gen *gen, es_from from)
 {
     es_pid caller;
-    es_term state = gen->kind->state(gen, es_am_normal);
+    es_term state = sys_state_for(gen, from);
     if (es_is_none(state))
         state = es_from_atom(es_am_undefined);
     if (es_match(from, ES_TUPLE(&caller, ES_ANY)) && caller.node && esi_remote_hooks.tell_state)
@@ -74,7 +84,7 @@ static void get_status(struct esi_gen *gen, es_from from)
     (void)!es_atom_make(gen->behaviour->name, strlen(gen->behaviour->name), &name);
     (void)!es_atom_make(gen->kind->name, strlen(gen->kind->name), &kind);
     (void)!es_process_info(es_self(), &info);
-    es_term state = gen->kind->state(gen, es_am_normal);
+    es_term state = sys_state_for(gen, from);
     const es_literal module = ES_TUPLE(es_am_module, name),
                      shown = ES_TUPLE(es_am_state, es_is_none(state) ? es_from_atom(es_am_undefined) : state);
     /* As supervisor:get_callback_module/1 reads it. */

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 #include "base/log.h"
+#include "proc/process/sensitive.h"
 #include "proc/call/call.h"
 #include "proc/schedule/schedule.h"
 #include "term/tag.h"
@@ -25,14 +26,15 @@ static bool unknown_is_known(struct esi_gen_more *more, uint64_t kind)
 
 static void unknown_note(struct esi_gen *gen, const char *what, es_term message)
 {
-    char text[TEXT_BYTES];
+    char text[TEXT_BYTES] = ESI_SENSITIVE_TEXT;
     struct esi_gen_more *more = esi_gen_try_more(gen);
     if (!more)
         return; /* no memory to remember the kind: it is not logged either */
     more->unknown_count++;
     if (unknown_is_known(more, (uint64_t)gen->at << 32 | esi_term_tag(message)))
         return;
-    es_print(text, sizeof text, message);
+    if (!esi_is_sensitive(es_self()))
+        es_print(text, sizeof text, message);
     esi_enter(); /* in the runtime no fault or kill can interrupt the line */
     esi_log(ESI_LOG_WARNING, "%s %s has no clause for the %s %s; others like it are counted", gen->kind->name,
             gen->behaviour->name, what, text);

@@ -51,7 +51,7 @@ module_sources = files(
   'observer/dashboard.c',
   'observer/inspect.c',
   'observer/observer.c',
-  'observer/process_info.c',
+  'observer/process_info.c', 'observer/private_items.c',
   'observer/statistics.c',
   'observer/tracing.c',
   'observer/tree.c',

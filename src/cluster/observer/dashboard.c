@@ -14,7 +14,9 @@
 #include <string.h>
 #include <strings.h>
 #include <sys/utsname.h>
+#include "cluster/observer/private_items.h"
 #include "cluster/observer/process_info.h"
+#include "inspect/process.h"
 #include "cluster/observer/tree.h"
 #include "cluster/static_link.h"
 #include "term/atom.h"
@@ -292,7 +294,7 @@ static es_term process_details(es_term arguments)
         keys = default_keys();
     else if (!es_match(arguments, ES_LIST(&process, &keys)))
         es_exit(es_am_badarg);
-    if (!es_process_info(process, &found))
+    if (!esi_inspect_info(process, &found))
         return es_from_atom(es_am_error);
     es_builder *b = es_builder_new();
     es_build_tuple(b);
@@ -303,7 +305,7 @@ static es_term process_details(es_term arguments)
             es_exit(es_am_badarg);
         es_build_tuple(b);
         es_build(b, atom);
-        if (!esi_build_item(b, &found, atom))
+        if (!(esi_build_private_item(b, &found, atom) || esi_build_item(b, &found, atom)))
             es_build(b, ES_NIL);
         es_build_end(b);
     }

@@ -5,6 +5,8 @@
 #include <engset/process.h>
 #include "cluster/static_link.h"
 #include "proc/call/call.h"
+#include "proc/node/hooks.h"
+#include "proc/process/sensitive.h"
 
 ES_ATOMS(statistics, get_childspec, which_child, notsup, sys, gen_server);
 
@@ -54,6 +56,11 @@ static es_term inspect(es_atom label, es_term to, es_literal request, int64_t ti
 static es_term ask_system(es_term arguments, es_atom function)
 {
     es_term rest = arguments, to = take_process(&rest);
+    es_pid pid;
+    if (!es_get_pid(to, &pid))
+        pid = (es_pid){.id = esi_id_by_name((es_atom){to.w})};
+    if (esi_is_sensitive(pid))
+        es_exit(es_am_not_allowed);
     return inspect(es_am_system, to, ES_T(function), timeout_of(rest), ES_TUPLE(sys, function, arguments));
 }
 

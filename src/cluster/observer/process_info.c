@@ -10,6 +10,7 @@
 #include "base/uninterrupted.h"
 #include "base/utf8.h"
 #include "cluster/io/group_leader.h"
+#include "inspect/process.h"
 #include "platform/clock.h"
 #include "proc/node/node.h"
 #include "proc/process/process.h"
@@ -189,7 +190,7 @@ es_info *esi_all_processes(size_t *count)
     found = es_processes(pids, capacity);
     *count = 0;
     for (int64_t i = 0; i < found && i < capacity; i++)
-        if (es_process_info(pids[i], &all[*count]))
+        if (esi_inspect_info(pids[i], &all[*count]))
             ++*count;
     es_free(pids);
     return all;

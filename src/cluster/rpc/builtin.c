@@ -12,7 +12,9 @@
 #include <unistd.h>
 #include "cluster/conn/connection_table.h"
 #include "cluster/node/identity.h"
+#include "cluster/observer/private_items.h"
 #include "cluster/observer/process_info.h"
+#include "inspect/process.h"
 #include "cluster/observer/tree.h"
 #include "cluster/rpc/export.h"
 #include "cluster/security/atom_quota.h"
@@ -127,7 +129,8 @@ static void build_pair(es_builder *b, const es_info *info, es_term key)
         es_build(b, info->label);
     else if (es_match(key, ES_TUPLE(dictionary, ES_ANY)))
         es_build(b, es_am_undefined);
-    else if (!es_get_atom(key, &atom) || !esi_build_item(b, info, atom))
+    else if (!es_get_atom(key, &atom) ||
+             !(esi_build_private_item(b, info, atom) || esi_build_item(b, info, atom)))
         es_exit(es_am_badarg);
     es_build_end(b);
 }
@@ -149,7 +152,7 @@ static es_term info_of_process(es_term arguments)
     es_term rest, key = es_none();
     if (!es_match(arguments, ES_CONS(&pid, &rest)))
         es_exit(es_am_badarg);
-    if (!es_process_info(pid, &info))
+    if (!esi_inspect_info(pid, &info))
         return es_from_atom(es_am_undefined);
     es_get_cons(rest, &key, &rest);
     if (es_is(key, registered_name) && !info.name.w)

@@ -323,8 +323,11 @@ static void stop_workers(void)
         if (!worker)
             continue;
         esi_park_wake(&worker->park);
-        if (atomic_load_explicit(&worker->lost, memory_order_acquire) == ESI_LOST_STRANDED ||
-            worker->never_comes_back)
+        pthread_rwlock_wrlock(&esi_workers_lock); /* a reader may set this value for a moment */
+        const bool is_stranded =
+            atomic_load_explicit(&worker->lost, memory_order_acquire) == ESI_LOST_STRANDED;
+        pthread_rwlock_unlock(&esi_workers_lock);
+        if (is_stranded || worker->never_comes_back)
             continue; /* its thread is in code that does not return; the end of the OS process ends it */
         if (worker->has_thread)
             esi_thread_join(&worker->thread);

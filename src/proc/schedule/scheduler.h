@@ -89,7 +89,7 @@ void esi_poll_now(struct esi_scheduler *scheduler);
 bool esi_runq_remove(struct esi_runq *runq, struct esi_process *p, int64_t *steps);
 
 /* While a thread holds this lock for reading, the memory of no worker is cleared for a new thread. For
- * readers of esi_node.workers other than the watchdog. The writer never waits for it. */
+ * readers of esi_node.workers other than the watchdog. The watchdog never waits for it. */
 extern pthread_rwlock_t esi_workers_lock;
 
 #endif

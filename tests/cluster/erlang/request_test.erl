@@ -19,6 +19,7 @@ tests() ->
      {erpc_cast_runs_the_function, "", fun erpc_cast/1},
      {erlang_functions_that_read, "", fun functions/1},
      {erlang_process_info_shapes, "DST-30", fun process_info_shapes/1},
+     {erlang_process_info_stack_links_monitors_and_messages, "", fun process_info_private/1},
      {sys_replace_state_and_unknown_message, "", fun sys_refusals/1},
      {sys_debug, "", fun sys_debug/1},
      {sys_change_code, "", fun sys_change_code/1},
@@ -180,10 +181,29 @@ process_info_shapes(N) ->
     [{priority, normal}, {registered_name, []}] = Info([Nameless, [priority, registered_name]]),
     Nameless ! stop,
     [{memory, Bytes}, {messages, []}, {monitors, []}, {monitored_by, _}, {current_stacktrace, _}, {binary, []},
-     {current_location, {engset, _, 1, []}}, {message_queue_data, on_heap}, {backtrace, <<_/binary>>}] =
+     {current_location, {engset, _, 1, [{file, _}, {line, _}]}}, {message_queue_data, on_heap}, {backtrace, <<_/binary>>}] =
         Info([Pid, [memory, messages, monitors, monitored_by, current_stacktrace, binary, current_location,
                     message_queue_data, backtrace]]),
     true = Bytes > 0.
+
+process_info_private(N) ->
+    Info = fun(Pid, Key) -> {Key, Value} = erpc:call(N, erlang, process_info, [Pid, Key]), Value end,
+    Echo = pid_of(N, echo),
+    [{engset, echo_call, 1, [{file, File}, {line, _}]}] = Info(Echo, current_stacktrace),
+    ".c" = filename:extension(File),
+    link(Echo),
+    true = lists:member(self(), Info(Echo, links)),
+    unlink(Echo),
+    false = lists:member(self(), Info(Echo, links)),
+    Monitor = monitor(process, Echo),
+    [Connection | _] = Info(Echo, monitored_by),
+    true = lists:member({process, Echo}, Info(Connection, monitors)),
+    [_, _ | _] = Info(Connection, current_stacktrace),
+    demonitor(Monitor),
+    ok = sys:suspend(Echo),
+    gen_server:cast(Echo, hello),
+    [{'$gen_cast', hello}] = Info(Echo, messages),
+    ok = sys:resume(Echo).
 
 %% ---- sys ----
 

@@ -1,0 +1,2 @@
+module_tests = ['concurrent']
+module_thread_tests = ['concurrent']
