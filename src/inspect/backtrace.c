@@ -7,6 +7,7 @@
 #include "backtrace/module.h"
 #include "inspect/behaviour.h"
 #include "platform/clock.h"
+#include "proc/fault/error_trace.h"
 #include "proc/fault/module_kind.h"
 #include "proc/fault/place.h"
 #include "proc/schedule/hibernate.h"
@@ -184,15 +185,14 @@ static void reading_run(struct reading *reading, es_pid pid)
 
 /* ---- names ---- */
 
-/* In a static link only the source file tells the runtime's static functions from the program's. */
+/* In a static link only the source's folder tells the runtime's static functions from the program's. */
 static bool file_is_of_runtime(const char *file)
 {
-    static const char *const folders[] = {"src/base/",     "src/platform/",  "src/term/",      "src/proc/",
-                                          "src/link/",     "src/log/",       "src/port/",      "src/chan/",
-                                          "src/contract/", "src/behaviour/", "src/supervise/", "src/inspect/",
-                                          "src/cluster/"};
+    static const char *const folders[] = {"base/",      "platform/",  "term/",   "schedule/", "mailbox/",
+                                          "process/",   "call/",      "link/",   "port/",     "chan/",
+                                          "behaviour/", "supervise/", "inspect/"};
     for (size_t i = 0; i < sizeof folders / sizeof *folders; i++)
-        if (strstr(file, folders[i]))
+        if (strncmp(file, folders[i], strlen(folders[i])) == 0)
             return true;
     return false;
 }
@@ -205,7 +205,8 @@ static void frame_resolve(uintptr_t pc, struct esi_source_frame *out)
                       strncmp(name, "esi_", 4) != 0;
     if (out->is_program && strstr(out->symbol.file, ".h"))
         esi_symbol_find_outer(pc, &out->symbol);
-    if (esi_module_of(pc) == esi_module_of((uintptr_t)frame_resolve) && file_is_of_runtime(out->symbol.file))
+    if (esi_module_of(pc) == esi_module_of((uintptr_t)frame_resolve) &&
+        (!name[0] || esi_place_is_below_all(pc) || file_is_of_runtime(out->symbol.file)))
         out->is_program = false;
 }
 

@@ -43,13 +43,14 @@ static void yield_pinned(void)
     es_unpin();
 }
 
-static void (*const activities[KINDS])(void) = {es_hibernate, es_yield, yield_pinned, compute,
-                                                compute_and_pause};
+static const struct activity {
+    void (*run)(void);
+} activities[KINDS] = {{es_hibernate}, {es_yield}, {yield_pinned}, {compute}, {compute_and_pause}};
 
-static void receiver(int64_t kind)
+static void receiver(const struct activity *activity)
 {
     for (int64_t expected = 0, number; expected < MESSAGES; expected++) {
-        activities[kind]();
+        activity->run();
         es_receive {
             es_case(ES_TUPLE(&number))
                 count_failure_unless(number == expected);
@@ -111,7 +112,7 @@ static void play_round(long round)
     es_pid pids[KINDS];
     es_ref monitor;
     for (int64_t kind = 0; kind < KINDS; kind++)
-        pids[kind] = es_spawn_monitor(&monitor, receiver, kind);
+        pids[kind] = es_spawn_monitor(&monitor, receiver, &activities[kind]);
     for (int number = 0; number < MESSAGES; number++) {
         for (int kind = 0; kind < KINDS; kind++)
             es_send(pids[kind], ES_TUPLE(number));

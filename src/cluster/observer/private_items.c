@@ -70,8 +70,12 @@ static void peers_read(const struct esi_held *held, void *context)
     peers->count = esi_held_peers(held, peers->order, peers->pids, peers->capacity);
 }
 
-static void peers_build(es_builder *b, es_pid pid, uint64_t order, int64_t expected)
+static void peers_build(es_builder *b, es_pid pid, uint64_t order)
 {
+    es_info info;
+    /* As in Erlang, the process first handles the signals that it has got. */
+    const bool lives = es_is_alive(pid) && es_process_info(pid, &info);
+    const int64_t expected = lives ? info.links + info.monitors + info.monitored_by : 0;
     struct peers peers = {.order = order,
                           .capacity = expected + PEERS_SPARE < PEERS_MAX ? (size_t)expected + PEERS_SPARE
                                                                          : PEERS_MAX};
@@ -124,11 +128,11 @@ static void messages_build(es_builder *b, es_pid pid)
 bool esi_build_private_item(es_builder *b, const es_info *info, es_atom key)
 {
     if (es_atom_equal(key, links))
-        peers_build(b, info->pid, ESI_ATTACHMENT_LINK, info->links);
+        peers_build(b, info->pid, ESI_ATTACHMENT_LINK);
     else if (es_atom_equal(key, monitors))
-        peers_build(b, info->pid, ESI_ATTACHMENT_MONITORS, info->monitors);
+        peers_build(b, info->pid, ESI_ATTACHMENT_MONITORS);
     else if (es_atom_equal(key, monitored_by))
-        peers_build(b, info->pid, ESI_ATTACHMENT_MONITORED_BY, info->monitored_by);
+        peers_build(b, info->pid, ESI_ATTACHMENT_MONITORED_BY);
     else if (es_atom_equal(key, messages))
         messages_build(b, info->pid);
     else if (es_atom_equal(key, current_stacktrace) || es_atom_equal(key, current_location) ||

@@ -430,7 +430,7 @@ what_live_dashboard_asks(N) ->
     {[Row], 1, _} = erpc:call(N, M, processes_callback, [<<"counter">>, memory, asc, 5, Before]),
     #{pid := Counter, name_or_initial_call := <<"counter">>, reductions_diff := _} = maps:from_list(Row),
     {ok, Items} = erpc:call(N, M, process_info_callback, [Counter]),
-    #{registered_name := counter, initial_call := {_, _, _}, links := [], ancestors := []} = maps:from_list(Items),
+    #{registered_name := counter, initial_call := {_, _, _}, links := [_Supervisor], ancestors := []} = maps:from_list(Items),
     20 = length(Items),
     {[#{name := pool, block_size := _, carrier_size := Size, max_carrier_size := Size}], _} =
         erpc:call(N, M, memory_allocators_callback, [nil]),

@@ -189,7 +189,7 @@ process_info_shapes(N) ->
 process_info_private(N) ->
     Info = fun(Pid, Key) -> {Key, Value} = erpc:call(N, erlang, process_info, [Pid, Key]), Value end,
     Echo = pid_of(N, echo),
-    [{engset, echo_call, 1, [{file, File}, {line, _}]}] = Info(Echo, current_stacktrace),
+    [{engset, echo_info, 1, [{file, File}, {line, _}]}] = Info(Echo, current_stacktrace),
     ".c" = filename:extension(File),
     link(Echo),
     true = lists:member(self(), Info(Echo, links)),
