@@ -11,6 +11,7 @@
 #include "backtrace/module.h"
 #include "base/alloc.h"
 #include "base/fail.h"
+#include "base/fail_exempt.h"
 
 enum { FILES_MAX = 64, LINES_CACHED = 256, LINES_TRIED = 4 };
 
@@ -243,8 +244,9 @@ static void symbol_find(uintptr_t pc, bool wants_line, bool is_outer, struct esi
     memcpy(out->module, module->name, sizeof out->module);
     out->offset = pc - module->base;
     pthread_mutex_lock(&lock);
-    /* A seed decides which allocations of a simulated world fail. So their number must not depend on an
-     * earlier world. */
+    /* What this allocates depends on the cache, which a trace fills too. So a seed must not count it. */
+    esi_fail_exempt_begin();
+    /* A sweep counts it, and each of its nodes starts with an empty cache. */
     if (is_from_earlier_node && esi_fail_is_armed())
         symbol_forget(KEEP_NONE);
     else if (generation != esi_modules_generation() || file_count == FILES_MAX)
@@ -258,6 +260,7 @@ static void symbol_find(uintptr_t pc, bool wants_line, bool is_outer, struct esi
     if (is_outer && out->function[0])
         esi_line_find_outer(&file->lines, &file->line_index, pc - module->base,
                             pc - module->base - out->offset, out->file, sizeof out->file, &out->line);
+    esi_fail_exempt_end();
     pthread_mutex_unlock(&lock);
 }
 

@@ -1,5 +1,6 @@
 /* base/fail.c - counts allocations until the one that a test wants to fail. */
 #include "base/fail.h"
+#include "base/fail_exempt.h"
 
 _Atomic uint64_t esi_fail_armed;
 
@@ -21,10 +22,22 @@ void esi_fail_by(bool (*plan)(void))
     atomic_store(&esi_fail_armed, plan ? UINT64_MAX : 0);
 }
 
+static __thread unsigned exempt_depth __attribute__((tls_model("initial-exec")));
+
+void esi_fail_exempt_begin(void)
+{
+    exempt_depth++;
+}
+
+void esi_fail_exempt_end(void)
+{
+    exempt_depth--;
+}
+
 bool esi_fail_injection(void)
 {
     if (fail_plan)
-        return fail_plan();
+        return !exempt_depth && fail_plan();
     /* n: the n-th allocation from here fails; UINT64_MAX: one has failed, all others succeed;
      * 0: not armed. */
     uint64_t left = atomic_load(&esi_fail_armed);

@@ -15,7 +15,6 @@ enum esi_probe_kind {
     ESI_PROBE_SEND,
     ESI_PROBE_DELIVER,
     ESI_PROBE_SCHEDULE,
-    ESI_PROBE_PARK,
     ESI_PROBE_WAKE,
     ESI_PROBE_STEAL,
     ESI_PROBE_HANDOVER,
@@ -25,11 +24,16 @@ enum esi_probe_kind {
     ESI_PROBE_MONITOR,
     ESI_PROBE_FAULT,
     ESI_PROBE_RANDOM,
-    ESI_PROBE_KINDS /* how many there are */
+    ESI_PROBE_POST,        /* as SEND, for a call and other messages that take a path of their own */
+    ESI_PROBE_REMOTE,      /* a message has come: the other node's atom, the receiver's id, the block */
+    ESI_PROBE_REPLY,       /* the server's id or 0, the caller's id, the term; 0: the call has failed */
+    ESI_PROBE_UNLINK,      /* as LINK: the two pids as terms */
+    ESI_PROBE_EXIT_SIGNAL, /* the receiver's id, the term {'EXIT', From, Reason} */
+    ESI_PROBE_KINDS        /* how many there are */
 };
 
 /* The tap. It is called in the thread in which the event happens, at any point of the runtime: it must not
- * call the runtime, and must not block. */
+ * call the runtime, and must not wait for a process. */
 typedef void esi_tap_function(enum esi_probe_kind kind, uint64_t a, uint64_t b, uint64_t c);
 
 /* The registered tap; NULL: none. Set it by atomic_store() with release order. A thread may still call the

@@ -28,7 +28,7 @@ static void task_main(es_term what)
     es_ref alias;
     if (!es_match(what, ES_TUPLE(&function, &back, &args)))
         es_exit(es_am_badarg);
-    esi_enter()->function = (void (*)(void))(uintptr_t)function; /* for the reports */
+    esi_process_set_function(esi_enter(), (void (*)(void))(uintptr_t)function); /* for the reports */
     esi_leave();
     es_term result = ((work *)(uintptr_t)function)(args);
     if (es_is_none(result))

@@ -1,6 +1,9 @@
 # The `engset` command. It runs programs of Engset and reads their output, but does not link the library.
 cli_files = files(
+  'chart.c',
   'engset.c',
+  'replay_chart.c',
+  '../base/utf8.c',
   'seed_run.c',
   'shrink.c',
   'verb_certs.c',

@@ -10,6 +10,7 @@
 #include <sys/resource.h>
 #include <time.h>
 #include <unistd.h>
+#include "cli/replay_chart.h"
 #include "cli/seed_run.h"
 #include "cli/shrink.h"
 #include "cli/verb.h"
@@ -39,6 +40,8 @@ static const char help[] =
     "                    no_descriptor,refuse,cut,half_close,delay,short_io,disk\n"
     "  --strikes LIST    with --replay: these faults and no others, as `engset test` printed them\n"
     "  --turns           with --replay: tells each turn, message, birth and end of a process, too\n"
+    "  --chart FILE      with --replay: writes the last events to FILE.svg, .mmd (Mermaid), .json (Perfetto) "
+    "or .txt\n"
     "  --timeout MS      a run is over after so long (10000)\n"
     "  --jobs N          so many at a time (as many as there are cores)\n"
     "  --no-shrink       does not look for the few faults\n\n"
@@ -48,7 +51,7 @@ struct wishes {
     char **command;
     uint64_t first, seeds;
     bool is_replay, has_turns, no_shrink;
-    const char *faults, *injected;
+    const char *faults, *injected, *chart;
     int64_t timeout_ms;
     int jobs;
 };
@@ -81,7 +84,7 @@ static bool get_number(const char *option, const char *text, uint64_t *out)
     return false;
 }
 
-enum { FIRST = 256, SEEDS, REPLAY, FAULTS, INJECTED, TURNS, TIMEOUT, JOBS, NO_SHRINK, HELP };
+enum { FIRST = 256, SEEDS, REPLAY, FAULTS, INJECTED, TURNS, CHART, TIMEOUT, JOBS, NO_SHRINK, HELP };
 
 static const struct option options[] = {
     {"first", required_argument, NULL, FIRST},
@@ -90,6 +93,7 @@ static const struct option options[] = {
     {"faults", required_argument, NULL, FAULTS},
     {"strikes", required_argument, NULL, INJECTED},
     {"turns", no_argument, NULL, TURNS},
+    {"chart", required_argument, NULL, CHART},
     {"timeout", required_argument, NULL, TIMEOUT},
     {"jobs", required_argument, NULL, JOBS},
     {"no-shrink", no_argument, NULL, NO_SHRINK},
@@ -124,6 +128,9 @@ static bool take_option(struct wishes *w, int option)
         return true;
     case INJECTED:
         w->injected = optarg;
+        return true;
+    case CHART:
+        w->chart = optarg;
         return true;
     case TURNS:
         return w->has_turns = true;
@@ -162,6 +169,8 @@ static bool verb_test_read_wishes(struct wishes *w, int argc, char **argv)
         fputs("error: which program? For example: engset test --seeds 1000 ./program\n", stderr);
     else if ((w->injected || w->has_turns) && !w->is_replay)
         fputs("error: --strikes and --turns go with --replay SEED\n", stderr);
+    else if (w->chart && !w->is_replay)
+        fputs("error: --chart goes with --replay SEED\n", stderr);
     else
         return true;
     return false;
@@ -455,8 +464,15 @@ static int replay(const struct wishes *w)
     job.is_shown = true;
     job.trace_level = w->has_turns ? 2 : 1;
     struct esi_seed_run run;
+    struct esi_replay_chart chart;
     char how[300];
+    if (w->chart && !esi_replay_chart_open(&chart, w->chart))
+        return ESI_MISUSED;
     bool passes = run_once(&run, &job);
+    if (w->chart && !esi_replay_chart_close(&chart))
+        passes = false;
+    if (!w->chart && run.end == ESI_SEED_FAILED)
+        fputs("hint: --chart FILE.svg draws the messages of this run\n", stderr);
     esi_seed_run_describe(&run, how, sizeof how);
     (void)fflush(stdout); /* engset.c checks for errors at exit */
     fprintf(stderr, "seed %llu: %s, %zu faults injected%s%s\n", (unsigned long long)w->first, how,

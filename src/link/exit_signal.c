@@ -1,6 +1,7 @@
 /* exit_signal.c - es_send_exit(), es_trap_exit(), and how an exit reason gets into a mailbox. */
 #include "link/exit_signal.h"
 
+#include "base/probe.h"
 #include "proc/node/hooks.h"
 #include "proc/node/outside.h"
 
@@ -126,6 +127,7 @@ static es_err send_exit(struct esi_process *self, es_pid to, es_term reason)
     if (error != ES_OK)
         return error;
     signal->kind = &exit_kind;
+    esi_probe(EXIT_SIGNAL, to.id, signal->term.w, 0);
     esi_signal_send_direct(to.id, signal);
     return ES_OK;
 }
@@ -139,6 +141,7 @@ es_err esi_remote_exit_sent(es_pid from, uint64_t to, es_term reason)
         return error;
     signal->words[0] = esi_remote_key(from);
     signal->kind = &exit_kind;
+    esi_probe(EXIT_SIGNAL, to, signal->term.w, 0);
     esi_signal_send(to, signal);
     return ES_OK;
 }
@@ -186,6 +189,7 @@ es_err esi_remote_exit_to_alias(es_pid from, es_ref to, es_term reason, bool has
     signal->words[0] = esi_remote_key(from);
     signal->words[1] = to.id;
     signal->kind = has_priority ? &priority_exit_kind : &alias_exit_kind;
+    esi_probe(EXIT_SIGNAL, to.pid, signal->term.w, 0);
     esi_signal_send(to.pid, signal);
     return ES_OK;
 }

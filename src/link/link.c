@@ -21,6 +21,7 @@
 
 #include <engset/link.h>
 #include "link/exit_signal.h"
+#include "base/probe.h"
 #include "link/remote.h"
 #include "link/link.h"
 #include "link/reason.h"
@@ -246,6 +247,7 @@ static const struct esi_signal_kind link_exit_kind = {
 
 es_err esi_remote_link_arrives(es_pid from, uint64_t to)
 {
+    esi_probe(LINK, es_lend(from).w, esi_from_local_pid(to).w, 0);
     struct esi_message *signal = far_link_new(from);
     if (!signal)
         return ES_ENOMEM;
@@ -267,6 +269,7 @@ static es_err far_note_arrives(const struct esi_signal_kind *kind, es_pid from, 
 
 es_err esi_remote_unlink_arrives(es_pid from, uint64_t to, uint64_t id)
 {
+    esi_probe(UNLINK, es_lend(from).w, esi_from_local_pid(to).w, 0);
     return far_note_arrives(&unlink_kind, from, to, id);
 }
 
@@ -363,6 +366,7 @@ es_err es_link(es_pid pid)
         return ES_ENOPROC;
     if (es_pid_is_none(pid))
         esi_badarg(self, "link");
+    esi_probe(LINK, esi_from_local_pid(self->id).w, es_lend(pid).w, 0);
     es_err error = ES_OK;
     if (pid.node)
         error = can_reach ? far_link_make(self, pid) : link_to_node(self, pid);
@@ -402,6 +406,7 @@ es_err es_unlink(es_pid pid)
         return ES_ENOPROC;
     if (es_pid_is_none(pid))
         esi_badarg(self, "unlink");
+    esi_probe(UNLINK, esi_from_local_pid(self->id).w, es_lend(pid).w, 0);
     es_err error = link_unmake(self, pid.node ? esi_remote_key(pid) : pid.id);
     esi_charge(self, 1);
     esi_leave();

@@ -20,6 +20,7 @@
 
 #include <engset/link.h>
 #include "link/known.h"
+#include "base/probe.h"
 #include "link/name.h"
 #include "link/timer.h"
 #include "link/timer_book.h"
@@ -67,6 +68,7 @@ void esi_timer_send(struct esi_timer *timer)
     uint64_t to = message->to ? message->to : esi_name_find(message->in_book.name);
     esi_book_remove(&wheels[atomic_load_explicit(&timer->wheel, memory_order_relaxed) - 1].book, message);
     message->kind = NULL; /* no timer any more */
+    esi_probe(TIMER, 0, to, (uintptr_t)message);
     if (!to || !esi_signal_push(to, message))
         esi_message_free(message);
 }
@@ -286,6 +288,7 @@ static void answer_send(struct esi_process *self, struct esi_message *answer, in
     uint64_t *tuple = (uint64_t *)(uintptr_t)answer->term.w;
     if (left >= 0)
         tuple[3] = esi_word_of_small(left);
+    esi_probe(TIMER, 0, self->id, (uintptr_t)answer);
     if (!esi_signal_push(self->id, answer))
         esi_message_free(answer);
 }

@@ -21,6 +21,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 #include "platform/os.h"
+#include "base/probe.h"
 #include "platform/poller.h"
 #include "port/child_servers.h"
 #include "port/child_sim.h"
@@ -443,6 +444,7 @@ static void child_exit_arrives(struct esi_process *self, struct esi_message *sig
     }
     child_forget(self, c);
     signal->kind = NULL;
+    esi_probe(POST, self->id, self->id, (uintptr_t)signal);
     esi_deliver(self, signal);
 }
 

@@ -123,14 +123,16 @@ int es_simulate(void (*first)(void *), void *argument, const es_simulation *how)
     bool may_lack_memory = esi_world.plan.listed || esi_world.plan.rates[ESI_INJECTION_NO_MEMORY];
     if (may_lack_memory)
         esi_fail_by(esi_world_fails_allocation);
-    if (esi_world.trace_level >= 2)
-        esi_trace_start();
+    const int events_fd = simulate_number_from("ES_SIM_EVENTS", -1);
+    const bool is_traced = esi_world.trace_level >= 2 || events_fd >= 0;
+    if (is_traced)
+        esi_trace_start(esi_world.trace_level >= 2, events_fd);
     int status = es_run_simulated(esi_world.how.seed, simulate_begin, &(struct beginning){first, argument},
                                   esi_world.how.options, &trace);
     if (!esi_world_holds_at_the_end() && status == 0) /* checks it if no process has run since */
         status = 1;
     esi_rules = NULL;
-    if (esi_world.trace_level >= 2)
+    if (is_traced)
         esi_trace_stop();
     esi_injection_plan = NULL;
     if (may_lack_memory)

@@ -3,17 +3,23 @@
 
 #include <stdarg.h>
 #include <stdio.h>
+#include <string.h>
 #include <unistd.h>
 #include "backtrace/symbol.h"
 #include "base/probe.h"
 #include "platform/clock.h"
+#include "platform/sim/cluster.h"
 #include "proc/mailbox/message.h"
 #include "proc/mailbox/signal.h"
 #include "proc/node/node.h"
 #include "proc/process/table.h"
+#include "trace/event.h"
+#include "trace/side_stack.h"
 
 enum { TERM_BYTES = 120 };
 
+static bool prints_turns;
+static int events_fd = -1;
 static uint64_t running; /* id of the process that was last printed as running */
 
 /* Milliseconds since the simulated clock began. */
@@ -67,7 +73,7 @@ static void tell_message(const char *what, uint64_t id, const struct esi_message
     esi_trace_tell("%s %s  %s", what, trace_name_of(id), term);
 }
 
-static void tap(enum esi_probe_kind kind, uint64_t a, uint64_t b, uint64_t c)
+static void tell_probe(enum esi_probe_kind kind, uint64_t a, uint64_t b, uint64_t c)
 {
     switch (kind) {
     case ESI_PROBE_SCHEDULE:
@@ -79,6 +85,7 @@ static void tap(enum esi_probe_kind kind, uint64_t a, uint64_t b, uint64_t c)
         esi_trace_tell("  spawns %s", trace_name_of(a));
         break;
     case ESI_PROBE_SEND:
+    case ESI_PROBE_REMOTE:
         tell_message("  sends to", b, (const struct esi_message *)(uintptr_t)c);
         break;
     case ESI_PROBE_DELIVER:
@@ -95,9 +102,61 @@ static void tap(enum esi_probe_kind kind, uint64_t a, uint64_t b, uint64_t c)
     }
 }
 
-void esi_trace_start(void)
+/* Appends two fields. Machines of a cluster have the same pids, so the machine's number stands before each. */
+static void trace_append_party(struct esi_text *line, const struct esi_trace_party *party)
+{
+    struct esi_trace_party_text text;
+    esi_trace_party_print(party, &text);
+    esi_text_char(line, '\t');
+    if (party->id && esi_sim_machine() >= 0) {
+        esi_text_i64(line, esi_sim_machine());
+        esi_text_char(line, ':');
+    }
+    esi_text_printable(line, text.id, strlen(text.id));
+    esi_text_char(line, '\t');
+    esi_text_printable(line, text.name, strlen(text.name));
+}
+
+/* Writes a line for cli/replay_chart.c. */
+static void trace_write_event(const struct esi_trace_event *event)
+{
+    struct esi_trace_record record;
+    struct esi_text line;
+    char bytes[8192];
+    esi_trace_describe(event, &record);
+    esi_text_init(&line, bytes, sizeof bytes);
+    esi_text_u64(&line, esi_clock_now_ns() - ESI_NS_PER_S);
+    esi_text_char(&line, '\t');
+    esi_text_str(&line, esi_trace_kind_name(record.kind));
+    trace_append_party(&line, &record.from);
+    trace_append_party(&line, &record.to);
+    esi_text_char(&line, '\t');
+    esi_text_printable(&line, record.text, strlen(record.text));
+    esi_text_char(&line, '\n');
+    if (write(events_fd, bytes, line.length) < 0)
+        events_fd = -1; /* the disk is full */
+}
+
+static void trace_handle(void *argument)
+{
+    const struct esi_trace_probe *probe = argument;
+    struct esi_trace_event event;
+    if (prints_turns)
+        tell_probe(probe->kind, probe->a, probe->b, probe->c);
+    if (events_fd >= 0 && esi_trace_decode(probe, &event) && !esi_trace_is_internal(&event))
+        trace_write_event(&event);
+}
+
+static void tap(enum esi_probe_kind kind, uint64_t a, uint64_t b, uint64_t c)
+{
+    esi_side_stack_run(trace_handle, &(struct esi_trace_probe){kind, a, b, c});
+}
+
+void esi_trace_start(bool with_turns, int fd)
 {
     running = 0;
+    prints_turns = with_turns;
+    events_fd = fd;
     atomic_store_explicit(&esi_tap, tap, memory_order_release);
 }
 

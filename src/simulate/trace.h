@@ -7,8 +7,8 @@
 #include "proc/process/process.h"
 
 /* Starts and stops printing each turn, message, start and end of a process. No other code may use the probes
- * in the meantime. */
-void esi_trace_start(void);
+ * in the meantime. Without `with_turns` nothing is printed. `fd`, unless -1, gets the events for a chart. */
+void esi_trace_start(bool with_turns, int fd);
 void esi_trace_stop(void);
 
 /* Prints a line on stderr: the time, as in "  12.000500 ms  ", and then the formatted text. */

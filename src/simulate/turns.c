@@ -23,6 +23,7 @@
 #include "simulate/result.h"
 #include "simulate/trace.h"
 #include "simulate/world.h"
+#include "trace/side_stack.h"
 
 #define FROZEN_MOST_NS (ESI_NS_PER_S)
 enum { FAIR_ONE_IN = 1000, CALLS_A_TURN = 10000, TURNS_A_CHECK = 10000 };
@@ -41,18 +42,28 @@ static uint64_t turns_place_of(const struct esi_process *p)
 
 /* ------------------------------------------------------------ reporting */
 
+struct injection {
+    enum esi_injection kind;
+    uint32_t number;
+};
+
+static void print_injection(void *argument)
+{
+    const struct injection *injection = argument;
+    struct esi_worker *worker = esi_worker_self();
+    struct esi_process *p = worker ? atomic_load_explicit(&worker->current, memory_order_relaxed) : NULL;
+    esi_trace_tell("%s@%u%s%s", esi_injection_name(injection->kind), injection->number,
+                   p ? "  at a call of process " : "", p ? esi_trace_name(p) : "");
+}
+
 static void tell_injection(enum esi_injection kind, uint32_t number)
 {
     if (esi_sim_machine() > 0)
         esi_result_tell("inject %d:%s@%u\n", esi_sim_machine(), esi_injection_name(kind), number);
     else
         esi_result_tell("inject %s@%u\n", esi_injection_name(kind), number);
-    if (w->trace_level < 1)
-        return;
-    struct esi_worker *worker = esi_worker_self();
-    struct esi_process *p = worker ? atomic_load_explicit(&worker->current, memory_order_relaxed) : NULL;
-    esi_trace_tell("%s@%u%s%s", esi_injection_name(kind), number, p ? "  at a call of process " : "",
-                   p ? esi_trace_name(p) : "");
+    if (w->trace_level >= 1)
+        esi_side_stack_run(print_injection, &(struct injection){kind, number});
 }
 
 static void tell_failure(const char *why)

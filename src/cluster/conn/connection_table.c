@@ -180,6 +180,15 @@ static struct entry *entry_by_id(uint64_t conn)
     return NULL;
 }
 
+es_atom esi_conn_table_node(uint64_t conn)
+{
+    uint32_t before = esi_uninterrupted_lock(&lock);
+    const struct entry *entry = entry_by_id(conn);
+    const es_atom node = entry ? entry->node : (es_atom){0};
+    esi_uninterrupted_unlock(&lock, before);
+    return node;
+}
+
 void esi_conn_table_fail(uint64_t conn)
 {
     uint32_t before = esi_uninterrupted_lock(&lock);

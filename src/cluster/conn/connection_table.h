@@ -34,6 +34,9 @@ bool esi_conn_table_is_given_up(es_atom node);
 void esi_conn_table_fail(uint64_t conn);
 bool esi_conn_table_has_failed(uint64_t conn);
 
+/* Returns the node of the connection process `conn`; w 0: it has none. */
+es_atom esi_conn_table_node(uint64_t conn);
+
 /* Adds `bytes` to the total size of the long messages that are queued for `conn`, and returns the total. It
  * may be negative for a moment, since a message may be written before it is counted. */
 int64_t esi_conn_table_add_bytes(uint64_t conn, int64_t bytes);

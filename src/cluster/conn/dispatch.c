@@ -10,6 +10,7 @@
 #include <engset/send.h>
 #include <string.h>
 #include "base/assert.h"
+#include "base/probe.h"
 #include "cluster/conn/atom_cache.h"
 #include "cluster/conn/control.h"
 #include "cluster/conn/handshake.h"
@@ -88,8 +89,10 @@ static const char *deliver(struct esi_peer *peer, uint64_t to, uint64_t alias, b
                   : ES_ENOMEM;
     peer->new_atoms = decoder.new_atoms;
     const bool is_sent = error == ES_OK && !esi_is_restricted(block->term);
-    if (is_sent)
+    if (is_sent) {
         block->tag = esi_term_tag(block->term);
+        esi_probe(REMOTE, peer->node.w, to, (uintptr_t)block);
+    }
     if (is_sent && !alias) {
         esi_batch_add(self, &peer->batch, to, block);
     } else {

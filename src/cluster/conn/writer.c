@@ -13,6 +13,7 @@
 #include <string.h>
 #include <sys/socket.h>
 #include "base/assert.h"
+#include "base/probe.h"
 #include "behaviour/retry.h"
 #include "cluster/conn/connection_table.h"
 #include "cluster/conn/control.h"
@@ -129,6 +130,7 @@ bool esi_writer_try_send(es_pid conn, es_pid to, es_term message)
         writer_wrap(block, self->id, to);
         is_sent = esi_room_take(p, conn.id) == ESI_ROOM_TAKEN;
         block->is_counted = is_sent;
+        esi_probe(POST, self->id, is_sent ? conn.id : 0, (uintptr_t)block);
         if (!is_sent || !esi_signal_push_at(p, conn.id, block))
             esi_message_free(block);
         esi_charge(self, REDUCTIONS);

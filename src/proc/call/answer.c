@@ -5,6 +5,7 @@
  * usual call needs two blocks and no more. */
 #include "proc/call/call.h"
 
+#include "base/probe.h"
 #include "proc/node/hooks.h"
 #include "proc/mailbox/block.h"
 #include "proc/mailbox/deliver.h"
@@ -78,6 +79,7 @@ static es_err send_answer(uint64_t asker, uint64_t reference, uint64_t from, int
     if (error != ES_OK)
         return error;
     *(struct answer *)block->words = (struct answer){reference, from, (uint64_t)kind};
+    esi_probe(REPLY, from, asker, kind == ANSWER_REPLY ? block->term.w : 0);
     block->kind = &answer_kind;
     if (!esi_signal_push(asker, block))
         esi_message_free(block);

@@ -7,6 +7,7 @@
 
 #include <stdio.h>
 #include "base/assert.h"
+#include "base/probe.h"
 #include "platform/clock.h"
 #include "proc/call/held.h"
 #include "proc/call/shortcut.h"
@@ -137,6 +138,7 @@ static es_err send_call(struct esi_process *self, struct esi_call *call, es_term
     block->tag = tag;
     block->kind = &esi_call_kind;
     block->to = call->server;
+    esi_probe(POST, envelope->caller, call->server, (uintptr_t)block);
     if (!esi_signal_push(call->server, block))
         esi_call_kind.nobody(block);
     return ES_OK;

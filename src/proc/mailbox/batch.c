@@ -1,7 +1,6 @@
 /* batch.c - sends the messages that one process has at hand together: see batch.h. */
 #include "proc/mailbox/batch.h"
 
-#include "base/probe.h"
 #include "proc/mailbox/send.h"
 #include "proc/process/memory.h"
 #include "proc/schedule/placement.h"
@@ -20,11 +19,10 @@ static struct esi_process *batch_plain_receiver(uint64_t to)
 
 /* Pushes `count` messages into the inbox of `p`. Frees them if `p` has ended. Out of line, since
  * it reads a thread-local and its callers wait. */
-static __attribute__((noinline)) void batch_push(struct esi_process *self, struct esi_process *p,
-                                                 const struct esi_batched *messages, int count)
+static __attribute__((noinline)) void batch_push(struct esi_process *p, const struct esi_batched *messages,
+                                                 int count)
 {
     for (int i = 0; i < count; i++) {
-        esi_probe(SEND, self->id, messages[i].to, (uintptr_t)messages[i].block);
         messages[i].block->to = messages[i].to;
         messages[i].block->next = i > 0 ? messages[i - 1].block : NULL;
     }
@@ -47,11 +45,11 @@ static void batch_send_row(struct esi_process *self, const struct esi_batched *m
 {
     struct esi_process *p = count > 1 ? batch_plain_receiver(messages->to) : NULL;
     if (p) {
-        batch_push(self, p, messages, count);
+        batch_push(p, messages, count);
         return;
     }
     for (int i = 0; i < count; i++)
-        esi_send_block(self, messages[i].to, messages[i].block);
+        esi_send_untraced(self, messages[i].to, messages[i].block);
 }
 
 void esi_batch_send(struct esi_process *self, struct esi_batch *batch)

@@ -84,9 +84,8 @@ static __attribute__((noinline)) bool heed_receiver(struct esi_process *self, st
 
 /* `p` is esi_process_slot(to). */
 static inline __attribute__((always_inline)) void
-send_block_at(struct esi_process *self, struct esi_process *p, uint64_t to, struct esi_message *message)
+send_untraced_at(struct esi_process *self, struct esi_process *p, uint64_t to, struct esi_message *message)
 {
-    esi_probe(SEND, self ? self->id : 0, to, (uintptr_t)message);
     uint32_t flags = p ? atomic_load_explicit(&p->flags, memory_order_relaxed) : 0;
     if (__builtin_expect(flags & ESI_FLAGS_HEEDED_BY_SENDERS, 0) &&
         !heed_receiver(self, p, flags, to, message)) {
@@ -95,6 +94,18 @@ send_block_at(struct esi_process *self, struct esi_process *p, uint64_t to, stru
     }
     if (!esi_signal_push_at(p, to, message))
         esi_message_free(message);
+}
+
+static inline __attribute__((always_inline)) void
+send_block_at(struct esi_process *self, struct esi_process *p, uint64_t to, struct esi_message *message)
+{
+    esi_probe(SEND, self ? self->id : 0, to, (uintptr_t)message);
+    send_untraced_at(self, p, to, message);
+}
+
+void esi_send_untraced(struct esi_process *self, uint64_t to, struct esi_message *message)
+{
+    send_untraced_at(self, esi_process_slot(to), to, message);
 }
 
 void esi_send_block(struct esi_process *self, uint64_t to, struct esi_message *message)
@@ -289,6 +300,7 @@ static es_err send_ref(struct esi_process *self, es_ref to, es_term message, boo
         esi_badarg(self, "send");
     if (error != ES_OK)
         return esi_fail(self, error, "send: %s", es_strerror(error));
+    esi_probe(POST, 0, to.pid, (uintptr_t)block);
     esi_send_to_alias(to.pid, to.id, block, has_priority);
     return ES_OK;
 }

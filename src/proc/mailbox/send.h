@@ -16,6 +16,9 @@ enum { ESI_REDUCTIONS_A_SEND = 4 };
  * Takes ownership of the block. `self` is NULL in a thread that is no process. In the runtime. */
 void esi_send_block(struct esi_process *self, uint64_t to, struct esi_message *message);
 
+/* As esi_send_block(), for a message that has passed a probe already. */
+void esi_send_untraced(struct esi_process *self, uint64_t to, struct esi_message *message);
+
 /* As esi_send_block(), but outside the message limit: for messages that the receiver asked for and so limits
  * itself. In the runtime, any thread. */
 void esi_send_uncounted(uint64_t to, struct esi_message *message);

@@ -2,6 +2,7 @@
  * and the receiver's side. */
 #include "proc/mailbox/send_wait.h"
 
+#include "base/probe.h"
 #include "platform/clock.h"
 #include "proc/call/call.h"
 #include "proc/call/shortcut.h"
@@ -107,6 +108,7 @@ static es_err send_counted(struct esi_process *p, uint64_t to, es_term term, boo
     es_err error = esi_message_copy(term, &message);
     if (error == ES_OK) {
         message->is_counted = is_counted;
+        esi_probe(POST, 0, to, (uintptr_t)message);
         if (esi_signal_push(to, message))
             return ES_OK;
         esi_message_free(message);

@@ -162,12 +162,13 @@ bool esi_signals_must_end(struct esi_process *self)
     return false;
 }
 
-static inline void signal_deliver(struct esi_process *self, struct esi_message *message, bool has_priority)
+static inline void signal_deliver(struct esi_process *self, struct esi_message *message, bool has_priority,
+                                  bool was_signal)
 {
     esi_check(!message->kind);
     esi_check(message->to == self->id);
     esi_check(message->state == ESI_BLOCK_SENT);
-    esi_probe(DELIVER, self->id, message->tag, (uintptr_t)message);
+    esi_probe(DELIVER, self->id, was_signal, (uintptr_t)message);
     self->memory_bytes += (int64_t)message->size_bytes;
     if (has_priority)
         esi_mailbox_add_priority(&self->mailbox, message);
@@ -181,12 +182,12 @@ static inline void signal_deliver(struct esi_process *self, struct esi_message *
 
 void esi_deliver(struct esi_process *self, struct esi_message *message)
 {
-    signal_deliver(self, message, false);
+    signal_deliver(self, message, false, true);
 }
 
 void esi_deliver_first(struct esi_process *self, struct esi_message *message)
 {
-    signal_deliver(self, message, true);
+    signal_deliver(self, message, true, true);
 }
 
 /* Returns the oldest message that counts against the limit; NULL: there is none. Never dropped: signals that
@@ -215,7 +216,7 @@ static void signal_drop(struct esi_process *self, struct esi_message *oldest)
 /* A message for user code. */
 static inline void arrive_message(struct esi_process *self, struct esi_message *message)
 {
-    signal_deliver(self, message, false);
+    signal_deliver(self, message, false, false);
     if (!message->is_counted)
         return;
     if (!self->extra || self->extra->limit_policy != ES_LIMIT_DROP_OLDEST)

@@ -57,7 +57,7 @@ static void init(struct esi_process *p, void (*function)(void), uint64_t argumen
     esi_list_init(&p->in_queue);
     esi_mailbox_init(&p->mailbox);
     esi_list_init(&p->memory);
-    p->function = function;
+    esi_process_set_function(p, function);
     p->argument = argument;
     p->memory_bytes = sizeof *p;
     esi_show(p, ES_STATE_RUNNABLE);

@@ -84,7 +84,6 @@ void esi_park_again(struct esi_process *p)
 static inline __attribute__((always_inline)) void leave_to_sleep(struct esi_process *p)
 {
     esi_show(p, p->suspend_count ? ES_STATE_SUSPENDED : ES_STATE_WAITING);
-    esi_probe(PARK, p->id, 0, 0);
     /* Signals that the process has taken and not yet handled are no longer in the inbox, so no other thread
      * would wake it for them. */
     if (p->taken || p->turning)

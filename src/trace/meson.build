@@ -1,0 +1,1 @@
+module_sources = files('event.c', 'recorder.c', 'side_stack.c')
