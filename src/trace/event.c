@@ -9,6 +9,7 @@
 #include "cluster/conn/connection_table.h"
 #include "cluster/conn/control.h"
 #include "proc/mailbox/typed.h"
+#include "proc/process/sensitive.h"
 #include "proc/schedule/worker.h"
 #include "term/atom.h"
 #include "term/print.h"
@@ -189,7 +190,7 @@ void esi_trace_describe(const struct esi_trace_event *event, struct esi_trace_re
     esi_text_init(&text, out->text, sizeof out->text - strlen(ellipsis));
     out->kind = event->kind;
     if (event->kind <= ESI_TRACE_REPLY && (is_from_sensitive || is_to_sensitive)) {
-        esi_text_str(&text, "(sensitive)");
+        esi_text_str(&text, ESI_SENSITIVE_TEXT);
     } else if (event->kind <= ESI_TRACE_REPLY && event->to.id && !event_process(event->to.id)) {
         esi_text_str(&text, "(the receiver has ended)"); /* and may have been sensitive */
     } else if (event->typed && event->typed->type) {

@@ -62,7 +62,7 @@ class Replay(unittest.TestCase):
             'send story -> serve {point,0,0}', 'send story -> story aliased', 'send timer -> serve tick',
             'unlink story -> serve', 'link story -> serve', 'exit_signal story -> serve boom', 'exit serve boom',
             "send -> story {'EXIT',,boom}", "send -> story {'DOWN',,process,,boom}",
-            'spawn story -> vault', 'call story -> vault (sensitive)', 'reply vault -> story (sensitive)',
+            'spawn story -> vault', 'call story -> vault (private)', 'reply vault -> story (private)',
             'exit vault normal', 'send story -> (the receiver has ended)', 'exit story boom'])
 
     def test_a_remote_message_is_there_once_on_each_node(self):
