@@ -1,0 +1,124 @@
+/* overview.c - the query `overview`: the counters and limits of the node. */
+#include <dirent.h>
+#include <engset/cluster.h>
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/resource.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+#include "cluster/observer/process_info.h"
+#include "observe/queries.h"
+#include "observe/query/optional.h"
+#include "proc/fault/crash_history.h"
+#include "proc/node/outside.h"
+#include "proc/process/table.h"
+#include "supervise/snapshot.h"
+#include "term/atom.h"
+
+/* -1: unknown. Since Linux 6.2 the size of the folder is the count. */
+static int64_t descriptors_count(void)
+{
+    struct stat status;
+    if (stat("/proc/self/fd", &status) == 0 && status.st_size > 0)
+        return status.st_size;
+    int64_t count = -1; /* that of the folder does not count */
+    DIR *folder = opendir("/proc/self/fd");
+    if (!folder)
+        return -1;
+    for (const struct dirent *entry; (entry = readdir(folder));)
+        count += entry->d_name[0] != '.';
+    closedir(folder);
+    return count;
+}
+
+static void overview_put_os(struct esi_query *q)
+{
+    struct rlimit limit = {RLIM_INFINITY, RLIM_INFINITY};
+    struct timespec cpu = {0};
+    const int64_t descriptors = descriptors_count();
+    (void)getrlimit(RLIMIT_NOFILE, &limit);
+    clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &cpu);
+    esi_put_int_if(q, "descriptors", descriptors >= 0, descriptors);
+    esi_put_int_if(q, "descriptors_max", limit.rlim_cur != RLIM_INFINITY, (int64_t)limit.rlim_cur);
+    esi_put_int(q, "cpu_ns", cpu.tv_sec * ESI_NS_PER_S + cpu.tv_nsec);
+    esi_put_int(q, "watching_cpu_ns", esi_query_cpu_ns());
+}
+
+/* `stacks` counts the one page that each stack has at least. `other` is the rest of the resident memory:
+ * malloc(), deeper stacks, free blocks. */
+static void overview_put_memory(struct esi_query *q, int64_t processes)
+{
+    char line[128] = "", *at = line;
+    FILE *file = fopen("/proc/self/statm", "re");
+    if (file) {
+        if (!fgets(line, sizeof line, file))
+            line[0] = 0;
+        (void)fclose(file); /* it was only read */
+    }
+    const int64_t page_bytes = sysconf(_SC_PAGESIZE);
+    (void)strtoll(at, &at, 10); /* skips the size of the address space */
+    const int64_t resident = strtoll(at, &at, 10) * page_bytes;
+    const int64_t files = strtoll(at, &at, 10) * page_bytes;
+    struct esi_stack_stats stack_stats;
+    esi_stack_stats(&stack_stats);
+    const int64_t control = processes * (int64_t)sizeof(struct esi_process);
+    const int64_t stacks = (int64_t)stack_stats.open_count * page_bytes;
+    const int64_t blocks = (int64_t)esi_pool_stats(&esi_node.pool).used_bytes;
+    const int64_t other = resident - control - stacks - blocks - files;
+    esi_put_int_if(q, "resident_bytes", resident > 0, resident);
+    esi_put_map(q, "memory");
+    esi_put_int(q, "control_blocks", control);
+    esi_put_int(q, "stacks", stacks);
+    esi_put_int(q, "messages_and_allocations", blocks);
+    esi_put_int(q, "code_and_files", files);
+    esi_put_int(q, "other", other > 0 ? other : 0);
+    esi_put_end(q);
+}
+
+/* Sums over the processes that exist now. relaxed: figures to be shown. */
+static void overview_put_sums(struct esi_query *q)
+{
+    int64_t reductions = 0, runnable = 0;
+    uint64_t index = 0;
+    for (struct esi_process *p; (p = esi_table_next(&index));) {
+        reductions += (int64_t)atomic_load_explicit(&p->reductions, memory_order_relaxed);
+        runnable += atomic_load_explicit(&p->state, memory_order_relaxed) == ES_STATE_RUNNABLE;
+    }
+    esi_put_int(q, "run_queue", runnable);
+    esi_put_int(q, "reductions", reductions);
+}
+
+void esi_answer_overview(struct esi_query *q)
+{
+    es_node_info info;
+    char version[32];
+    if (!esi_outside_enter()) {
+        esi_query_fail(q, ESI_NO_NODE);
+        return;
+    }
+    es_node_info_get(&info);
+    (void)snprintf(version, sizeof version, "%d.%d.%d", ES_VERSION_MAJOR, ES_VERSION_MINOR, ES_VERSION_PATCH);
+    esi_put_atom_text(q, "node", es_node_name());
+    esi_put_int(q, "os_pid", getpid());
+    esi_put_text(q, "program", esi_node.name ? esi_node.name : program_invocation_short_name);
+    esi_put_text(q, "engset_version", version);
+    esi_put_int(q, "uptime_ms", esi_uptime_ms());
+    esi_put_bool(q, "is_read_only", esi_query_is_read_only(q));
+    esi_put_int(q, "schedulers", info.schedulers);
+    esi_put_int(q, "threads", info.threads);
+    esi_put_int(q, "processes", info.processes);
+    esi_put_int(q, "processes_max", info.process_limit);
+    esi_put_int(q, "atoms", esi_atom_count());
+    esi_put_int(q, "atoms_max", esi_atom_limit());
+    esi_put_int(q, "spawns", info.spawned);
+    esi_put_int(q, "crashes", esi_crash_history_total());
+    esi_put_int(q, "restarts", esi_restart_history_total());
+    esi_put_int(q, "handovers", info.handovers);
+    esi_put_int(q, "stranded", info.stranded);
+    overview_put_sums(q);
+    overview_put_os(q);
+    overview_put_memory(q, info.processes);
+    esi_outside_leave();
+}
