@@ -1,0 +1,171 @@
+/* profile.c - the query `profile`: samples all worker threads, and counts equal stacks. */
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include "backtrace/unwind.h"
+#include "observe/queries.h"
+#include "observe/query/processes.h"
+#include "observe/stack.h"
+#include "platform/clock.h"
+
+enum {
+    DURATION_DEFAULT_MS = 5000,
+    DURATION_MAX_MS = 600000,
+    HZ_DEFAULT = 99,
+    HZ_MAX = 1000,
+    INTERVAL_MS = 10,
+    STACKS_MAX = 5000
+};
+
+struct stack {
+    struct esi_map_node node; /* the key has the hashes of `process` and of the addresses */
+    int64_t count;
+    char process[96];
+    const void *function;
+    struct esi_backtrace backtrace;
+};
+
+struct profile {
+    es_pid only; /* none: all */
+    int64_t period_ns, samples, dropped;
+    int error; /* errno of a sampler that could not be opened */
+    int stack_count;
+    struct esi_map stacks;
+    pid_t tids[ESI_WORKERS_MAX];
+    struct esi_sampler *samplers[ESI_WORKERS_MAX];
+};
+
+/* FNV-1a */
+static uint64_t hash_of(const void *bytes, size_t size)
+{
+    uint64_t hash = UINT64_C(0xcbf29ce484222325);
+    for (size_t i = 0; i < size; i++)
+        hash = (hash ^ ((const uint8_t *)bytes)[i]) * UINT64_C(0x100000001b3);
+    return hash;
+}
+
+/* Processes without a name or a label count together, by their function. */
+static void stack_from_sample(const struct esi_sample *sample, struct stack *out)
+{
+    es_info info;
+    struct esi_symbol symbol;
+    struct esi_text text;
+    if (!es_process_info((es_pid){.id = sample->id}, &info))
+        info = (es_info){.pid.id = sample->id, .function = sample->function};
+    esi_process_function(&info, &symbol);
+    *out = (struct stack){.function = sample->function, .backtrace = sample->backtrace};
+    esi_text_init(&text, out->process, sizeof out->process);
+    esi_text_str(&text, info.name.w          ? es_atom_text(info.name)
+                        : info.label[0]      ? info.label
+                        : symbol.function[0] ? symbol.function
+                                             : "unknown");
+    for (int i = 0; i < out->backtrace.count; i++) {
+        uintptr_t start, end;
+        if (esi_function_bounds(out->backtrace.pcs[i], &start, &end))
+            out->backtrace.pcs[i] = start;
+    }
+    out->node.key =
+        (struct esi_key){hash_of(out->process, text.length),
+                         hash_of(out->backtrace.pcs, (size_t)out->backtrace.count * sizeof(uintptr_t))};
+}
+
+static void profile_add(struct profile *profile, const struct esi_sample *sample)
+{
+    struct stack sampled;
+    stack_from_sample(sample, &sampled);
+    struct stack *stack = (struct stack *)esi_map_find(&profile->stacks, sampled.node.key);
+    if (!stack && profile->stack_count < STACKS_MAX && (stack = malloc(sizeof *stack))) {
+        *stack = sampled;
+        esi_map_insert(&profile->stacks, &stack->node, sampled.node.key);
+        profile->stack_count++;
+    }
+    if (stack) {
+        stack->count += sample->periods;
+        profile->samples += sample->periods;
+    } else {
+        profile->dropped += sample->periods;
+    }
+}
+
+/* Takes the samples so far, and gives each new thread a sampler. */
+static void profile_collect(struct profile *profile)
+{
+    struct esi_running running[ESI_WORKERS_MAX];
+    for (int i = esi_running_read(running) - 1; i >= 0; i--) {
+        for (struct esi_sample sample;
+             profile->samplers[i] && esi_sampler_take(profile->samplers[i], &sample);)
+            if (sample.id && (es_pid_is_none(profile->only) || sample.id == profile->only.id))
+                profile_add(profile, &sample);
+        if (!running[i].tid || running[i].tid == profile->tids[i])
+            continue;
+        profile->dropped += esi_sampler_close(&profile->samplers[i]);
+        profile->tids[i] = running[i].tid;
+        profile->samplers[i] = esi_sampler_open(running[i].tid, profile->period_ns);
+        if (!profile->samplers[i] && errno != EINVAL && errno != ESRCH) /* those: the thread has ended */
+            profile->error = errno;
+    }
+}
+
+static void profile_run(struct profile *profile, struct esi_query *query, int64_t duration_ms)
+{
+    const uint64_t end_ns = esi_clock_now_ns() + (uint64_t)duration_ms * ESI_NS_PER_MS;
+    do
+        profile_collect(profile);
+    while (!profile->error && esi_node.state == ESI_NODE_UP && esi_clock_now_ns() < end_ns &&
+           esi_query_sleep(query, INTERVAL_MS));
+    for (int i = 0; i < ESI_WORKERS_MAX; i++)
+        profile->dropped += esi_sampler_close(&profile->samplers[i]);
+}
+
+static void stack_put(struct esi_query *query, const struct stack *stack)
+{
+    struct esi_source_stack source;
+    esi_backtrace_resolve(&stack->backtrace, stack->function, &source);
+    esi_put_object(query, NULL);
+    esi_put_text(query, "process", stack->process);
+    esi_put_list(query, "frames");
+    for (int i = source.count - 1; i >= 0; i--) {
+        const struct esi_symbol *symbol = &source.frames[i].symbol;
+        esi_put_text(query, NULL,
+                     symbol->function[0] ? symbol->function
+                     : symbol->module[0] ? symbol->module
+                                         : "unknown");
+    }
+    esi_put_end(query);
+    esi_put_int(query, "count", stack->count);
+    esi_put_end(query);
+}
+
+void esi_answer_profile(struct esi_query *query)
+{
+    const int64_t duration_ms = esi_query_int(query, "duration_ms", DURATION_DEFAULT_MS);
+    const int64_t hz = esi_query_int(query, "hz", HZ_DEFAULT);
+    const char *only = esi_query_text(query, "process", NULL);
+    if (duration_ms < 1 || duration_ms > DURATION_MAX_MS || hz < 1 || hz > HZ_MAX) {
+        esi_query_fail(query, "a profile lasts from 1 ms to %d s, with 1 to %d samples a second",
+                       DURATION_MAX_MS / 1000, HZ_MAX);
+        return;
+    }
+    struct profile profile = {.period_ns = (int64_t)ESI_NS_PER_S / hz};
+    if (only && !esi_query_process(query, only, &profile.only))
+        return;
+    /* No timer may outlive the node's signal handler. */
+    if (!esi_inspect_enter()) {
+        esi_query_fail(query, "the node is stopping");
+        return;
+    }
+    profile_run(&profile, query, duration_ms);
+    esi_put_int(query, "samples", profile.samples);
+    esi_put_int(query, "dropped", profile.dropped);
+    esi_put_list(query, "stacks");
+    for (struct esi_map_node *node; (node = esi_map_first(&profile.stacks));) {
+        stack_put(query, (struct stack *)node);
+        esi_map_remove(&profile.stacks, node);
+        free(node);
+    }
+    esi_put_end(query);
+    esi_inspect_leave();
+    if (profile.error)
+        esi_query_fail(query, "the node cannot create a timer: %s; check its `ulimit -i`",
+                       strerror(profile.error));
+}

@@ -1,0 +1,15 @@
+/* observe/stack.h - writes where a process is into a reply. */
+#ifndef OBSERVE_STACK_H
+#define OBSERVE_STACK_H
+
+#include "inspect/backtrace.h"
+#include "inspect/process.h"
+#include "observe/query.h"
+
+/* Writes {function, file, line, is_program}. */
+void esi_put_frame(struct esi_query *query, const char *key, const struct esi_source_frame *frame);
+
+/* Writes the innermost frame of the program; null if the process has ended. Waits as esi_process_stack(). */
+void esi_put_location(struct esi_query *query, const char *key, es_pid pid);
+
+#endif
