@@ -52,7 +52,7 @@ static bool function_is_generated(const char *name)
 }
 
 /* After a tail call the stack may have no frame of the program. The process's function then stands for it. */
-static uintptr_t call_site_of(const struct esi_wait_snapshot *wait)
+uintptr_t esi_wait_call_site(const struct esi_wait_snapshot *wait)
 {
     for (int i = esi_error_trace_first_of_user(&wait->trace); i < wait->trace.count; i++) {
         const uintptr_t pc = wait->trace.frames[i] - 1;
@@ -66,7 +66,7 @@ static uintptr_t call_site_of(const struct esi_wait_snapshot *wait)
 
 static void describe_call_site(struct esi_text *text, const struct esi_wait_snapshot *wait)
 {
-    const uintptr_t pc = call_site_of(wait);
+    const uintptr_t pc = esi_wait_call_site(wait);
     struct esi_symbol symbol;
     esi_symbol_find_outer(pc, &symbol);
     esi_symbol_text_and_line(&symbol, pc, text);

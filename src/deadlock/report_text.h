@@ -34,6 +34,9 @@ void esi_cycles_free(struct esi_cycle **cycles);
 /* Takes the snapshot of `p`, which the caller has suspended. `partner` 0: the one that the wait names. */
 void esi_wait_snapshot_take(struct esi_process *p, uint64_t partner, struct esi_wait_snapshot *out);
 
+/* Returns the address in the program at which the process waits. Reads files. */
+uintptr_t esi_wait_call_site(const struct esi_wait_snapshot *wait);
+
 /* These write lines to `out`, or to the log if it is NULL. They read files for names and lines. */
 void esi_describe_line(struct esi_text *out, const char *line);
 void esi_describe_wait(struct esi_text *out, const char *indent, const struct esi_wait_snapshot *wait);

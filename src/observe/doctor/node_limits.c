@@ -1,0 +1,79 @@
+/* node_limits.c - compares what the node uses with the limits of the runtime and of the kernel. */
+#include "observe/doctor/node_limits.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+#include "observe/doctor/diagnose.h"
+#include "proc/schedule/worker.h"
+#include "term/atom.h"
+
+/* The guards of stacks may take all but 4096 mappings by design: platform/stack_guard.c. */
+enum { MAPPINGS_FREE_MIN = 800 };
+
+static int64_t descriptors_count(int64_t limit)
+{
+    DIR *folder = opendir("/proc/self/fd");
+    if (!folder)
+        return errno == EMFILE ? limit : 0;
+    int64_t count = -3; /* ".", ".." and the folder */
+    while (readdir(folder))
+        count++;
+    closedir(folder);
+    return count;
+}
+
+static int64_t mappings_count(void)
+{
+    FILE *file = fopen("/proc/self/maps", "re");
+    if (!file)
+        return 0;
+    int64_t count = 0;
+    for (char line[256]; fgets(line, sizeof line, file);)
+        count += strchr(line, '\n') != NULL;
+    (void)fclose(file); /* was only read */
+    return count;
+}
+
+static int64_t mappings_limit(void)
+{
+    FILE *file = fopen("/proc/sys/vm/max_map_count", "re");
+    if (!file)
+        return 0;
+    char line[32];
+    const int64_t limit = fgets(line, sizeof line, file) ? strtoll(line, NULL, 10) : 0;
+    (void)fclose(file); /* was only read */
+    return limit;
+}
+
+static void limit_check(struct esi_finding *finding, const char *what, int64_t used, int64_t limit,
+                        const char *advice, const char *subcommand)
+{
+    if (!esi_limit_is_near(used, limit) || !esi_finding_begin(finding, "limit"))
+        return;
+    esi_finding_print(finding, "The node uses %" PRId64 " of its %" PRId64 " %s.", used, limit, what);
+    esi_finding_end(finding, 1, advice, subcommand, "");
+}
+
+void esi_doctor_report_limits(struct esi_finding *finding)
+{
+    es_node_info node;
+    es_node_info_get(&node);
+    limit_check(finding, "processes", node.processes, node.process_limit,
+                "Look for processes that never end, or raise ES_PROCESS_LIMIT.", "tree");
+    limit_check(finding, "atoms", esi_atom_count(), esi_atom_limit(),
+                "Atoms are never freed: make none from input.", "metrics");
+    const int64_t descriptors_max = sysconf(_SC_OPEN_MAX);
+    limit_check(finding, "descriptors", descriptors_count(descriptors_max), descriptors_max,
+                "Look for descriptors that are never closed, or raise `ulimit -n`.", "metrics");
+    limit_check(finding, "spare threads", node.threads - node.spare_threads - node.schedulers, ESI_SPARES_MAX,
+                "Each process that blocks or spins takes one. Without them it stops a scheduler.", "top");
+    const int64_t mappings = mappings_count(), mappings_max = mappings_limit();
+    if (mappings_max - mappings < MAPPINGS_FREE_MIN)
+        limit_check(finding, "memory mappings", mappings, mappings_max,
+                    "Look for mmap() without munmap(), or raise vm.max_map_count.", "metrics");
+}

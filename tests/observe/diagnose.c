@@ -1,0 +1,70 @@
+/* diagnose.c - the rules of `engset doctor`, on given samples. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include "observe/doctor/diagnose.h"
+
+#include <cmocka.h>
+
+#define GROWING                                                                   \
+    {                                                                             \
+        40000, {41000, 42000, 41500, 44000, 45000, 46000, 47000, 49000, 48000}, 0 \
+    }
+#define STEP                                                                      \
+    {                                                                             \
+        40000, {90000, 90000, 90000, 90000, 90000, 90000, 90000, 90000, 90000}, 0 \
+    }
+#define EXPECT(expected, ...)                                          \
+    do {                                                               \
+        struct esi_suspect suspect = {__VA_ARGS__};                    \
+        esi_diagnose(&suspect, 1);                                     \
+        assert_int_equal(suspect.diagnosis, ESI_DIAGNOSIS_##expected); \
+    } while (0)
+
+static void test_only_steady_growth_counts(void **state)
+{
+    (void)state;
+    EXPECT(MEMORY_GROWS, .has_waited = true, .memory = GROWING);
+    EXPECT(NONE, .has_waited = true, .memory = STEP);
+    EXPECT(NONE, .has_waited = true, .memory = GROWING, .has_more_links = true);
+    EXPECT(MAILBOX_GROWS, .has_waited = true, .memory = GROWING, .messages = GROWING);
+    EXPECT(MAILBOX_UNREAD, .has_waited = true, .messages = STEP);
+    EXPECT(NONE, .has_waited = true, .has_read = true, .messages = STEP);
+}
+
+static void test_a_busy_or_starved_process_does_not_spin(void **state)
+{
+    (void)state;
+    EXPECT(SPINNING, .has_run = true, .turns = 50);
+    EXPECT(SPINNING, .has_run = true, .turns = 1, .cpu_ns = 100000000);
+    EXPECT(BLOCKED, .has_run = true, .blocked_samples = ESI_SAMPLES);
+    EXPECT(NONE, .has_run = true, .turns = 50, .has_read = true);
+    EXPECT(NONE, .has_run = true, .turns = 1);
+    EXPECT(NONE, .messages = GROWING);
+}
+
+static void test_a_victim_is_not_named(void **state)
+{
+    (void)state;
+    struct esi_suspect two[] = {{.id = 1, .has_waited = true, .messages = GROWING, .awaited = {3, 2}},
+                                {.id = 2, .has_run = true, .turns = 50}};
+    esi_diagnose(two, 2);
+    assert_int_equal(two[0].diagnosis, ESI_DIAGNOSIS_NONE);
+    assert_int_equal(two[1].diagnosis, ESI_DIAGNOSIS_SPINNING);
+}
+
+static void test_a_crash_loop_counts_while_it_goes_on(void **state)
+{
+    (void)state;
+    assert_int_equal(esi_crash_loop_length((int64_t[]){30000, 50000, 60000}, 3), 3);
+    assert_int_equal(esi_crash_loop_length((int64_t[]){30000, 30100, 30200}, 3), 0);
+    assert_int_equal(esi_crash_loop_length((int64_t[]){0, 100, 900000}, 3), 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_only_steady_growth_counts),
+                                       cmocka_unit_test(test_a_busy_or_starved_process_does_not_spin),
+                                       cmocka_unit_test(test_a_victim_is_not_named),
+                                       cmocka_unit_test(test_a_crash_loop_counts_while_it_goes_on)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
