@@ -17,6 +17,7 @@ build|ninja-build|cmd ninja|required|runs the build
 build|pkg-config|cmd pkg-config|required|finds libraries
 build|python3|cmd python3|required|Meson and the demo run on it
 build|libssl-dev|file /usr/include/openssl/ssl.h|optional|encrypted streams: libengset-tls
+build|libjansson-dev|file /usr/include/jansson.h|optional|the subcommands that watch a running node
 build|libdw-dev|file /usr/include/elfutils/libdw.h|optional|an upgrade compares the layouts of states
 test|openssl|cmd openssl|optional|the other side in the tests of encrypted streams
 test|libcmocka-dev|file /usr/include/cmocka.h|required|the test framework

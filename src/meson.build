@@ -1,6 +1,6 @@
 # The modules, from the lowest layer up. Calls go down only: each module is a static library that
 # depends on the modules before it in this list, and a module's tests link that module and the layers below it alone.
-module_names = ['base', 'platform', 'term', 'backtrace', 'proc', 'link', 'log', 'port', 'chan', 'contract', 'deadlock', 'behaviour', 'supervise', 'inspect', 'cluster', 'isolate', 'trace', 'simulate', 'upgrade']
+module_names = ['base', 'platform', 'term', 'backtrace', 'proc', 'link', 'log', 'port', 'chan', 'contract', 'deadlock', 'behaviour', 'supervise', 'inspect', 'cluster', 'isolate', 'trace', 'simulate', 'upgrade', 'observe']
 
 # A debug build poisons what was freed or given away: proc/mailbox/quarantine.h.
 debug_args = get_option('buildtype') == 'debug' ? ['-DESI_DEBUG_BUILD'] : []
@@ -21,7 +21,7 @@ if get_option('b_lto') or ' '.join(get_option('c_args')).contains('-flto')
 endif
 
 # The tests of ThreadSanitizer seldom run these. Those of AddressSanitizer would lose more time than the compiler saves.
-cold_modules = get_option('b_sanitize') == 'thread' ? ['behaviour', 'supervise', 'cluster', 'isolate', 'simulate', 'upgrade'] : []
+cold_modules = get_option('b_sanitize') == 'thread' ? ['behaviour', 'supervise', 'cluster', 'isolate', 'simulate', 'upgrade', 'observe'] : []
 
 lower_layers = []           # the modules that stand so far, as libraries
 module_dependencies = {}  # module -> what its tests link: itself and the layers below it

@@ -18,12 +18,25 @@ engset_command = executable('engset', cli_files,
 meson.override_find_program('engset', engset_command)
 
 # The verbs that need the library are a program of their own, so that `engset contract` can run before the library is built.
-engset_node = executable('engset-node', 'node/main.c', 'node/options.c',
+engset_node = executable('engset-node', 'node/join.c', 'node/main.c', 'node/options.c',
   include_directories: source_include,
   c_args: openssl.found() ? '-DESI_HAS_TLS' : [],
   dependencies: openssl.found() ? engset_tls_dep : engset_dep,
   install_rpath: '$ORIGIN/..' / get_option('libdir'),
   install: true)
+
+# The connection to a node that is watched: observe/target.h.
+jansson = dependency('jansson', required: get_option('observe'))
+if jansson.found()
+  target_codec_files = files('observe/transport/codec.c', '../observe/etf.c', '../base/utf8.c')
+  target_needs = [jansson, threads, openssl.found() ? engset_tls_dep : engset_dep]
+  target_library = static_library('target', target_codec_files, 'node/join.c', 'observe/target.c', 'observe/transport/by_name.c',
+    'observe/transport/by_pid.c', 'observe/transport/local_node.c', 'observe/transport/os_process.c',
+    include_directories: source_include,
+    c_args: openssl.found() ? '-DESI_HAS_TLS' : [],
+    dependencies: target_needs)
+  target_dep = declare_dependency(link_with: target_library, include_directories: source_include, dependencies: target_needs)
+endif
 
 # A node finds this program below the folder of its library (upgrade/convert/layout_check.c).
 libdw = dependency('libdw', required: get_option('libdw'))

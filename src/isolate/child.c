@@ -24,6 +24,7 @@
 #include "behaviour/part.h"
 #include "platform/module_address.h"
 #include "port/descriptor.h"
+#include "proc/node/attach.h"
 #include "proc/node/hooks.h"
 #include "proc/node/node.h"
 #include "proc/schedule/schedule.h"
@@ -280,6 +281,7 @@ void esi_isolated_run(void)
         return;                             /* somebody else has set the variable */
     (void)unsetenv(ESI_ISOLATED);           /* it cannot fail for a name */
     (void)setvbuf(stdout, NULL, _IOLBF, 0); /* it fails only for an unknown mode */
+    esi_attach_hooks = NULL;                /* it does not know whether its node is read-only */
     if (is_confined)
         inside.unconfined = esi_isolated_confine();
     int status = es_run(isolated_keeper, NULL, &(es_options){.schedulers = isolated_schedulers()});

@@ -34,6 +34,7 @@ module_sources = files(
   'release/alarm.c',
   'release/client_output.c',
   'release/open.c',
+  'release/operators.c',
   'release/record.c',
   'release/record_io.c',
   'release/snapshot.c',

@@ -1,15 +1,12 @@
 /* main.c - engset-node: the verbs of the `engset` command that are a node. */
 #include <engset.h>
-#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
+#include "cli/node/join.h"
 #include "cli/node/options.h"
 #include "cli/verb.h"
-#ifdef ESI_HAS_TLS
-#include <engset/tls.h>
-#endif
 
 ES_ATOMS(engset, admit_node, not_refused);
 
@@ -21,19 +18,7 @@ static int status = ESI_FAILED;
 /* A node that drains has another name, and the same certificate. */
 static es_err node_join(const char *name, const es_join_options *options)
 {
-    if (!given.certs)
-        return es_node_join(name, options);
-#ifdef ESI_HAS_TLS
-    char authority[PATH_MAX], certificate[PATH_MAX], key[PATH_MAX];
-    snprintf(authority, sizeof authority, "%s/ca.pem", given.certs);
-    snprintf(certificate, sizeof certificate, "%s/%s.pem", given.certs, given.certified);
-    snprintf(key, sizeof key, "%s/%s.key", given.certs, given.certified);
-    return es_tls_node_join(
-        name, options,
-        &(es_tls_options){.ca_file = authority, .certificate_file = certificate, .key_file = key});
-#else
-    return es_fail(ES_EINVAL, "--certs needs an Engset that was built with OpenSSL");
-#endif
+    return esi_command_join(name, options, given.certs, given.certified);
 }
 
 /* The text comes from another node: no character of it may steer the terminal. */

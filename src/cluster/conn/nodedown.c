@@ -7,13 +7,14 @@
 #include <engset/logger.h>
 #include <engset/process.h>
 #include "cluster/conn/reader.h"
+#include "cluster/node/watcher_name.h"
 #include "cluster/signal/link_table.h"
 
 void esi_nodedown(es_atom node, es_pid reader)
 {
     esi_read_end(reader);
     esi_link_table_end_all();
-    es_log(ES_LOG_INFO, "connection to %s lost", es_atom_text(node));
+    es_log(esi_connection_log_level(es_atom_text(node)), "connection to %s lost", es_atom_text(node));
     /* The exit notifies the links and monitors of this process, and the subscribers of `nodedown`. Until then
      * no other connection to the peer can be up. */
     es_exit(es_am_noconnection);

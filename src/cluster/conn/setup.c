@@ -24,6 +24,7 @@
 #include "cluster/node/failure_history.h"
 #include "cluster/node/identity.h"
 #include "cluster/node/node_events.h"
+#include "cluster/node/watcher_name.h"
 #include "cluster/security/atom_quota.h"
 #include "cluster/security/cleartext.h"
 #include "platform/clock.h"
@@ -173,7 +174,7 @@ static void connection_run(struct connection *c)
         es_spawn_link(esi_read_frames, ES_TUPLE(c->fd, c->node, c->creation, es_self(), c->flags, none));
     if (es_pid_is_none(reader))
         es_exit(es_am_noconnection); /* no process would read the connection */
-    es_log(ES_LOG_INFO, "connected to %s", es_atom_text(c->node));
+    es_log(esi_connection_log_level(es_atom_text(c->node)), "connected to %s", es_atom_text(c->node));
     esi_write_signals(c->fd, c->node, c->flags, NULL);
     esi_nodedown(c->node, reader);
 }

@@ -47,7 +47,7 @@ static bool action_begin(struct esi_query *q, const char *name, const char *key,
         return false;
     }
     esi_log(ESI_LOG_NOTICE, "%s %s, asked by %s", name, out->process, esi_query_who(q));
-    esi_put_pid(q, "pid", out->pid);
+    esi_put_process(q, "pid", out->pid);
     return true;
 }
 

@@ -20,7 +20,7 @@ void esi_put_crash_location(struct esi_query *q, const char *key, const struct e
         esi_put_text(q, key, NULL);
         return;
     }
-    esi_put_map(q, key);
+    esi_put_object(q, key);
     esi_put_nonempty(q, "function", symbol.function);
     esi_put_nonempty(q, "file", symbol.file);
     esi_put_int_if(q, "line", symbol.line > 0, symbol.line);
@@ -31,10 +31,10 @@ void esi_put_crash_location(struct esi_query *q, const char *key, const struct e
 static void crash_put(struct esi_query *q, const struct esi_crash *crash)
 {
     char report[ESI_CRASH_REPORT_BYTES];
-    esi_put_map(q, NULL);
+    esi_put_object(q, NULL);
     esi_put_int(q, "id", crash->id);
     esi_put_int(q, "time_ms", crash->time_ms);
-    esi_put_pid(q, "pid", crash->pid);
+    esi_put_process(q, "pid", crash->pid);
     esi_put_atom_text(q, "name", crash->name);
     esi_put_nonempty(q, "label", crash->label);
     esi_put_text(q, "reason", crash->reason);

@@ -10,7 +10,7 @@ static void log_put_event(struct esi_query *q, const struct esi_kept_event *even
 {
     static const char *const levels[] = {"emergency", "alert",  "critical", "error",
                                          "warning",   "notice", "info",     "debug"};
-    esi_put_map(q, NULL);
+    esi_put_object(q, NULL);
     esi_put_int(q, "time_ms", event->time_ms);
     esi_put_text(q, "level", levels[event->level]);
     esi_put_nonempty(q, "pid", event->pid);

@@ -27,7 +27,7 @@ static void peer_put(struct esi_query *q, const char *name, const struct esi_con
                      const struct esi_peer_failure *failure)
 {
     struct esi_process *p = conn->conn.id ? esi_process_slot(conn->conn.id) : NULL;
-    esi_put_map(q, NULL);
+    esi_put_object(q, NULL);
     esi_put_text(q, "name", name[0] ? name : "(unknown)");
     esi_put_text(q, "state", conn->is_up ? "connected" : p ? "connecting" : "down");
     esi_put_bool(q, "is_hidden", conn->is_up && !conn->is_visible);

@@ -68,7 +68,7 @@ static void overview_put_memory(struct esi_query *q, int64_t processes)
     const int64_t blocks = (int64_t)esi_pool_stats(&esi_node.pool).used_bytes;
     const int64_t other = resident - control - stacks - blocks - files;
     esi_put_int_if(q, "resident_bytes", resident > 0, resident);
-    esi_put_map(q, "memory");
+    esi_put_object(q, "memory");
     esi_put_int(q, "control_blocks", control);
     esi_put_int(q, "stacks", stacks);
     esi_put_int(q, "messages_and_allocations", blocks);
@@ -105,7 +105,7 @@ void esi_answer_overview(struct esi_query *q)
     esi_put_text(q, "program", esi_node.name ? esi_node.name : program_invocation_short_name);
     esi_put_text(q, "engset_version", version);
     esi_put_int(q, "uptime_ms", esi_uptime_ms());
-    esi_put_bool(q, "is_read_only", esi_query_is_read_only(q));
+    esi_put_bool(q, "is_read_only", esi_query_restriction(q) != NULL);
     esi_put_int(q, "schedulers", info.schedulers);
     esi_put_int(q, "threads", info.threads);
     esi_put_int(q, "processes", info.processes);

@@ -127,9 +127,9 @@ static void tree_put_line(struct tree *tree, const struct tree_line *line, const
     struct esi_sup_snapshot sup = {0};
     es_info info;
     const bool supervises = esi_sup_read(child->pid, &sup), is_alive = es_process_info(child->pid, &info);
-    esi_put_map(q, NULL);
+    esi_put_object(q, NULL);
     esi_put_text(q, "id", id);
-    esi_put_pid(q, "pid", is_alive ? child->pid : ES_NO_PID);
+    esi_put_process(q, "pid", is_alive ? child->pid : ES_NO_PID);
     esi_put_atom_text(q, "name", is_alive ? info.name : (es_atom){0});
     esi_put_text(q, "type", supervises || child->summary.is_supervisor ? "supervisor" : "worker");
     /* A supervisor that is busy has not yet seen the end of its child. */

@@ -34,7 +34,7 @@ static const char *versions_state_of(const struct esi_release_snapshot *release,
 static void versions_put_one(struct esi_query *q, const struct esi_record *record, const char *name,
                              const char *state, int64_t processes)
 {
-    esi_put_map(q, NULL);
+    esi_put_object(q, NULL);
     esi_put_text(q, "version", name);
     esi_put_text(q, "state", state);
     esi_put_int(q, "processes", processes);
@@ -66,7 +66,7 @@ static void versions_put_trial(struct esi_query *q, const struct esi_release_sna
 {
     const struct esi_crashes crashes = esi_release_crashes_of(release->current);
     const struct esi_crashes good = {esi_release.good_crashes, esi_release.good_time_ns};
-    esi_put_map(q, "trial");
+    esi_put_object(q, "trial");
     esi_put_text(q, "version", name);
     esi_put_int(q, "elapsed_ms", crashes.time_ns / ESI_NS_PER_MS);
     esi_put_int_if(q, "duration_ms", release->trial_ms != ES_INFINITY, release->trial_ms);

@@ -24,6 +24,7 @@
 #include "platform/barrier.h"
 #include "platform/fiber.h"
 #include "proc/process/end.h"
+#include "proc/node/attach.h"
 #include "proc/node/hooks.h"
 #include "proc/fault/dump.h"
 #include "proc/fault/fault.h"
@@ -367,6 +368,8 @@ static void on_kill(int signo, siginfo_t *info, void *context)
     }
     if (w)
         atomic_fetch_add_explicit(&w->kill_tried, 1, memory_order_relaxed);
+    else if (esi_outside_signal_hook)
+        esi_outside_signal_hook();
     errno = saved_errno;
 }
 

@@ -1,6 +1,7 @@
 /* hooks.c - the variables of hooks.h and of proc/call/shortcut.h. */
 #include "proc/node/hooks.h"
 
+#include "proc/node/attach.h"
 #include "proc/process/cycle.h"
 
 #include "proc/call/shortcut.h"
@@ -19,6 +20,8 @@ void (*esi_known_process_ends_hook)(struct esi_process *self);
 struct esi_descriptor_hooks esi_descriptor_hooks;
 struct esi_behaviour_hooks esi_behaviour_hooks;
 struct esi_remote_hooks esi_remote_hooks;
+const struct esi_attach_hooks *esi_attach_hooks;
+void (*_Atomic esi_outside_signal_hook)(void);
 es_atom esi_home;
 uint64_t esi_home_relay;
 _Atomic(bool) esi_remote_only_messages;

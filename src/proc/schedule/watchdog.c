@@ -37,6 +37,7 @@
 #include "platform/park.h"
 #include "platform/thread.h"
 #include "proc/fault/fault.h"
+#include "proc/node/attach.h"
 #include "proc/process/cycle.h"
 #include "proc/process/label.h"
 #include "proc/fault/place.h"
@@ -68,6 +69,9 @@ static struct {
     struct esi_park park;
     _Atomic(uint32_t) is_asleep;
     _Atomic(uint32_t) is_stopping;
+    _Atomic(bool) is_signalled, wants_update; /* for `attach` */
+    const struct esi_attach_hooks *attach;
+    _Atomic(pid_t) tid;
     bool is_started;
     bool saw_blocked; /* in the current check */
     uint64_t looked_at_ns, lived_ns;
@@ -361,11 +365,31 @@ static void watchdog_sleep(uint64_t check_ns)
         check_ns = watchdog_check_cycles(false);
 }
 
+/* A static program can be watched, too. Nothing calls that higher layer. */
+__asm__(".globl esi_observe_is_wanted");
+
+void esi_watchdog_request_update(void)
+{
+    dog.wants_update = true;
+    esi_park_wake(&dog.park);
+}
+
+static void watchdog_on_signal(void)
+{
+    if (esi_thread_id() != dog.tid) /* a late kill signal for a thread that drives the node */
+        return;
+    dog.is_signalled = true;
+    esi_watchdog_request_update();
+}
+
 static void watchdog_main(void *argument)
 {
     (void)argument;
     int quiet = 0;
+    dog.tid = esi_thread_id();
     while (!atomic_load_explicit(&dog.is_stopping, memory_order_acquire)) {
+        if (atomic_exchange(&dog.wants_update, false) && dog.attach)
+            dog.attach->update(atomic_exchange(&dog.is_signalled, false));
         if (look_at_all() || somebody_is_awake())
             quiet = 0;
         else
@@ -456,9 +480,19 @@ es_err esi_watchdog_start(void)
     esi_park_init(&dog.park);
     atomic_store_explicit(&dog.is_stopping, 0, memory_order_relaxed);
     esi_random_seed(&dog.random, esi_node.is_sim ? 0 : esi_clock_now_ns());
+    dog.attach = esi_node.is_sim ? NULL : esi_attach_hooks;
+    dog.is_signalled = false;
+    esi_outside_signal_hook = watchdog_on_signal;
+    const char *mark = dog.attach ? dog.attach->start() : NULL;
+    sigset_t unblocked;
+    sigemptyset(&unblocked);
+    if (mark)
+        sigaddset(&unblocked, esi_fault_kill_signal());
     es_err error = esi_thread_open(esi_node.is_sim ? simulated_watchdog_main : watchdog_main, NULL,
-                                   "engset-watch", NULL, &dog.thread);
+                                   mark ? mark : "engset-watch", &unblocked, &dog.thread);
     dog.is_started = error == ES_OK;
+    if (!dog.is_started && dog.attach)
+        dog.attach->stop();
     return error;
 }
 
@@ -471,6 +505,8 @@ void esi_watchdog_stop(void)
         watchdog_end_simulated();
     esi_park_wake(&dog.park);
     esi_thread_join(&dog.thread);
+    if (dog.attach)
+        dog.attach->stop();
     if (esi_node.is_sim)
         pthread_cond_destroy(&watchdog.changed);
     dog.is_started = false;

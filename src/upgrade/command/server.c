@@ -15,6 +15,7 @@
 #include "upgrade/command/commands.h"
 #include "upgrade/command/handler.h"
 #include "upgrade/command/request.h"
+#include "upgrade/release/operators.h"
 #include "upgrade/release/state.h"
 
 ES_ATOMS(command, confirm, line, done, engset_release_command);
@@ -26,23 +27,6 @@ enum { CONFIRM_MS = 5000, RETRY_MS = 10, LINE_BYTES = 600 };
 static const char *node_of(es_pid client)
 {
     return es_atom_text(client.node ? esi_atom_of_index(client.node) : es_node_name());
-}
-
-static const char *host_of(const char *node)
-{
-    const char *at = strchr(node, '@');
-    return at ? at + 1 : "";
-}
-
-static bool is_operator(const char *node)
-{
-    const char *host = host_of(node);
-    for (const char *const *name = esi_release.options.operators; name && *name; name++)
-        if (strcmp(*name, node) == 0)
-            return true;
-    return !esi_release.options.operators &&
-           (strcmp(host, host_of(es_atom_text(es_node_name()))) == 0 || strcmp(host, "localhost") == 0 ||
-            strcmp(host, "127.0.0.1") == 0 || strcmp(host, "::1") == 0);
 }
 
 /* A message can name any pid as its sender. Only that process gets the secret to send back. */
@@ -66,7 +50,7 @@ static es_err client_check(es_pid client, es_ref tag)
 {
     if (client.node && esi_remote_only_messages)
         return es_fail(ES_EAUTH, "this node takes only messages from other nodes");
-    if (client.node && !is_operator(node_of(client)))
+    if (client.node && !esi_is_operator(node_of(client)))
         return es_fail(ES_EAUTH, "%s may not give commands to this node: add it by --operator",
                        node_of(client));
     return client_confirms(client, tag) ? ES_OK : es_fail(ES_EAUTH, "the command was not confirmed");

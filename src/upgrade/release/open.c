@@ -15,6 +15,7 @@
 #include "upgrade/command/handler.h"
 #include "upgrade/convert/struct_message.h"
 #include "upgrade/switch/member_safe_point.h"
+#include "upgrade/release/operators.h"
 #include "upgrade/release/starts.h"
 #include "upgrade/restart/successor.h"
 #include "proc/call/timeout.h"
@@ -151,6 +152,7 @@ static es_err open_take_options(const es_release_options *o)
         return es_fail(ES_ENOTFOUND, "%s: %s", o->folder, strerror_r(*es_errno(), reason, sizeof reason));
     snprintf(release->given_folder, sizeof release->given_folder, "%s/%s", directory, o->folder);
     release->options = *o;
+    esi_operators_set(o->operators);
     release->options.folder = release->folder;
     release->options.trial_ms = o->trial_ms ? o->trial_ms : TRIAL_MS;
     release->options.trial_reductions = o->trial_reductions ? o->trial_reductions : TRIAL_REDUCTIONS;
@@ -159,6 +161,7 @@ static es_err open_take_options(const es_release_options *o)
 
 static void open_close(void)
 {
+    esi_operators_set(NULL);
     esi_version_hooks = NULL;
     esi_code_hooks.has_versions = false;
     is_open = false;

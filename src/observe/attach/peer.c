@@ -1,0 +1,76 @@
+/* peer.c - see peer.h. */
+#include "observe/attach/peer.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+#include "proc/node/hooks.h"
+#include "upgrade/release/operators.h"
+
+enum { TEXT_BYTES = 128, OVERFLOW_UID = 65534, ANCESTORS_MAX = 1024 };
+
+static bool file_read_start(const char *path, char out[TEXT_BYTES])
+{
+    const int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return false;
+    const ssize_t size = read(fd, out, TEXT_BYTES - 1);
+    close(fd);
+    out[size > 0 ? size : 0] = 0;
+    return size > 0;
+}
+
+/* In a user namespace all users without a mapping have the same number. */
+static bool uid_is_ambiguous(uid_t uid)
+{
+    char text[TEXT_BYTES];
+    if (uid !=
+        (file_read_start("/proc/sys/kernel/overflowuid", text) ? strtoul(text, NULL, 10) : OVERFLOW_UID))
+        return false;
+    return !file_read_start("/proc/self/uid_map", text) || !strstr(text, " 4294967295\n");
+}
+
+/* Isolated children descend from a child server of this node (port/child_server.c), which also adopts their
+ * orphans. A peer that has ended may have been one. `pid` is 0 outside the node's pid namespace. */
+static bool peer_may_be_child(pid_t pid)
+{
+    char path[TEXT_BYTES], text[TEXT_BYTES];
+    for (int i = 0; i < ANCESTORS_MAX; i++) {
+        if (pid <= 1)
+            return false;
+        (void)snprintf(path, sizeof path, "/proc/%d/stat", (int)pid);
+        const char *name_end = file_read_start(path, text) ? strrchr(text, ')') : NULL;
+        if (!name_end) /* /proc may hide other users */
+            return kill(pid, 0) != 0 && errno == ESRCH;
+        pid = (pid_t)strtol(name_end + strlen(") S"), NULL, 10);
+        if (pid == getpid())
+            return strstr(text, "(engset-children)");
+    }
+    return true;
+}
+
+const char *esi_attach_refusal(const struct ucred *peer)
+{
+    if (peer->uid != 0 && peer->uid != geteuid())
+        return "only the node's user and root may attach";
+    if (uid_is_ambiguous(peer->uid))
+        return "the node runs as `nobody` in a user namespace, and cannot distinguish that user from those "
+               "outside: attach as root of that namespace";
+    return peer_may_be_child(peer->pid) ? "the node's isolated children and child programs may not attach"
+                                        : NULL;
+}
+
+const char *esi_attach_restriction(void)
+{
+    if (esi_remote_only_messages)
+        return "the node has .messages_only, so attaching is read-only";
+    if (esi_operators_are_listed())
+        return "the node has a list of operators, so attaching is read-only: give the node's name, and "
+               "--name "
+               "with that of an operator";
+    return NULL;
+}

@@ -1,0 +1,18 @@
+module_tests = ['diagnose']
+
+observe_python = import('python').find_installation()
+observe_fixture = {'dependencies': engset_dep, 'c_args': '-g', 'override_options': unoptimized}
+observe_test = {'suite': 'observe', 'env': test_env, 'timeout': test_timeout}
+troubled = executable('troubled', 'fixtures/troubled.c', kwargs: observe_fixture)
+inspected = executable('inspected', 'fixtures/inspected.c', kwargs: observe_fixture)
+
+test('observe/processes', observe_python, args: [files('test_processes.py'), inspected], kwargs: observe_test)
+# These compile programs as a user does, without a sanitizer.
+if get_option('b_sanitize') == 'none'
+  test('observe/node', observe_python, args: [files('test_node.py'), meson.project_build_root()],
+    depends: [engset_command, engset_node, engset_types], kwargs: observe_test)
+endif
+
+if jansson.found()
+  observe_ask = executable('ask', 'ask.c', dependencies: target_dep)
+endif

@@ -1,0 +1,143 @@
+"""support.py - starts a program, and queries its node without the command: src/observe/attach/protocol.h."""
+import contextlib
+import ctypes
+import io
+import os
+import pathlib
+import signal
+import socket
+import struct
+import subprocess
+import tempfile
+import time
+
+PATIENCE_S = 60
+MARK = 'engset/watch'
+
+
+class QueryError(Exception):
+    pass
+
+
+def soon(condition):
+    """Returns the first true result."""
+    deadline = time.monotonic() + PATIENCE_S
+    while not (result := condition()):
+        assert time.monotonic() < deadline, 'the condition has not become true'
+        time.sleep(0.005)
+    return result
+
+
+def encode(value):
+    if isinstance(value, dict):
+        return struct.pack('>cI', b't', len(value)) + b''.join(encode(part) for pair in value.items() for part in pair)
+    if isinstance(value, int):
+        return struct.pack('<cB?Q', b'n', 8, value < 0, abs(value))
+    return struct.pack('>cI', b'm', len(value.encode())) + value.encode()
+
+
+def decode(stream):
+    tag = stream.read(1)
+    if tag == b'j':
+        return []
+    if tag == b'w':
+        return {b'true': True, b'false': False, b'null': None}[stream.read(stream.read(1)[0])]
+    if tag == b'n':
+        size, sign = stream.read(2)
+        return (-1) ** sign * int.from_bytes(stream.read(size), 'little')
+    number, = struct.unpack('>i', stream.read(4))
+    if tag == b'm':
+        return stream.read(number).decode(errors='replace')
+    if tag == b'l':
+        return [decode(stream) for _ in range(number)] + decode(stream)
+    if tag == b't':
+        return {decode(stream): decode(stream) for _ in range(number)}
+    assert tag == b'b', tag
+    return number
+
+
+def threads(pid):
+    """Returns the oldest thread of each name."""
+    found = {}
+    for task in pathlib.Path(f'/proc/{pid}/task').iterdir():
+        with contextlib.suppress(OSError):
+            found.setdefault((task / 'comm').read_text().strip(), int(task.name))
+    return found
+
+
+def listener(pid):
+    return next(('\0' + name for name in threads(pid) if name.startswith('engset@')), None)
+
+
+class Connection(contextlib.AbstractContextManager):
+    def __init__(self, pid):
+        soon(lambda: self.connect(pid))
+
+    def __exit__(self, *_):
+        self.socket.close()
+
+    def connect(self, pid):
+        address = listener(pid)
+        if not address:
+            ctypes.CDLL(None).tgkill(pid, threads(pid)[MARK], signal.SIGRTMIN + 5)
+            return False
+        with socket.socket(socket.AF_UNIX) as self.socket, contextlib.suppress(ConnectionError):
+            self.socket.settimeout(PATIENCE_S)
+            self.socket.connect(address)
+            self.receive()
+            self.socket = self.socket.dup()
+            return True
+        return False
+
+    def read(self, size):
+        data = bytearray()
+        while len(data) < size:
+            if not (part := self.socket.recv(size - len(data))):
+                raise ConnectionError('the node has closed the connection')
+            data += part
+        return data
+
+    def receive(self):
+        reply = decode(io.BytesIO(self.read(int.from_bytes(self.read(4), 'big'))[1:]))
+        if isinstance(reply, str):
+            raise QueryError(reply)
+        return reply
+
+    def send_packet(self, packet):
+        self.socket.sendall(struct.pack('>I', len(packet)) + packet)
+
+    def send(self, name, /, **arguments):
+        self.send_packet(b'\x83' + encode({'query': name, **arguments}))
+
+    def query(self, name, /, **arguments):
+        self.send(name, **arguments)
+        return self.receive()
+
+
+def query(pid, name, /, **arguments):
+    with Connection(pid) as connection:
+        return connection.query(name, **arguments)
+
+
+class Node(contextlib.AbstractContextManager):
+    """A program that prints the line `ready`. `options` are those of Popen."""
+
+    def __init__(self, *command, **options):
+        self.errors = tempfile.TemporaryFile()
+        self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=self.errors, text=True, **options)
+        self.pid = self.process.pid
+        assert 'ready\n' in self.process.stdout, self.log()
+
+    def __exit__(self, *_):
+        with self.process, self.errors:
+            self.process.kill()
+
+    def log(self):
+        return os.pread(self.errors.fileno(), 1 << 24, 0).decode(errors='replace')
+
+    def query(self, name, /, **arguments):
+        return query(self.pid, name, **arguments)
+
+    def engset(self, command, subcommand, *arguments):
+        """Runs `COMMAND SUBCOMMAND PID ARGUMENTS`, where `command` is the path of engset."""
+        return subprocess.run([command, subcommand, str(self.pid), *arguments], capture_output=True, text=True, timeout=PATIENCE_S, check=False)
