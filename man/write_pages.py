@@ -61,7 +61,10 @@ def tagged(rows: list[tuple[str, str]]) -> str:
 
 def subcommand_section(name: str, said: str) -> str:
     usage, *paragraphs = said.rstrip().split('\n\n')
-    parts = [f'.SS engset {name}\n', literal(textwrap.dedent(usage.replace('Usage:', ' ' * 6)))]
+    example, _, usage = usage.partition('Usage:')
+    parts = [f'.SS engset {name}\n', literal(textwrap.dedent(' ' * 6 + usage))]
+    if example:
+        parts.append(literal(example.strip()))
     for paragraph in paragraphs:
         options = re.findall(r'^  (-\S+(?: \S+)?)  +(.*(?:\n   .*)*)', paragraph, re.M)
         parts.append(tagged(options) if options else prose(paragraph))
@@ -74,7 +77,7 @@ def command_page(engset: str) -> str:
     body = ('.SH SYNOPSIS\n\\fBengset\\fP \\fISUBCOMMAND\\fP [\\fIARGUMENT\\fP]...\n.SH DESCRIPTION\n' + tagged(rows) + '.SH SUBCOMMANDS\n' +
             ''.join(subcommand_section(name, help_of(engset, name)) for name, _ in rows) +
             '.SH EXIT STATUS\n' + escaped(said.partition('Exit status: ')[2]))
-    return page(['engset'], 1, 'run and upgrade nodes, compile contracts, and test programs in simulation', body, ['engset(7)'])
+    return page(['engset'], 1, 'run, inspect and upgrade nodes, compile contracts, and test programs in simulation', body, ['engset(7)'])
 
 
 # ---- section 3 ----

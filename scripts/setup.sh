@@ -18,6 +18,7 @@ build|pkg-config|cmd pkg-config|required|finds libraries
 build|python3|cmd python3|required|Meson and the demo run on it
 build|libssl-dev|file /usr/include/openssl/ssl.h|optional|encrypted streams: libengset-tls
 build|libjansson-dev|file /usr/include/jansson.h|optional|the subcommands that watch a running node
+build|libmicrohttpd-dev|file /usr/include/microhttpd.h|optional|the dashboard: engset observe
 build|libdw-dev|file /usr/include/elfutils/libdw.h|optional|an upgrade compares the layouts of states
 test|openssl|cmd openssl|optional|the other side in the tests of encrypted streams
 test|libcmocka-dev|file /usr/include/cmocka.h|required|the test framework
@@ -44,6 +45,8 @@ test-all|gcc-aarch64-linux-gnu|cmd aarch64-linux-gnu-gcc|optional|compiles the l
 test-all|libc6-dev-arm64-cross|file /usr/aarch64-linux-gnu/include/stdio.h|optional|the headers of the C library for aarch64
 test-all|qemu-user|cmd qemu-aarch64|optional|runs what was compiled for aarch64
 test-all|groff-base|cmd groff|optional|checks the man pages
+test-all|tmux|cmd tmux|optional|the terminal in the tests of engset top
+test-all|python3-prometheus-client|file /usr/lib/python3/dist-packages/prometheus_client|optional|must accept the output of engset metrics
 test-all|zsh|cmd zsh|optional|runs its completion
 test-all|shellcheck|cmd shellcheck|optional|checks the scripts
 test-all|spin|cmd spin|optional|checks the models of the lock-free parts
@@ -72,6 +75,8 @@ bare|mmdebstrap|cmd mmdebstrap|required|makes a bare Debian in a folder
 bare|git|cmd git|required|puts the sources there
 package|libssl-dev|file /usr/include/openssl/ssl.h|required|the package libengset-tls
 package|libdw-dev|file /usr/include/elfutils/libdw.h|required|the package engset
+package|libjansson-dev|file /usr/include/jansson.h|required|the package engset
+package|libmicrohttpd-dev|file /usr/include/microhttpd.h|required|the package engset
 package|debhelper|cmd dh|required|builds the Debian packages
 package|lintian|cmd lintian|optional|checks the Debian packages
 docs|python3|cmd python3|required|writes the reference from the headers

@@ -8,21 +8,32 @@
 #include "cli/verb.h"
 #include "contract/compiler/spelling.h"
 
-#define LOCAL_ROW(name, summary)     {#name, esi_verb_##name, summary},
-#define NODE_ROW(name, summary, ...) {#name, esi_verb_of_node, summary},
+#define LOCAL_ROW(name, summary)        {#name, esi_verb_##name},
+#define NODE_ROW(name, summary, ...)    {#name, esi_verb_of_node},
+#define OBSERVE_ROW(name, summary, ...) {#name, esi_verb_of_observe},
+#define HELP_ROW(name, summary, ...)    fprintf(to, "  %-8s %s\n", #name, summary);
 
 static const struct {
     const char *name;
     int (*run)(int argc, char **argv);
-    const char *what;
-} verbs[] = {ESI_SUBCOMMANDS(LOCAL_ROW, NODE_ROW)};
+} verbs[] = {ESI_SUBCOMMANDS(LOCAL_ROW, NODE_ROW) ESI_OBSERVE_SUBCOMMANDS(OBSERVE_ROW)};
 enum { VERBS = sizeof verbs / sizeof verbs[0] };
 
 static void help(FILE *to)
 {
     fputs("Usage: engset SUBCOMMAND ...\n\n", to);
-    for (int i = 0; i < VERBS; i++)
-        fprintf(to, "  %-8s %s\n", verbs[i].name, verbs[i].what);
+    if (ESI_HAS_OBSERVE) {
+        fputs("Look into a running node, by its name or the pid of its OS process:\n", to);
+        ESI_LOOK_SUBCOMMANDS(HELP_ROW)
+        fputs("\nAct on a running node:\n", to);
+        ESI_ACTION_SUBCOMMANDS(HELP_ROW)
+    } else {
+        fputs("To look into a running node (top, ps, ...), build Engset with libjansson-dev.\n", to);
+    }
+    fputs("\nRun and upgrade a node:\n", to);
+    ESI_SUBCOMMANDS(ESI_NO_ROW, HELP_ROW)
+    fputs("\nBuild and test:\n", to);
+    ESI_SUBCOMMANDS(HELP_ROW, ESI_NO_ROW)
     fputs("\nengset SUBCOMMAND --help tells more. engset --version: the version.\n"
           "Exit status: 0 done, 1 what was asked for failed, 2 misuse, 70 a bug in engset.\n",
           to);

@@ -1,3 +1,7 @@
+jansson = dependency('jansson', required: get_option('observe'))
+libmicrohttpd = dependency('libmicrohttpd', required: get_option('dashboard').require(jansson.found(),
+  error_message: 'the dashboard needs libjansson-dev, too'))
+
 # The `engset` command. It runs programs of Engset and reads their output, but does not link the library.
 cli_files = files(
   'chart.c',
@@ -13,6 +17,7 @@ cli_files = files(
 )
 engset_command = executable('engset', cli_files,
   include_directories: [public_include, source_include],
+  c_args: '-DESI_HAS_OBSERVE=@0@'.format(jansson.found().to_int()),
   dependencies: contract_dep,
   install: true)
 meson.override_find_program('engset', engset_command)
@@ -26,7 +31,6 @@ engset_node = executable('engset-node', 'node/join.c', 'node/main.c', 'node/opti
   install: true)
 
 # The connection to a node that is watched: observe/target.h.
-jansson = dependency('jansson', required: get_option('observe'))
 if jansson.found()
   target_codec_files = files('observe/transport/codec.c', '../observe/etf.c', '../base/utf8.c')
   target_needs = [jansson, threads, openssl.found() ? engset_tls_dep : engset_dep]
@@ -36,6 +40,17 @@ if jansson.found()
     c_args: openssl.found() ? '-DESI_HAS_TLS' : [],
     dependencies: target_needs)
   target_dep = declare_dependency(link_with: target_library, include_directories: source_include, dependencies: target_needs)
+endif
+
+engset_observe = []
+if jansson.found()
+  subdir('observe')
+  engset_observe = executable('engset-observe', observe_command_sources,
+    c_args: libmicrohttpd.found() ? '-DESI_HAS_DASHBOARD' : [],
+    dependencies: [target_dep, libmicrohttpd],
+    override_options: cold_options,
+    install_rpath: '$ORIGIN/..' / get_option('libdir'),
+    install: true)
 endif
 
 # A node finds this program below the folder of its library (upgrade/convert/layout_check.c).
@@ -48,7 +63,7 @@ if libdw.found()
     install_dir: get_option('libdir') / 'engset',
     install: true)
 endif
-alias_target('commands', engset_command, engset_node, engset_types)
+alias_target('commands', engset_command, engset_node, engset_observe, engset_types)
 
 install_data('completion/engset', install_dir: get_option('datadir') / 'bash-completion/completions')
 install_data('completion/_engset', install_dir: get_option('datadir') / 'zsh/site-functions')

@@ -32,10 +32,67 @@
          "  (cd release/1 && sha256sum app.so > SHA256SUMS)") \
     NODE(status, "show the versions of a node", ES_RELEASE_STATUS, "NODE", \
          "Shows which versions the node has loaded, and which are good or refused.") \
-    LOCAL(test, "run a program under many seeds, and find the few faults that make one fail") \
+    LOCAL(test, "run a program under many seeds, and find the faults that break it") \
     NODE(upgrade, "change a node to another version while it runs", ES_RELEASE_UPGRADE, "NODE VERSION", \
          "Changes the node to a version in its release folder: all processes, or none. The version is on\n" \
          "trial then: if it crashes, hangs or fails its health check, the node goes back by itself.")
+
+/* X(name, summary, operands, example, help): esi_run_NAME() runs it, in engset-observe. Its options are in
+ * observe/options.c. */
+#define ESI_OBSERVE_SUBCOMMANDS(X) ESI_LOOK_SUBCOMMANDS(X) ESI_ACTION_SUBCOMMANDS(X)
+
+#define ESI_LOOK_SUBCOMMANDS(X) \
+    X(top, "watch the processes, live", "NODE [FILTER]", \
+      "4711 --sort cpu", \
+      "Shows the processes as ps does, and refreshes them. Keys sort, filter and open\n" \
+      "details: ? lists them, and q quits. Without a terminal it prints once.") \
+    X(ps, "list processes by mailbox, memory or processor time", "NODE [FILTER]", \
+      "4711 --sort memory", \
+      "Lists processes, the largest first. FILTER is a part of a name, label, function\n" \
+      "or pid, or a whole state such as waiting.") \
+    X(inspect, "show the stack, state and messages of one process", "NODE PROCESS", \
+      "4711 router", \
+      "Shows where a process runs or waits, its state, messages, memory and links. In\n" \
+      "the stack, > marks the program's own functions. PROCESS is a registered name, or\n" \
+      "a pid such as 0.5.0.") \
+    X(tree, "show supervisors, their children and restarts", "NODE [SUPERVISOR]", \
+      "4711", \
+      "Shows the supervision trees, or that of SUPERVISOR. Many equal children share a\n" \
+      "line. After a strategy, 3/5s means at most 3 restarts in 5 seconds.") \
+    X(crashes, "list the last crashes, or show the report of one", "NODE [ID]", \
+      "4711 3", \
+      "Lists the last crashes, the newest first. With an ID from that list, it prints\n" \
+      "the report.") \
+    X(log, "print the log, and follow it", "NODE", \
+      "4711 -f --level warning", \
+      "Prints the last events that the node's own log level has let through.") \
+    X(nodes, "list peers, their traffic, and why connections failed", "NODE", \
+      "shop@10.0.0.5 --certs certs", \
+      "Lists the peers with their traffic and queues, and why a connection last failed.") \
+    X(profile, "sample stacks for a flame graph", "NODE [PROCESS]", \
+      "4711 --for 10s > stacks.folded", \
+      "Samples the processes that use the processor, and prints folded stacks with the\n" \
+      "process as their root. PROCESS is a registered name, or a pid such as 0.5.0.") \
+    X(metrics, "print figures for Prometheus", "NODE", \
+      "4711 > engset.prom", \
+      "Prints the node's counters and limits in the text format of Prometheus.")
+
+#define ESI_ACTION_SUBCOMMANDS(X) \
+    X(call, "call a server, and print its reply", "NODE PROCESS TERM", \
+      "4711 counter '{add, 2}'", \
+      "Calls a server with TERM, in Erlang's syntax, and prints the reply. PROCESS is a\n" \
+      "registered name, or a pid such as 0.5.0.") \
+    X(send, "send a message to a process", "NODE PROCESS TERM", \
+      "4711 cache '{expire, 60}'", \
+      "Sends TERM, in Erlang's syntax, and does not wait for a reply. PROCESS is a\n" \
+      "registered name, or a pid such as 0.5.0.") \
+    X(kill, "send an exit signal to a process", "NODE PROCESS [REASON]", \
+      "4711 0.42.0", \
+      "Sends an exit signal. REASON is a term; the default, kill, cannot be trapped.\n" \
+      "PROCESS is a registered name, or a pid such as 0.5.0.") \
+    X(stop, "stop a node in order", "NODE", \
+      "4711", \
+      "Asks the node to stop, as SIGTERM does, and does not wait for its end.")
 /* clang-format on */
 
 /* For LOCAL or NODE, to leave those rows out. */

@@ -14,4 +14,7 @@ ESI_SUBCOMMANDS(ESI_VERB_DECLARATION, ESI_NO_ROW)
 /* The verbs that are a node, or speak with one. */
 int esi_verb_of_node(int argc, char **argv);
 
+/* The subcommands that look into a node, or act on its processes. */
+int esi_verb_of_observe(int argc, char **argv);
+
 #endif

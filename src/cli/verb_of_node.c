@@ -1,4 +1,4 @@
-/* verb_of_node.c - passes a verb on to engset-node, which is in the same folder as this program. */
+/* verb_of_node.c - passes a verb on to engset-node or engset-observe, in the folder of this program. */
 #include <errno.h>
 #include <limits.h>
 #include <stdio.h>
@@ -7,18 +7,33 @@
 #include "cli/verb.h"
 #include "platform/program.h"
 
-int esi_verb_of_node(int argc, char **argv)
+static int pass_on(const char *program, char **argv)
 {
-    static const char ending[] = "engset-node";
-    char path[PATH_MAX + sizeof ending] = "", start[PATH_MAX];
+    char path[PATH_MAX + NAME_MAX] = "", start[PATH_MAX];
     char *slash = readlink("/proc/self/exe", path, PATH_MAX - 1) > 0 ? strrchr(path, '/') : NULL;
-    (void)argc;
-    memcpy(slash ? slash + 1 : path, ending, sizeof ending);
+    memcpy(slash ? slash + 1 : path, program, strlen(program) + 1);
     argv[-1] = path; /* in place of this program's name */
     esi_program_start_path(start);
     if (setenv("ES_PROGRAM", start, 1) ==
         0)                            /* a restart goes through this program, and so through its links */
         (void)execvp(path, argv - 1); /* it returns only after a failure */
     fprintf(stderr, "error: %s cannot be started: %s. Install Engset again.\n", path, strerror(errno));
+    return ESI_FAILED;
+}
+
+int esi_verb_of_node(int argc, char **argv)
+{
+    (void)argc;
+    return pass_on("engset-node", argv);
+}
+
+int esi_verb_of_observe(int argc, char **argv)
+{
+    (void)argc;
+    if (ESI_HAS_OBSERVE)
+        return pass_on("engset-observe", argv);
+    fprintf(stderr,
+            "error: engset %s needs jansson: install libjansson-dev, and build with -Dobserve=enabled.\n",
+            argv[0]);
     return ESI_FAILED;
 }

@@ -17,7 +17,7 @@ if get_option('b_sanitize') == 'none'
     args: [engset_command, bank, dining],
     suite: 'cli', env: test_env, timeout: 300)
   test('cli/verbs', find_program('test_verbs.py'),
-    args: [engset_command, command_modules[0]], depends: engset_node,
+    args: [engset_command, command_modules[0]], depends: [engset_node, engset_observe],
     suite: 'cli', env: test_env, timeout: 300)
   test('cli/manual', find_program('test_manual.py'), args: [engset_command, man_pages], suite: 'cli', env: test_env, timeout: 300)
   test('cli/tutorial', find_program('test_tutorial.py'),

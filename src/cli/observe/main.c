@@ -1,0 +1,91 @@
+/* main.c - engset-observe: the subcommands of `engset` that look into a running node. */
+#include <dirent.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <unistd.h>
+#include "cli/observe/run.h"
+#include "cli/observe/transport/os_process.h"
+
+#define ROW(name, ...) esi_run_##name,
+static int (*const runs[])(const struct esi_observe_options *,
+                           struct esi_target *) = {ESI_OBSERVE_SUBCOMMANDS(ROW)};
+
+/* For jansson. Otherwise a query whose arguments could not be made would be asked without them. */
+static void *allocate_or_exit(size_t size_bytes)
+{
+    void *memory = malloc(size_bytes);
+    if (!memory) {
+        fputs("error: this command is out of memory.\n", stderr);
+        exit(ESI_FAILED);
+    }
+    return memory;
+}
+
+static bool os_process_is_attachable(int pid)
+{
+    struct esi_os_process process = {
+        .pid = pid, .folder = open(esi_format("/proc/%d", pid).text, O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
+    if (process.folder < 0)
+        return false;
+    const bool is_marked = esi_os_process_scan(&process) && process.marked_thread;
+    close(process.folder);
+    return is_marked && (geteuid() == 0 || geteuid() == process.user);
+}
+
+static void os_process_print(int pid)
+{
+    char line[512] = "";
+    FILE *file = fopen(esi_format("/proc/%d/cmdline", pid).text, "re");
+    if (!file)
+        return;
+    const size_t length = fread(line, 1, sizeof line - 1, file);
+    (void)fclose(file); /* it was only read */
+    for (size_t i = 0; i + 1 < length; i++)
+        if (!line[i])
+            line[i] = ' ';
+    esi_print_text(stderr, esi_format("  %-8d %s", pid, line).text, esi_print_width());
+    fputc('\n', stderr);
+}
+
+/* The completions read this list. */
+static int refuse_without_node(const char *subcommand)
+{
+    int count = 0;
+    esi_print_note("error: %s needs NODE: the pid of an OS process, or a node's name.", subcommand);
+    DIR *folder = opendir("/proc");
+    if (!folder)
+        return ESI_MISUSED;
+    for (const struct dirent *entry; (entry = readdir(folder));) {
+        const int pid = (int)strtol(entry->d_name, NULL, 10);
+        if (pid <= 0 || !os_process_is_attachable(pid))
+            continue;
+        if (count++ == 0)
+            esi_print_note("You may attach to:");
+        os_process_print(pid);
+    }
+    closedir(folder);
+    if (count == 0)
+        esi_print_note("No node that you may attach to runs on this host.");
+    return ESI_MISUSED;
+}
+
+int main(int argc, char **argv)
+{
+    static struct esi_observe_options options;
+    struct esi_target_error error;
+    json_set_alloc_funcs(allocate_or_exit, free);
+    esi_print_init();
+    esi_observe_options_read(argc, argv, &options);
+    if (!options.target.node)
+        return refuse_without_node(argv[1]);
+    struct esi_target *target = esi_target_open(&options.target, &error);
+    if (!target)
+        return esi_show_error(&options, &error);
+    const int status = runs[options.subcommand](&options, target);
+    esi_target_close(target);
+    if (fflush(stdout) == 0 && !ferror(stdout))
+        return status;
+    esi_print_note(
+        "error: the output could not be written as a whole: is the disk full, or its reader gone?");
+    return ESI_FAILED;
+}

@@ -1,0 +1,20 @@
+# The sources of engset-observe. The program is built one folder up, where `engset` looks for it.
+observe_command_sources = files(
+  'format.c',
+  'main.c',
+  'metrics.c',
+  'options.c',
+  'print.c',
+  'run.c',
+  'subcommands/actions.c',
+  'subcommands/crashes.c',
+  'subcommands/log.c',
+  'subcommands/nodes.c',
+  'subcommands/processes.c',
+  'subcommands/profile.c',
+  'subcommands/tree.c',
+  'table.c',
+  'top/terminal.c',
+  'top/top.c',
+  'top/view.c',
+)

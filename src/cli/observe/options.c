@@ -1,0 +1,251 @@
+/* options.c - reads the options and operands of a subcommand, and prints its help. */
+#include "cli/observe/options.h"
+
+#include <ctype.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdlib.h>
+#include <string.h>
+#include "base/utf8.h"
+#include "cli/observe/format.h"
+#include "cli/observe/print.h"
+
+#define ROW(name, summary, operands, example, help) {#name, operands, example, help},
+static const struct subcommand {
+    const char *name, *operands, *example, *help;
+} subcommands[] = {ESI_OBSERVE_SUBCOMMANDS(ROW)}, *subcommand;
+
+#define OF(name)  (1u << ESI_IS_##name)
+#define ALL       (~0u)
+#define AT(field) offsetof(struct esi_observe_options, field)
+
+enum { HOUR_MS = 3600000, HELP_COLUMN = 24, HELP_WIDTH = 80 };
+
+/* An option that means different things to different subcommands has several rows. */
+static const struct option {
+    const char *name, *value; /* `value` is NULL for a flag */
+    unsigned subcommands;
+    enum { FLAG /* bool */, TEXT /* const char * */, NUMBER /* int */, TIME /* int64_t, ms */ } kind;
+    size_t offset;
+    const char *help, *fallback;
+    const char *choices; /* of a text: "a, b, c" */
+    int min, max;
+    bool needs_name; /* it has no meaning if NODE is a pid */
+} options[] = {
+    /* clang-format off */
+    {"--sort", "KEY", OF(ps) | OF(top), TEXT, AT(sort), "the order", "mailbox",
+     .choices = "mailbox, memory, cpu, reductions, pid"},
+    {"--limit", "N", OF(ps), NUMBER, AT(limit), "the most processes", "20", .min = 1, .max = 10000},
+    {"--limit", "N", OF(top), NUMBER, AT(limit), "the most processes (one screen; with --once 20)",
+     .min = 1, .max = 10000},
+    {"--limit", "N", OF(tree), NUMBER, AT(limit), "the most lines for each supervisor", "100",
+     .min = 1, .max = 5000},
+    {"--limit", "N", OF(crashes), NUMBER, AT(limit), "the most crashes (20)", .min = 1, .max = 256},
+    {"--limit", "N", OF(log), NUMBER, AT(limit), "the most past events", "100", .max = 1024},
+    {"--interval", "TIME", OF(top), TIME, AT(interval_ms), "the pause between refreshes (2s)",
+     .min = 100, .max = HOUR_MS},
+    {"--once", NULL, OF(top), FLAG, AT(is_once), .help = "prints one screen as plain text"},
+    {"--messages", "N", OF(inspect), NUMBER, AT(messages), "the most messages", "5", .max = 100},
+    {"--follow", NULL, OF(log), FLAG, AT(follows), .help = "prints new events until Ctrl-C"},
+    {"-f", NULL, OF(log), FLAG, AT(follows), .help = "the same as --follow"},
+    {"--level", "LEVEL", OF(log), TEXT, AT(level), "the lowest level", "debug",
+     .choices = "debug, info, notice, warning, error, critical, alert, emergency"},
+    {"--for", "TIME", OF(profile), TIME, AT(duration_ms), "how long it samples", "5s",
+     .min = 1, .max = 600000},
+    {"--hz", "N", OF(profile), NUMBER, AT(hz), "samples in a second of processor time", "99",
+     .min = 1, .max = 1000},
+
+    {"--json", NULL, ALL, FLAG, AT(is_json), .help = "prints JSON, with the version of its schema"},
+    {"--timeout", "TIME", ALL, TIME, AT(target.timeout_ms), "how long it waits for an answer", "10s",
+     .min = 1, .max = HOUR_MS},
+    {"--name", "NAME", ALL, TEXT, AT(target.name), "this command's name as a node", .needs_name = true},
+    {"--cookie-file", "FILE", ALL, TEXT, AT(target.cookie_file), "the cluster's cookie (~/.erlang.cookie)",
+     .needs_name = true},
+    {"--certs", "FOLDER", ALL, TEXT, AT(target.certs), "encrypts, with the files of engset certs",
+     .needs_name = true},
+    {"--insecure-cleartext", NULL, ALL, FLAG, AT(target.insecure_cleartext),
+     "connects to another host without encryption", .needs_name = true},
+    {"--listen", "ADDRESS", ALL, TEXT, AT(target.listen_address), "where this command listens as a node",
+     .needs_name = true},
+    {"--port", "N", ALL, NUMBER, AT(target.port), "where NODE listens, if it has no port mapper",
+     .min = 1, .max = 65535, .needs_name = true},
+    /* clang-format on */
+};
+
+/* Returns the subcommand's option after `option`; after NULL, its first one. */
+static const struct option *option_next(const struct option *option)
+{
+    for (option = option ? option + 1 : options; option < options + sizeof options / sizeof *options;
+         option++)
+        if (option->subcommands & 1u << (subcommand - subcommands))
+            return option;
+    return NULL;
+}
+
+void esi_observe_refuse(const char *format, ...)
+{
+    char text[512];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(text, sizeof text, format, arguments); /* a longer text is cut */
+    va_end(arguments);
+    esi_print_note("error: %s. engset %s --help tells more.", text, subcommand->name);
+    exit(ESI_MISUSED);
+}
+
+/* ---- help ---- */
+
+static void option_print_help(const struct option *option)
+{
+    struct esi_phrase help = esi_format("%s", option->help);
+    if (option->choices)
+        help = esi_format("%s: %s", help.text, option->choices);
+    if (option->fallback)
+        help = esi_format("%s (%s)", help.text, option->fallback);
+    int column = printf("  %s %s", option->name, option->value ? option->value : "");
+    for (const char *text = help.text; *text; column = 0) {
+        int length = (int)strnlen(text, HELP_WIDTH - HELP_COLUMN);
+        while (text[length] && text[length] != ' ')
+            length--;
+        printf("%*s%.*s\n", HELP_COLUMN - column, "", length, text);
+        text += length + (text[length] == ' ');
+    }
+}
+
+static _Noreturn void help(void)
+{
+    printf("Example: engset %s %s\nUsage:   engset %s %s [OPTION]...\n\n%s\n\n", subcommand->name,
+           subcommand->example, subcommand->name, subcommand->operands, subcommand->help);
+    for (const struct option *option = NULL; (option = option_next(option));) {
+        if (option->offset == AT(target.name))
+            puts("\nNODE is the pid of an OS process, or a node's name. With a name:\n");
+        option_print_help(option);
+    }
+    exit(fflush(stdout) == 0 ? ESI_DONE : ESI_FAILED);
+}
+
+/* ---- values ---- */
+
+static int number_read(const struct option *option, const char *text)
+{
+    char *end;
+    const long value = strtol(text, &end, 10);
+    if (*end || value < option->min || value > option->max)
+        esi_observe_refuse("%s needs a number from %d to %d, not '%s'", option->name, option->min,
+                           option->max, text);
+    return (int)value;
+}
+
+static int64_t time_read(const struct option *option, const char *text)
+{
+    static const struct {
+        const char *name;
+        double ms;
+    } units[] = {{"", 1000}, {"ms", 1}, {"s", 1000}, {"m", 60000}, {"h", HOUR_MS}};
+    char *end;
+    const double number = strtod(text, &end);
+    for (size_t i = 0; i < sizeof units / sizeof *units; i++) {
+        const double ms = number * units[i].ms;
+        if (strcmp(end, units[i].name) == 0 && ms >= option->min && ms <= option->max)
+            return (int64_t)ms;
+    }
+    esi_observe_refuse("%s needs a time from %dms to %dm, such as 2s, not '%s'", option->name, option->min,
+                       option->max / 60000, text);
+}
+
+static const char *text_read(const struct option *option, const char *text)
+{
+    if (option->choices && (strchr(text, ',') ||
+                            !strstr(esi_format(" %s,", option->choices).text, esi_format(" %s,", text).text)))
+        esi_observe_refuse("%s needs one of %s, not '%s'", option->name, option->choices, text);
+    return text;
+}
+
+static void option_set(const struct option *option, const char *text, struct esi_observe_options *out)
+{
+    void *field = (char *)out + option->offset;
+    if (option->kind == FLAG)
+        *(bool *)field = true;
+    else if (!text || !*text)
+        esi_observe_refuse("%s needs a value: %s", option->name, option->value);
+    else if (option->kind == NUMBER)
+        *(int *)field = number_read(option, text);
+    else if (option->kind == TIME)
+        *(int64_t *)field = time_read(option, text);
+    else
+        *(const char **)field = text_read(option, text);
+}
+
+/* ---- the command line ---- */
+
+/* Reads the option at `argv[*at]`, and moves `*at` to the last argument that it has used. */
+static const struct option *option_read(char **argv, int *at, struct esi_observe_options *out)
+{
+    const char *word = argv[*at];
+    const size_t length = strcspn(word, "=");
+    if (strcmp(word, "--help") == 0 || strcmp(word, "-h") == 0)
+        help();
+    for (const struct option *option = NULL; (option = option_next(option));) {
+        if (strncmp(word, option->name, length) != 0 || option->name[length])
+            continue;
+        if (word[length] && option->kind == FLAG)
+            esi_observe_refuse("%s takes no value", option->name);
+        option_set(option, option->kind == FLAG ? NULL : word[length] ? word + length + 1 : argv[++*at], out);
+        return option;
+    }
+    esi_observe_refuse("%s has no option %s", subcommand->name, word);
+}
+
+static void operands_check(char **operands, int count)
+{
+    int min = 1, max = 1;
+    for (const char *space = subcommand->operands; (space = strchr(space, ' ')); max++)
+        min += *++space != '[';
+    if (count < min)
+        esi_observe_refuse("%s needs %s", subcommand->name, subcommand->operands);
+    if (count > max && !strstr(subcommand->operands, "..."))
+        esi_observe_refuse("'%s' is one argument too many", operands[max]);
+    for (int i = 0; i < count; i++)
+        if (!esi_utf8_is_valid(operands[i], strlen(operands[i])))
+            esi_observe_refuse("'%s' is not valid UTF-8", operands[i]);
+}
+
+static enum esi_observe_subcommand subcommand_find(const char *name)
+{
+    for (int i = 0; i < ESI_OBSERVE_SUBCOMMAND_COUNT; i++)
+        if (strcmp(name, subcommands[i].name) == 0)
+            return (enum esi_observe_subcommand)i;
+    fputs("error: this program is a part of engset: see engset --help.\n", stderr);
+    exit(ESI_MISUSED);
+}
+
+void esi_observe_options_read(int argc, char **argv, struct esi_observe_options *out)
+{
+    *out = (struct esi_observe_options){.subcommand = subcommand_find(argc > 1 ? argv[1] : "")};
+    subcommand = &subcommands[out->subcommand];
+    for (const struct option *option = NULL; (option = option_next(option));)
+        if (option->fallback)
+            option_set(option, option->fallback, out);
+    const struct option *for_name = NULL;
+    char **operands = argv + 2;
+    int count = 0;
+    bool options_ended = false;
+    for (int i = 2; i < argc; i++) {
+        if (options_ended || argv[i][0] != '-' || isdigit((unsigned char)argv[i][1])) { /* -1 is a term */
+            operands[count++] = argv[i];
+        } else if (strcmp(argv[i], "--") == 0) {
+            options_ended = true;
+        } else {
+            const struct option *option = option_read(argv, &i, out);
+            for_name = option->needs_name ? option : for_name;
+        }
+    }
+    operands[count] = NULL;
+    out->operands = operands + (count > 0);
+    if (count == 0)
+        return;
+    operands_check(operands, count);
+    const char *node = out->target.node = operands[0];
+    if (for_name && !node[strspn(node, "0123456789")])
+        esi_observe_refuse("%s applies to a node's name, and %s is a pid", for_name->name, node);
+}

@@ -1,0 +1,29 @@
+/* cli/observe/options.h - the command line of the subcommands that look into a node. */
+#ifndef CLI_OBSERVE_OPTIONS_H
+#define CLI_OBSERVE_OPTIONS_H
+
+#include "cli/observe/target.h"
+#include "cli/verb.h"
+
+#define ESI_OBSERVE_NUMBER(name, ...) ESI_IS_##name,
+enum esi_observe_subcommand { ESI_OBSERVE_SUBCOMMANDS(ESI_OBSERVE_NUMBER) ESI_OBSERVE_SUBCOMMAND_COUNT };
+
+/* An option that is not given has the default of its row in options.c, or else 0. */
+struct esi_observe_options {
+    enum esi_observe_subcommand subcommand;
+    struct esi_target_options target; /* `node` is NULL if there is no operand */
+    char **operands;                  /* those after NODE; NULL ends them */
+    bool is_json, is_once, follows;
+    const char *sort, *level;
+    int limit, messages, hz;
+    int64_t duration_ms, interval_ms;
+};
+
+/* argv[1] is the subcommand; `argv` is reordered. Ends the program after --help, and after a message if the
+ * command line is wrong. */
+void esi_observe_options_read(int argc, char **argv, struct esi_observe_options *out);
+
+/* Prints what is wrong with the command line, and ends the program. */
+_Noreturn void esi_observe_refuse(const char *format, ...) __attribute__((format(printf, 1, 2)));
+
+#endif
