@@ -2,18 +2,23 @@
 #
 #   docker build -f examples/deploy/Dockerfile -t greeter .      in the folder of Engset's source
 #   docker run --init -p 8080:8080 greeter
+#   docker exec -it CONTAINER engset top PID                     without PID it lists the nodes
 #
 # --init: another program is PID 1, and waits for orphans. Engset waits for its own child programs, but not for
 # processes that those leave behind.
 FROM debian:12 AS build
 RUN apt-get update && apt-get install -y --no-install-recommends \
-    gcc libc6-dev libssl-dev meson ninja-build pkg-config python3
+    gcc libc6-dev libdw-dev libjansson-dev libmicrohttpd-dev libssl-dev meson ninja-build pkg-config python3
 COPY . /engset
 RUN PREFIX=/usr /engset/scripts/install.sh
-RUN mkdir -p /image/usr/bin /image/usr/lib && cp -L /usr/lib/*/libengset.so.2 /image/usr/lib/ && \
+RUN mkdir -p /image/usr/bin /image/usr/lib && cp -L /usr/lib/*/libengset*.so.2 /image/usr/lib/ && \
+    cp /usr/bin/engset /usr/bin/engset-observe /image/usr/bin/ && \
     cc -O2 -g /engset/examples/deploy/greeter.c $(pkg-config --cflags --libs engset) -o /image/usr/bin/greeter
 
 FROM debian:12-slim
+# Only the engset command needs these.
+RUN apt-get update && apt-get install -y --no-install-recommends libjansson4 libmicrohttpd12 libssl3 && \
+    rm -rf /var/lib/apt/lists/*
 COPY --from=build /image /
 # Crash dumps go to the working directory: mount a volume there to keep them.
 WORKDIR /tmp

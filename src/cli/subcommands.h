@@ -54,7 +54,7 @@
       "4711 router", \
       "Shows where a process runs or waits, its state, messages, memory and links. In\n" \
       "the stack, > marks the program's own functions. PROCESS is a registered name, or\n" \
-      "a pid such as 0.5.0.") \
+      "a pid such as 0.5.1.") \
     X(tree, "show supervisors, their children and restarts", "NODE [SUPERVISOR]", \
       "4711", \
       "Shows the supervision trees, or that of SUPERVISOR. Many equal children share a\n" \
@@ -72,7 +72,7 @@
     X(profile, "sample stacks for a flame graph", "NODE [PROCESS]", \
       "4711 --for 10s > stacks.folded", \
       "Samples the processes that use the processor, and prints folded stacks with the\n" \
-      "process as their root. PROCESS is a registered name, or a pid such as 0.5.0.") \
+      "process as their root. PROCESS is a registered name, or a pid such as 0.5.1.") \
     X(metrics, "print figures for Prometheus", "NODE", \
       "4711 > engset.prom", \
       "Prints the node's counters and limits in the text format of Prometheus.")
@@ -81,15 +81,15 @@
     X(call, "call a server, and print its reply", "NODE PROCESS TERM", \
       "4711 counter '{add, 2}'", \
       "Calls a server with TERM, in Erlang's syntax, and prints the reply. PROCESS is a\n" \
-      "registered name, or a pid such as 0.5.0.") \
+      "registered name, or a pid such as 0.5.1.") \
     X(send, "send a message to a process", "NODE PROCESS TERM", \
       "4711 cache '{expire, 60}'", \
       "Sends TERM, in Erlang's syntax, and does not wait for a reply. PROCESS is a\n" \
-      "registered name, or a pid such as 0.5.0.") \
+      "registered name, or a pid such as 0.5.1.") \
     X(kill, "send an exit signal to a process", "NODE PROCESS [REASON]", \
-      "4711 0.42.0", \
+      "4711 0.42.1", \
       "Sends an exit signal. REASON is a term; the default, kill, cannot be trapped.\n" \
-      "PROCESS is a registered name, or a pid such as 0.5.0.") \
+      "PROCESS is a registered name, or a pid such as 0.5.1.") \
     X(stop, "stop a node in order", "NODE", \
       "4711", \
       "Asks the node to stop, as SIGTERM does, and does not wait for its end.")

@@ -16,3 +16,14 @@ endif
 if jansson.found()
   observe_ask = executable('ask', 'ask.c', dependencies: target_dep)
 endif
+
+if jansson.found()
+  command_arguments = [engset_command, troubled, executable('texts', 'fixtures/texts.c', kwargs: observe_fixture)]
+  command_test = observe_test + {'depends': engset_observe}
+  test('observe/command', observe_python, args: [files('test_command.py'), command_arguments, 'CommandLine', 'Subcommands', 'Text'],
+    kwargs: command_test)
+  # Only the system's Python sees the package with the parser of Prometheus.
+  test('observe/metrics', find_program('/usr/bin/python3', 'python3'), args: [files('test_command.py'), command_arguments, 'Metrics'],
+    kwargs: command_test)
+  test('observe/top', observe_python, args: [files('test_top.py'), command_arguments], kwargs: command_test)
+endif

@@ -95,8 +95,6 @@ struct esi_phrase esi_format_frame(const json_t *frame)
     const char *file = esi_field_text(frame, "file", NULL), *module = esi_field_text(frame, "module", NULL);
     if (!file)
         return module ? esi_format("%s in %s", function, basename(module)) : esi_format("%s", function);
-    while (strncmp(file, "../", 3) == 0) /* the way from the build folder */
-        file += 3;
     return esi_format("%s at %s:%lld", function, file, esi_field_int(frame, "line"));
 }
 

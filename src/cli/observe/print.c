@@ -138,16 +138,33 @@ static const char *line_end(const char *text, int width)
     return end;
 }
 
+/* Returns where the value begins in a line of a report, "  title    value"; 0 for another line. */
+static int line_value_column(const char *text)
+{
+    enum { COLUMN_MAX = 20 };
+    if (*text != ' ')
+        return 0;
+    int column = 0;
+    for (int i = 1; i < COLUMN_MAX && text[i] && text[i] != '\n'; i++)
+        if (text[i - 1] == ' ' && text[i] == ' ')
+            column = i + 1;
+    return column;
+}
+
 void esi_print_wrapped(FILE *out, int column, int indent, const char *text)
 {
-    for (const int width = esi_print_width();; column = indent) {
+    int value_column = 0;
+    for (const int width = esi_print_width();;) {
         const char *end = line_end(text, width - column);
         text_write(out, text, end);
         fputc('\n', out);
         text = end + (*end == '\n' || *end == ' ');
         if (!*text)
             return;
-        fprintf(out, "%*s", indent, "");
+        if (*end == '\n')
+            value_column = line_value_column(text);
+        column = *end == '\n' ? indent : indent + value_column;
+        fprintf(out, "%*s", column, "");
     }
 }
 

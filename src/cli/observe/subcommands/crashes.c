@@ -37,16 +37,19 @@ static void crash_print(FILE *out, const json_t *reply)
     const json_t *crash = json_array_get(json_object_get(reply, "crashes"), 0);
     const json_t *location = json_object_get(crash, "location");
     const char *report = esi_field_text(crash, "report", NULL);
-    esi_print_wrapped(out, 0, 2,
-                      esi_format("%s %s crashed: %s", esi_format_time(esi_field_int(crash, "time_ms")).text,
-                                 esi_format_process(crash).text, esi_field_text(crash, "reason", ""))
-                          .text);
-    if (!report && json_is_object(location))
+    fprintf(out, "Crash %lld, at %s\n", esi_field_int(crash, "id"),
+            esi_format_time(esi_field_int(crash, "time_ms")).text);
+    if (report) {
+        esi_print_wrapped(out, 0, 0, report);
+        return;
+    }
+    esi_print_wrapped(
+        out, 0, 4,
+        esi_format("%s crashed: %s", esi_format_process(crash).text, esi_field_text(crash, "reason", ""))
+            .text);
+    if (json_is_object(location))
         esi_print_wrapped(out, 0, 4, esi_format("  in %s", esi_format_frame(location).text).text);
-    fputc('\n', out);
-    esi_print_wrapped(out, 0, 0,
-                      report ? report
-                             : "Its report was suppressed, or still waits for the supervisor's decision.");
+    fputs("Its report was suppressed, or still waits for the supervisor's decision.\n", out);
 }
 
 int esi_run_crashes(const struct esi_observe_options *options, struct esi_target *target)
