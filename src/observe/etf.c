@@ -1,4 +1,4 @@
-/* etf.c - see etf.h. */
+/* etf.c - writes and reads the values of requests and replies. */
 #include "observe/etf.h"
 
 #include <endian.h>

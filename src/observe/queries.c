@@ -1,4 +1,4 @@
-/* queries.c - see queries.h. */
+/* queries.c - finds a query by its name, and refuses actions of a read-only watcher. */
 #include "observe/queries.h"
 
 #include <string.h>

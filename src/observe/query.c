@@ -1,4 +1,4 @@
-/* query.c - see query.h. */
+/* query.c - gives a query its arguments, and collects its reply. */
 #include "observe/query.h"
 
 #include <engset/link.h>

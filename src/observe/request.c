@@ -1,4 +1,4 @@
-/* request.c - see request.h. */
+/* request.c - parses a request in place. */
 #include "observe/request.h"
 
 #include <string.h>

@@ -56,6 +56,14 @@ fuzz_of += {'release': {
   'modules': 'cluster',
   'seconds': 3,
 }}
+if jansson.found()
+  fuzz_of += {'observe': {
+    'sources': target_codec_files + files('../../src/observe/request.c'),
+    'include': [public_include, source_include],
+    'dependencies': jansson,
+    'seconds': 3,
+  }}
+endif
 fuzz_osip = dependency('libosip2', required: get_option('sip'))
 if fuzz_osip.found()
   fuzz_of += {'sip': {

@@ -1,4 +1,5 @@
-module_tests = ['diagnose']
+module_tests = ['diagnose', 'sessions']
+module_thread_tests = ['sessions']
 
 observe_python = import('python').find_installation()
 observe_fixture = {'dependencies': engset_dep, 'c_args': '-g', 'override_options': unoptimized}
@@ -15,6 +16,16 @@ endif
 
 if jansson.found()
   observe_ask = executable('ask', 'ask.c', dependencies: target_dep)
+  observe_host = executable('host', 'fixtures/host.c', kwargs: observe_fixture)
+  observe_static_host = executable('static_host', 'fixtures/host.c', c_args: consumer_cflags + '-DWITHOUT_CLUSTER',
+    include_directories: public_include, link_with: libengset.get_static_lib(), dependencies: threads, override_options: unoptimized)
+  test('observe/by_pid', observe_python, args: [files('test_by_pid.py'), observe_ask, observe_host, observe_static_host, troubled],
+    kwargs: observe_test)
+  if get_option('b_sanitize') == 'none'
+    test('observe/confined', observe_python, args: [files('test_confined.py'), observe_ask, observe_host], kwargs: observe_test)
+    test('observe/by_name', observe_python, args: [files('test_by_name.py'), meson.project_build_root()],
+      depends: [engset_command, engset_node, engset_types, observe_ask, observe_host], kwargs: observe_test)
+  endif
 endif
 
 if jansson.found()

@@ -65,6 +65,14 @@ def threads(pid):
     return found
 
 
+def children(pid):
+    found = []
+    for path in pathlib.Path('/proc').glob('[0-9]*'):
+        with contextlib.suppress(OSError):
+            found += [int(path.name)] * (f'\nPPid:\t{pid}\n' in (path / 'status').read_text())
+    return found
+
+
 def listener(pid):
     return next(('\0' + name for name in threads(pid) if name.startswith('engset@')), None)
 

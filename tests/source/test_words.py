@@ -7,7 +7,7 @@ import re
 
 import source_tree
 
-MODULES = ('chan', 'contract', 'deadlock', 'cluster', 'isolate', 'upgrade')
+MODULES = ('chan', 'contract', 'deadlock', 'cluster', 'isolate', 'upgrade', 'inspect', 'trace', 'observe')
 OLDER = '49bcc2c'  # its pages keep their words
 BETTER = {
     r'(?<!as )(?<!so )(?<!how )(?<!too )(?<!by )far(?! (more|less|fewer|from|too))': 'remote',

@@ -1,4 +1,4 @@
-/* target.c - see target.h. */
+/* target.c - chooses the transport, and connects again after a loss. */
 #include "cli/observe/target.h"
 
 #include <stdlib.h>

@@ -1,4 +1,6 @@
-/* listener.c - see listener.h. One thread accepts, and each connection has a thread that moves its packets.
+/* listener.c - serves the watchers that attach by pid.
+ *
+ * One thread accepts, and each connection has a thread that moves its packets.
  *
  * These threads have a descriptor table of their own. So they work when the program has used up its
  * descriptors, and a forked child inherits no socket. For the same reason they must not log or send, and no

@@ -1,4 +1,4 @@
-/* peer.c - see peer.h. */
+/* peer.c - checks the user and the ancestry of a watcher. */
 #include "observe/attach/peer.h"
 
 #include <errno.h>

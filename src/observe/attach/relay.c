@@ -1,4 +1,6 @@
-/* relay.c - see relay.h. A caller can name any pid as the watcher. Only that process gets the secret, so the
+/* relay.c - serves a watcher on another node.
+ *
+ * A caller can name any pid as the watcher. Only that process gets the secret, so the
  * rights are those of its node. */
 #include "observe/attach/relay.h"
 

@@ -1,4 +1,6 @@
-/* session.c - see session.h. The watchdog starts the threads: they need the node's descriptors, which the
+/* session.c - runs the queries of each watcher on a thread.
+ *
+ * The watchdog starts the threads: they need the node's descriptors, which the
  * listener does not have. */
 #include "observe/attach/session.h"
 

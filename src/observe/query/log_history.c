@@ -1,4 +1,6 @@
-/* log_history.c - see log_history.h. The thread that logs only copies bytes into static memory; the reader
+/* log_history.c - keeps the last events of the log.
+ *
+ * The thread that logs only copies bytes into static memory; the reader
  * escapes them. */
 #include "observe/query/log_history.h"
 

@@ -1,4 +1,4 @@
-/* operators.c - see operators.h. */
+/* operators.c - compares a node's name with the list of operators. */
 #include "upgrade/release/operators.h"
 
 #include <engset/cluster.h>

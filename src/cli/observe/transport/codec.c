@@ -1,4 +1,4 @@
-/* codec.c - see codec.h. */
+/* codec.c - converts between JSON and packets. */
 #include "cli/observe/transport/codec.h"
 
 #include <stdarg.h>

@@ -1,4 +1,4 @@
-/* local_node.c - see local_node.h. */
+/* local_node.c - starts the command's node, and chooses its name. */
 #include "cli/observe/transport/local_node.h"
 
 #include <engset.h>

@@ -1,4 +1,4 @@
-/* os_process.c - see os_process.h. */
+/* os_process.c - reads the threads of a node in /proc, and enters its namespaces. */
 #include "cli/observe/transport/os_process.h"
 
 #include <dirent.h>
