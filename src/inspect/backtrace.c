@@ -140,16 +140,6 @@ static __attribute__((noinline)) void reading_visit(const struct esi_held *held,
         reading->is_done = reading_blocked(reading, held);
 }
 
-/* Returns the thread that seems to run the process; 0: none. */
-static pid_t thread_of(es_pid pid)
-{
-    struct esi_running running[ESI_WORKERS_MAX];
-    for (int i = esi_running_read(running) - 1; i >= 0; i--)
-        if (running[i].id == pid.id)
-            return running[i].tid;
-    return 0;
-}
-
 static void reading_take_samples(struct reading *reading, struct esi_sampler *sampler, es_pid pid)
 {
     for (struct esi_sample sample; !reading->is_done && esi_sampler_take(sampler, &sample);) {
@@ -170,7 +160,7 @@ static void reading_run(struct reading *reading, es_pid pid)
         if (esi_hold_try(pid, &steps, reading_visit, reading) == ESI_HOLD_GONE || reading->is_done ||
             esi_clock_now_ns() >= deadline_ns)
             break;
-        const pid_t tid = thread_of(pid);
+        const pid_t tid = esi_running_thread(pid);
         if (tid && tid != sampled) {
             esi_sampler_close(&sampler);
             sampler = esi_sampler_open(tid, SAMPLE_PERIOD_NS);

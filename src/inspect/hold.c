@@ -162,3 +162,12 @@ int esi_running_read(struct esi_running out[ESI_WORKERS_MAX])
     esi_outside_leave();
     return count;
 }
+
+pid_t esi_running_thread(es_pid pid)
+{
+    struct esi_running running[ESI_WORKERS_MAX];
+    for (int i = esi_running_read(running) - 1; i >= 0; i--)
+        if (running[i].id == pid.id)
+            return running[i].tid;
+    return 0;
+}

@@ -48,4 +48,7 @@ struct esi_running {
 };
 int esi_running_read(struct esi_running out[ESI_WORKERS_MAX]);
 
+/* Returns the thread that seems to run the process; 0: none. */
+pid_t esi_running_thread(es_pid pid);
+
 #endif

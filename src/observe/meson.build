@@ -4,6 +4,7 @@ module_sources = files(
   'attach/register.c',
   'attach/relay.c',
   'attach/session.c',
+  'descriptors.c',
   'doctor/crash_loops.c',
   'doctor/diagnose.c',
   'doctor/doctor.c',

@@ -1,31 +1,18 @@
 /* node_limits.c - compares what the node uses with the limits of the runtime and of the kernel. */
 #include "observe/doctor/node_limits.h"
 
-#include <dirent.h>
-#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
+#include "observe/descriptors.h"
 #include "observe/doctor/diagnose.h"
 #include "proc/schedule/worker.h"
 #include "term/atom.h"
 
 /* The guards of stacks may take all but 4096 mappings by design: platform/stack_guard.c. */
 enum { MAPPINGS_FREE_MIN = 800 };
-
-static int64_t descriptors_count(int64_t limit)
-{
-    DIR *folder = opendir("/proc/self/fd");
-    if (!folder)
-        return errno == EMFILE ? limit : 0;
-    int64_t count = -3; /* ".", ".." and the folder */
-    while (readdir(folder))
-        count++;
-    closedir(folder);
-    return count;
-}
 
 static int64_t mappings_count(void)
 {
@@ -67,8 +54,7 @@ void esi_doctor_report_limits(struct esi_finding *finding)
                 "Look for processes that never end, or raise ES_PROCESS_LIMIT.", "tree");
     limit_check(finding, "atoms", esi_atom_count(), esi_atom_limit(),
                 "Atoms are never freed: make none from input.", "metrics");
-    const int64_t descriptors_max = sysconf(_SC_OPEN_MAX);
-    limit_check(finding, "descriptors", descriptors_count(descriptors_max), descriptors_max,
+    limit_check(finding, "descriptors", esi_descriptors_count(), sysconf(_SC_OPEN_MAX),
                 "Look for descriptors that are never closed, or raise `ulimit -n`.", "metrics");
     limit_check(finding, "spare threads", node.threads - node.spare_threads - node.schedulers, ESI_SPARES_MAX,
                 "Each process that blocks or spins takes one. Without them it stops a scheduler.", "top");

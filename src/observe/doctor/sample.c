@@ -7,10 +7,9 @@
 
 #include <stdlib.h>
 #include <sys/param.h>
-#include <time.h>
 #include "deadlock/build_graph.h"
 #include "inspect/process.h"
-#include "platform/clock.h"
+#include "platform/thread_clock.h"
 #include "proc/fault/place.h"
 #include "proc/node/outside.h"
 #include "proc/schedule/worker.h"
@@ -67,24 +66,6 @@ static struct sleeper sleeper_read(uint64_t id)
     }
     esi_waits_unlock();
     return sleeper;
-}
-
-/* Returns the thread that runs `p`, or 0. */
-static pid_t process_thread(const struct esi_process *p)
-{
-    for (int i = 0; i < ESI_WORKERS_MAX; i++) {
-        struct esi_worker *worker = esi_node.workers[i];
-        if (worker && worker->current == p)
-            return worker->tid;
-    }
-    return 0;
-}
-
-static int64_t thread_cpu_ns(pid_t tid)
-{
-    struct timespec used;
-    const clockid_t clock = (clockid_t)(~(unsigned)tid << 3 | 6); /* as pthread_getcpuclockid() computes it */
-    return clock_gettime(clock, &used) == 0 ? used.tv_sec * (int64_t)ESI_NS_PER_S + used.tv_nsec : 0;
 }
 
 /* ---- cycles ---- */
@@ -237,7 +218,7 @@ static struct reading suspect_probe(struct esi_suspect *suspect, struct history 
 
 static void suspect_sample_thread(struct esi_suspect *suspect, struct history *history, bool is_first_turn)
 {
-    const pid_t tid = process_thread(esi_process_slot(suspect->id));
+    const pid_t tid = esi_running_thread((es_pid){.id = suspect->id});
     if (!tid)
         return;
     if (esi_thread_is_blocked(tid)) {
@@ -250,8 +231,8 @@ static void suspect_sample_thread(struct esi_suspect *suspect, struct history *h
     }
     if (!is_first_turn)
         return;
-    const int64_t cpu_ns = thread_cpu_ns(tid);
-    if (!history->first_cpu_ns)
+    const int64_t cpu_ns = esi_thread_cpu_ns(tid);
+    if (history->first_cpu_ns <= 0)
         history->first_cpu_ns = cpu_ns;
     suspect->cpu_ns = cpu_ns - history->first_cpu_ns;
 }

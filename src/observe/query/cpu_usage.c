@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include "inspect/hold.h"
 #include "platform/clock.h"
-#include "proc/fault/sampler.h"
+#include "platform/thread_clock.h"
 
 enum { INTERVAL_MS = 2 };
 
@@ -17,13 +17,6 @@ struct thread {
     struct esi_running running;
     int64_t used_ns, uncharged_ns;
 };
-
-/* -1: the clock's thread has ended. */
-static int64_t clock_read_ns(clockid_t clock)
-{
-    struct timespec time;
-    return clock_gettime(clock, &time) == 0 ? time.tv_sec * (int64_t)ESI_NS_PER_S + time.tv_nsec : -1;
-}
 
 static void usage_charge(struct esi_cpu_usage *usage, uint64_t id, int64_t used_ns)
 {
@@ -43,7 +36,7 @@ static void thread_sample(struct thread *thread, struct esi_running now, int64_t
     const bool is_same_slice = now.slice == thread->running.slice;
     if (!now.tid || (now.tid == thread->running.tid && is_same_slice && !now.id))
         return;
-    const int64_t used_ns = clock_read_ns(esi_thread_clock(now.tid)), more_ns = used_ns - thread->used_ns;
+    const int64_t used_ns = esi_thread_cpu_ns(now.tid), more_ns = used_ns - thread->used_ns;
     if (now.tid != thread->running.tid || used_ns < 0) {
         *thread = (struct thread){now, used_ns, 0};
         return;
@@ -61,10 +54,10 @@ void esi_cpu_usage_measure(struct esi_query *query, int duration_ms, struct esi_
 {
     struct thread threads[ESI_WORKERS_MAX] = {0};
     struct esi_running running[ESI_WORKERS_MAX];
-    const int64_t start_ns = clock_read_ns(CLOCK_MONOTONIC);
+    const int64_t start_ns = (int64_t)esi_clock_now_ns();
     *out = (struct esi_cpu_usage){0};
     do {
-        const int64_t interval_ns = clock_read_ns(CLOCK_MONOTONIC) - start_ns - out->duration_ns;
+        const int64_t interval_ns = (int64_t)esi_clock_now_ns() - start_ns - out->duration_ns;
         out->duration_ns += interval_ns;
         for (int i = esi_running_read(running) - 1; i >= 0; i--)
             thread_sample(&threads[i], running[i], interval_ns, out);

@@ -1,14 +1,13 @@
 /* overview.c - the query `overview`: the counters and limits of the node. */
-#include <dirent.h>
 #include <engset/cluster.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/resource.h>
-#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 #include "cluster/observer/process_info.h"
+#include "observe/descriptors.h"
 #include "observe/queries.h"
 #include "observe/query/optional.h"
 #include "proc/fault/crash_history.h"
@@ -17,27 +16,11 @@
 #include "supervise/snapshot.h"
 #include "term/atom.h"
 
-/* -1: unknown. Since Linux 6.2 the size of the folder is the count. */
-static int64_t descriptors_count(void)
-{
-    struct stat status;
-    if (stat("/proc/self/fd", &status) == 0 && status.st_size > 0)
-        return status.st_size;
-    int64_t count = -1; /* that of the folder does not count */
-    DIR *folder = opendir("/proc/self/fd");
-    if (!folder)
-        return -1;
-    for (const struct dirent *entry; (entry = readdir(folder));)
-        count += entry->d_name[0] != '.';
-    closedir(folder);
-    return count;
-}
-
 static void overview_put_os(struct esi_query *q)
 {
     struct rlimit limit = {RLIM_INFINITY, RLIM_INFINITY};
     struct timespec cpu = {0};
-    const int64_t descriptors = descriptors_count();
+    const int64_t descriptors = esi_descriptors_count();
     (void)getrlimit(RLIMIT_NOFILE, &limit);
     clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &cpu);
     esi_put_int_if(q, "descriptors", descriptors >= 0, descriptors);

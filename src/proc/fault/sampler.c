@@ -6,7 +6,7 @@
 #include <errno.h>
 #include <sched.h>
 #include <stdlib.h>
-#include "platform/clock.h"
+#include "platform/thread_clock.h"
 #include "proc/fault/fault.h"
 
 enum { SAMPLERS_MAX = 4 * ESI_WORKERS_MAX, SAMPLES_MAX = 64 };

@@ -9,7 +9,7 @@
 #include <signal.h>
 #include <stdbool.h>
 #include <stdint.h>
-#include <time.h>
+#include <sys/types.h>
 
 enum { ESI_BACKTRACE_MAX = 64 };
 
@@ -25,12 +25,6 @@ struct esi_sample {
     const void *function;           /* with which the process was spawned */
     struct esi_backtrace backtrace; /* empty: the thread was between two stacks */
 };
-
-/* The clock of the processor time of the thread `tid`, as pthread_getcpuclockid() computes it. */
-static inline clockid_t esi_thread_clock(pid_t tid)
-{
-    return (clockid_t)(~(unsigned)tid << 3 | 6);
-}
 
 /* NULL, with errno: the thread has ended, or there is no memory or no timer. Any thread but `tid`. */
 struct esi_sampler *esi_sampler_open(pid_t tid, int64_t period_ns);

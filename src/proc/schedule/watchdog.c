@@ -36,6 +36,7 @@
 #include "platform/clock.h"
 #include "platform/park.h"
 #include "platform/thread.h"
+#include "platform/thread_clock.h"
 #include "proc/fault/fault.h"
 #include "proc/node/attach.h"
 #include "proc/process/cycle.h"
@@ -250,12 +251,8 @@ static bool has_had_its_time(struct esi_scheduler *scheduler, uint64_t ran_ns)
 /* Returns the processor time of the thread `tid`. Where the kernel does not tell it, all time counts. */
 static uint64_t used_ns(pid_t tid)
 {
-    struct timespec used;
-    clockid_t clock =
-        (clockid_t)(~(unsigned)tid << 3 | 6); /* as pthread_getcpuclockid() computes it from a pthread_t */
-    if (clock_gettime(clock, &used) != 0)
-        return dog.looked_at_ns;
-    return (uint64_t)used.tv_sec * ESI_NS_PER_S + (uint64_t)used.tv_nsec;
+    const int64_t used = esi_thread_cpu_ns(tid);
+    return used < 0 ? dog.looked_at_ns : (uint64_t)used;
 }
 
 /* Another process waits for the answer whether the process of `w` is alive. A thread that only waits for a
