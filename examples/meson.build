@@ -115,6 +115,14 @@ endif
 executable('erlang_node', 'cluster/erlang_node.c', dependencies: engset_dep)
 executable('cluster_chat', 'cluster/cluster_chat.c', dependencies: engset_dep)
 
+# The commands of a page find its bugs.
+broker = executable('broker', 'faults/broker.c', dependencies: engset_dep, c_args: '-g')
+if jansson.found()
+  test('examples/broker', import('python').find_installation(),
+    args: [files('../tests/observe/test_how_to.py', '../docs/how-to/find-trouble.md'), engset_command, broker],
+    depends: engset_observe, suite: 'examples', timeout: 300)
+endif
+
 subdir('deploy')
 
 # Three versions of a module: docs/tutorial/13-upgrade.md. tests/upgrade/test_command.py runs them.

@@ -42,6 +42,11 @@
 #define ESI_OBSERVE_SUBCOMMANDS(X) ESI_LOOK_SUBCOMMANDS(X) ESI_ACTION_SUBCOMMANDS(X)
 
 #define ESI_LOOK_SUBCOMMANDS(X) \
+    X(doctor, "say which process is in trouble, and why", "NODE", \
+      "4711", \
+      "Watches the node, and names what is wrong: deadlocks, growing mailboxes or\n" \
+      "memory, spinning, blocked or stranded processes, crash loops, limits that are\n" \
+      "near. The status is 0 only if nothing is.") \
     X(top, "watch the processes, live", "NODE [FILTER]", \
       "4711 --sort cpu", \
       "Shows the processes as ps does, and refreshes them. Keys sort, filter and open\n" \

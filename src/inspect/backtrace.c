@@ -83,6 +83,7 @@ struct reading {
     struct esi_backtrace backtrace;
     const void *function;
     long system_call;
+    const struct esi_process *stranded; /* NULL: the process lives */
     bool is_done;
 };
 
@@ -140,6 +141,19 @@ static __attribute__((noinline)) void reading_visit(const struct esi_held *held,
         reading->is_done = reading_blocked(reading, held);
 }
 
+/* False: the process has gone. A stranded one needs no holding: its stack is kept for ever. */
+static bool reading_try(struct reading *reading, es_pid pid, int64_t *steps)
+{
+    if (!reading->stranded)
+        return esi_hold_try(pid, steps, reading_visit, reading) != ESI_HOLD_GONE;
+    struct esi_frame frame;
+    reading->system_call = esi_system_call_of(esi_running_thread(pid), &frame);
+    reading->is_done = reading->system_call >= 0;
+    if (reading->is_done)
+        reading_unwind(reading, reading->stranded, frame);
+    return true;
+}
+
 static void reading_take_samples(struct reading *reading, struct esi_sampler *sampler, es_pid pid)
 {
     for (struct esi_sample sample; !reading->is_done && esi_sampler_take(sampler, &sample);) {
@@ -157,8 +171,7 @@ static void reading_run(struct reading *reading, es_pid pid)
     pid_t sampled = 0;
     int64_t steps = ESI_HOLD_STEPS;
     for (int round = 1; !reading->is_done; round++) {
-        if (esi_hold_try(pid, &steps, reading_visit, reading) == ESI_HOLD_GONE || reading->is_done ||
-            esi_clock_now_ns() >= deadline_ns)
+        if (!reading_try(reading, pid, &steps) || reading->is_done || esi_clock_now_ns() >= deadline_ns)
             break;
         const pid_t tid = esi_running_thread(pid);
         if (tid && tid != sampled) {
@@ -248,6 +261,21 @@ bool esi_process_locate(es_pid pid, struct esi_source_frame *out)
     struct esi_source_stack stack;
     if (!esi_process_stack(pid, &stack))
         return false;
+    *out = stack.frames[stack.location];
+    return true;
+}
+
+bool esi_stranded_locate(es_pid pid, struct esi_source_frame *out)
+{
+    const struct esi_process *p = esi_process_slot(pid.id);
+    /* The closing of the inbox publishes the other fields, which never change again. */
+    if (p->state != ES_STATE_STRANDED || p->inbox != ESI_INBOX_CLOSED || !esi_inspect_enter())
+        return false;
+    struct reading reading = {.system_call = -1, .stranded = p, .is_done = !p->fiber.stack};
+    struct esi_source_stack stack;
+    reading_run(&reading, pid);
+    esi_backtrace_resolve(&reading.backtrace, (const void *)p->function, &stack);
+    esi_inspect_leave();
     *out = stack.frames[stack.location];
     return true;
 }

@@ -27,6 +27,9 @@ bool esi_process_stack(es_pid pid, struct esi_source_stack *out);
 /* The same for the frame at `location`. */
 bool esi_process_locate(es_pid pid, struct esi_source_frame *out);
 
+/* The same for a stranded process, which counts as ended for the functions above. */
+bool esi_stranded_locate(es_pid pid, struct esi_source_frame *out);
+
 /* Finds the names. `function` stands for the program if a tail call has left no frame of it. After
  * esi_inspect_enter(). */
 void esi_backtrace_resolve(const struct esi_backtrace *backtrace, const void *function,

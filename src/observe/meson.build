@@ -11,6 +11,7 @@ module_sources = files(
   'doctor/finding.c',
   'doctor/node_limits.c',
   'doctor/sample.c',
+  'doctor/stranded.c',
   'etf.c',
   'queries.c',
   'query.c',

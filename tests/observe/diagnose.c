@@ -16,7 +16,7 @@
 #define EXPECT(expected, ...)                                          \
     do {                                                               \
         struct esi_suspect suspect = {__VA_ARGS__};                    \
-        esi_diagnose(&suspect, 1);                                     \
+        esi_diagnose(&suspect, 1, 0);                                  \
         assert_int_equal(suspect.diagnosis, ESI_DIAGNOSIS_##expected); \
     } while (0)
 
@@ -31,11 +31,23 @@ static void test_only_steady_growth_counts(void **state)
     EXPECT(NONE, .has_waited = true, .has_read = true, .messages = STEP);
 }
 
+static void test_a_table_may_grow_with_the_number_of_processes(void **state)
+{
+    (void)state;
+    struct esi_suspect table = {.has_waited = true, .memory = GROWING};
+    table.memory.samples[ESI_SAMPLES - 1] *= 2; /* its buckets */
+    esi_diagnose(&table, 1, 5);
+    assert_int_equal(table.diagnosis, ESI_DIAGNOSIS_NONE);
+    esi_diagnose(&table, 1, 1);
+    assert_int_equal(table.diagnosis, ESI_DIAGNOSIS_MEMORY_GROWS);
+}
+
 static void test_a_busy_or_starved_process_does_not_spin(void **state)
 {
     (void)state;
     EXPECT(SPINNING, .has_run = true, .turns = 50);
     EXPECT(SPINNING, .has_run = true, .turns = 1, .cpu_ns = 100000000);
+    EXPECT(SPINNING, .has_run = true, .turns = 1, .turn_ms = 60000);
     EXPECT(BLOCKED, .has_run = true, .blocked_samples = ESI_SAMPLES);
     EXPECT(NONE, .has_run = true, .turns = 50, .has_read = true);
     EXPECT(NONE, .has_run = true, .turns = 1);
@@ -47,7 +59,7 @@ static void test_a_victim_is_not_named(void **state)
     (void)state;
     struct esi_suspect two[] = {{.id = 1, .has_waited = true, .messages = GROWING, .awaited = {3, 2}},
                                 {.id = 2, .has_run = true, .turns = 50}};
-    esi_diagnose(two, 2);
+    esi_diagnose(two, 2, 0);
     assert_int_equal(two[0].diagnosis, ESI_DIAGNOSIS_NONE);
     assert_int_equal(two[1].diagnosis, ESI_DIAGNOSIS_SPINNING);
 }
@@ -63,6 +75,7 @@ static void test_a_crash_loop_counts_while_it_goes_on(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_only_steady_growth_counts),
+                                       cmocka_unit_test(test_a_table_may_grow_with_the_number_of_processes),
                                        cmocka_unit_test(test_a_busy_or_starved_process_does_not_spin),
                                        cmocka_unit_test(test_a_victim_is_not_named),
                                        cmocka_unit_test(test_a_crash_loop_counts_while_it_goes_on)};

@@ -71,3 +71,7 @@ endif
 if sipp.found()
   test('exchange/cluster', find_program('../scripts/exchange-cluster'), args: [exchange_at_work, '', engset_command], suite: 'exchange', env: test_env, timeout: 60)
 endif
+if sipp.found() and jansson.found()
+  test('exchange/doctor', find_program('doctor.py'), args: [exchange_at_work, engset_command], depends: engset_observe,
+    suite: 'exchange', env: test_env, timeout: 300)
+endif

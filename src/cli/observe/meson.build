@@ -8,6 +8,7 @@ observe_command_sources = files(
   'run.c',
   'subcommands/actions.c',
   'subcommands/crashes.c',
+  'subcommands/doctor.c',
   'subcommands/log.c',
   'subcommands/nodes.c',
   'subcommands/processes.c',

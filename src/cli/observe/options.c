@@ -33,6 +33,8 @@ static const struct option {
     bool needs_name; /* it has no meaning if NODE is a pid */
 } options[] = {
     /* clang-format off */
+    {"--for", "TIME", OF(doctor), TIME, AT(duration_ms), "how long it watches", "2s",
+     .min = 500, .max = 600000},
     {"--sort", "KEY", OF(ps) | OF(top), TEXT, AT(sort), "the order", "mailbox",
      .choices = "mailbox, memory, cpu, reductions, pid"},
     {"--limit", "N", OF(ps), NUMBER, AT(limit), "the most processes", "20", .min = 1, .max = 10000},

@@ -7,9 +7,11 @@ enum {
     LAST = ESI_SAMPLES - 1,
     LONG_MESSAGES = 100,
     GROWTH_MIN_BYTES = 512,
+    TABLE_ENTRY_BYTES = 2048,
     /* Less evidence fits a healthy process that waits for a core, too. */
     SPINNING_TURNS = 4,
     SPINNING_CPU_NS = 20000000,
+    SPINNING_TURN_MS = 5000,
     LOOP_CRASHES = 3,
     LOOP_PERIOD_MS = 300000,
     LOOP_PAUSE_MS = 5000
@@ -28,18 +30,20 @@ static int64_t series_min(const struct esi_series *series)
     return min;
 }
 
-/* Each three samples lie above the three before. That allows for noise, but not for one step or a burst. */
-static bool series_grows(const struct esi_series *series)
+/* Returns the steady part of the growth: the smallest rise from three samples to the next three, for the whole
+ * time. That allows for noise, and leaves out one step or a burst. 0: the series does not grow. */
+static int64_t series_growth(const struct esi_series *series)
 {
-    int64_t before = series->baseline;
+    int64_t before = series->baseline, rise = INT64_MAX;
     for (const int64_t *three = series->samples; three < series->samples + ESI_SAMPLES; three += 3) {
         const int64_t min = MIN(three[0], MIN(three[1], three[2]));
         const int64_t max = MAX(three[0], MAX(three[1], three[2]));
-        if (min < before || max == before)
-            return false;
+        if (min < before)
+            return 0;
+        rise = MIN(rise, max - before);
         before = max;
     }
-    return true;
+    return rise * (ESI_SAMPLES / 3);
 }
 
 static enum esi_diagnosis diagnose_thread(const struct esi_suspect *suspect)
@@ -48,7 +52,8 @@ static enum esi_diagnosis diagnose_thread(const struct esi_suspect *suspect)
         return ESI_DIAGNOSIS_NONE;
     if (suspect->blocked_samples > ESI_SAMPLES / 2)
         return ESI_DIAGNOSIS_BLOCKED;
-    if (suspect->turns >= SPINNING_TURNS || suspect->cpu_ns >= SPINNING_CPU_NS)
+    if (suspect->turns >= SPINNING_TURNS || suspect->cpu_ns >= SPINNING_CPU_NS ||
+        suspect->turn_ms >= SPINNING_TURN_MS)
         return ESI_DIAGNOSIS_SPINNING;
     return ESI_DIAGNOSIS_NONE;
 }
@@ -59,7 +64,7 @@ static enum esi_diagnosis diagnose_mailbox(const struct esi_suspect *suspect)
     const bool is_back_pressure = suspect->has_read && suspect->has_waiting_senders;
     if (esi_limit_is_near(series_min(messages), messages->limit) && !is_back_pressure)
         return ESI_DIAGNOSIS_MESSAGE_LIMIT;
-    if (series_grows(messages) &&
+    if (series_growth(messages) > 0 &&
         messages->samples[LAST] >= (suspect->has_read ? LONG_MESSAGES : ESI_SUSPECT_MESSAGES))
         return ESI_DIAGNOSIS_MAILBOX_GROWS;
     if (!suspect->has_read && series_min(messages) >= LONG_MESSAGES)
@@ -67,20 +72,21 @@ static enum esi_diagnosis diagnose_mailbox(const struct esi_suspect *suspect)
     return ESI_DIAGNOSIS_NONE;
 }
 
-static enum esi_diagnosis diagnose_memory(const struct esi_suspect *suspect)
+static enum esi_diagnosis diagnose_memory(const struct esi_suspect *suspect, int64_t processes_gained)
 {
     const struct esi_series *memory = &suspect->memory;
     if (esi_limit_is_near(memory->samples[LAST], memory->limit))
         return ESI_DIAGNOSIS_MEMORY_LIMIT;
     /* Messages count as memory, and a supervisor needs some for each child. */
-    const bool is_explained = series_grows(&suspect->messages) || suspect->has_more_links;
-    if (!is_explained && series_grows(memory) && memory->samples[LAST] >= ESI_SUSPECT_BYTES &&
-        memory->samples[LAST] - memory->baseline >= GROWTH_MIN_BYTES)
+    const bool is_explained = series_growth(&suspect->messages) > 0 || suspect->has_more_links;
+    /* While the load rises, a table with an entry for each connection or call fills as steadily as a leak. */
+    if (!is_explained && memory->samples[LAST] >= ESI_SUSPECT_BYTES &&
+        series_growth(memory) >= GROWTH_MIN_BYTES + processes_gained * TABLE_ENTRY_BYTES)
         return ESI_DIAGNOSIS_MEMORY_GROWS;
     return ESI_DIAGNOSIS_NONE;
 }
 
-static enum esi_diagnosis diagnose_alone(const struct esi_suspect *suspect)
+static enum esi_diagnosis diagnose_alone(const struct esi_suspect *suspect, int64_t processes_gained)
 {
     const bool is_starved = !suspect->has_run && !suspect->has_waited;
     if (suspect->has_ended || suspect->is_in_cycle || is_starved)
@@ -88,7 +94,7 @@ static enum esi_diagnosis diagnose_alone(const struct esi_suspect *suspect)
     enum esi_diagnosis diagnosis = diagnose_thread(suspect);
     if (!diagnosis)
         diagnosis = diagnose_mailbox(suspect);
-    return diagnosis ? diagnosis : diagnose_memory(suspect);
+    return diagnosis ? diagnosis : diagnose_memory(suspect, processes_gained);
 }
 
 static bool diagnosis_delays_callers(enum esi_diagnosis diagnosis)
@@ -106,10 +112,10 @@ static bool suspect_is_victim(const struct esi_suspect *suspect, const struct es
     return suspect->awaits_cycle;
 }
 
-void esi_diagnose(struct esi_suspect *suspects, size_t count)
+void esi_diagnose(struct esi_suspect *suspects, size_t count, int64_t processes_gained)
 {
     for (size_t i = 0; i < count; i++)
-        suspects[i].diagnosis = diagnose_alone(&suspects[i]);
+        suspects[i].diagnosis = diagnose_alone(&suspects[i], processes_gained);
     for (size_t i = 0; i < count; i++)
         if (diagnosis_delays_callers(suspects[i].diagnosis) &&
             suspect_is_victim(&suspects[i], suspects, count))

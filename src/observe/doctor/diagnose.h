@@ -46,6 +46,7 @@ struct esi_suspect {
     int turns;           /* the different turns in which it was seen running */
     int blocked_samples; /* in which its thread slept in the kernel */
     int64_t cpu_ns;      /* of its first turn */
+    int64_t turn_ms;     /* the age of the turn in which it runs at the end */
     /* The process for which it waits, the one for which that one waits, and so on; then 0. */
     uint64_t awaited[ESI_AWAITED_MAX];
     bool awaits_cycle;
@@ -53,8 +54,9 @@ struct esi_suspect {
     enum esi_diagnosis diagnosis;
 };
 
-/* Sets each `diagnosis`. A process whose mailbox fills because it waits for a culprit gets none. */
-void esi_diagnose(struct esi_suspect *suspects, size_t count);
+/* Sets each `diagnosis`. A process whose mailbox fills because it waits for a culprit gets none.
+ * `processes_gained` tells by how many processes the node has grown meanwhile. */
+void esi_diagnose(struct esi_suspect *suspects, size_t count, int64_t processes_gained);
 
 /* `limit` 0: there is none. */
 bool esi_limit_is_near(int64_t used, int64_t limit);

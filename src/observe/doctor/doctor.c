@@ -5,6 +5,7 @@
 #include "observe/doctor/crash_loops.h"
 #include "observe/doctor/node_limits.h"
 #include "observe/doctor/sample.h"
+#include "observe/doctor/stranded.h"
 #include "observe/queries.h"
 
 enum {
@@ -215,13 +216,14 @@ void esi_answer_doctor(struct esi_query *query)
     struct esi_sampling *sampling = esi_sampling_new(query, duration_ms);
     if (!sampling)
         return;
-    esi_diagnose(sampling->suspects, sampling->suspect_count);
+    esi_diagnose(sampling->suspects, sampling->suspect_count, sampling->processes_gained);
     struct esi_finding finding = {.query = query};
     esi_put_int(query, "duration_ms", duration_ms);
     esi_put_int(query, "processes", sampling->processes);
     esi_put_list(query, "findings");
     cycles_report(&finding, sampling->cycles, sampling->cycle_count);
     suspects_report(&finding, sampling);
+    esi_doctor_report_stranded(&finding);
     esi_doctor_report_crash_loops(&finding);
     esi_doctor_report_limits(&finding);
     esi_put_end(query);

@@ -23,7 +23,8 @@ struct reading {
     const void *oldest; /* message; NULL: none */
     int links;
     es_state state;
-    bool has_yielded; /* its last turn did not end with a wait */
+    bool has_yielded;   /* its last turn did not end with a wait */
+    bool has_given_way; /* by es_yield() */
     bool has_extra, has_waiting_senders;
 };
 
@@ -39,6 +40,7 @@ process_read(const volatile struct esi_process *p, struct reading *out)
     out->links = p->links;
     out->state = (es_state)p->state;
     out->has_yielded = request == ESI_REQUEST_YIELD || request == ESI_REQUEST_GIVE_WAY;
+    out->has_given_way = request == ESI_REQUEST_GIVE_WAY;
     out->has_extra = p->extra != NULL;
     out->has_waiting_senders = p->has_room_waiters;
 }
@@ -119,6 +121,7 @@ struct sampler {
     struct esi_sampling *out;
     struct candidate *candidates;
     int sample; /* the number of the next one */
+    int64_t processes_min;
     struct history histories[ESI_SUSPECTS_MAX];
 };
 
@@ -209,7 +212,8 @@ static struct reading suspect_probe(struct esi_suspect *suspect, struct history 
     suspect->has_waiting_senders |= now.has_waiting_senders;
     suspect->has_more_links = now.links > history->first.links;
     history->oldest = now.oldest;
-    if (runs && (!suspect->turns || now.reductions != history->turn)) {
+    /* The turns between calls of es_yield() may be too short to be seen. */
+    if ((runs || now.has_given_way) && (!suspect->turns || now.reductions != history->turn)) {
         suspect->turns++;
         history->turn = now.reductions;
     }
@@ -261,6 +265,8 @@ static void suspect_sample(struct esi_suspect *suspect, struct history *history,
     suspect->has_ended = !esi_inspect_info((es_pid){.id = suspect->id}, &info);
     if (suspect->has_ended)
         return;
+    suspect->turn_ms =
+        info.state == ES_STATE_RUNNING ? (es_now_ns() - info.since_ns) / (int64_t)ESI_NS_PER_MS : 0;
     suspect->function = (uintptr_t)info.function;
     suspect->messages.samples[sample] = info.messages;
     suspect->messages.limit = process_message_limit(esi_process_slot(suspect->id));
@@ -303,6 +309,13 @@ static int64_t sampler_now_ms(void)
     return (int64_t)(esi_clock_now_ns() / ESI_NS_PER_MS);
 }
 
+static void sampler_count_processes(struct sampler *sampler)
+{
+    const int64_t count = esi_table_count();
+    sampler->processes_min = MIN(sampler->processes_min, count);
+    sampler->out->processes_gained = MAX(sampler->out->processes_gained, count - sampler->processes_min);
+}
+
 /* Probes for `pause_ms`, and then calls `step`, which returns false without memory. */
 static bool sampler_step(struct sampler *sampler, struct esi_query *query, int64_t pause_ms,
                          bool (*step)(struct sampler *))
@@ -316,6 +329,7 @@ static bool sampler_step(struct sampler *sampler, struct esi_query *query, int64
         esi_query_fail(query, "the node stops");
         return false;
     }
+    sampler_count_processes(sampler);
     goes_on = step(sampler);
     esi_outside_leave();
     if (!goes_on)
@@ -349,6 +363,7 @@ struct esi_sampling *esi_sampling_new(struct esi_query *query, int64_t duration_
         return NULL;
     }
     sampler->out = sampling;
+    sampler->processes_min = INT64_MAX;
     if (!sampler_run(sampler, query, duration_ms))
         esi_sampling_free(&sampling);
     free(sampler->candidates);

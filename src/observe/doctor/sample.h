@@ -10,7 +10,8 @@ enum { ESI_SUSPECTS_MAX = 1000, ESI_SAMPLED_CYCLES_MAX = 1000 };
 
 struct esi_sampling {
     int64_t processes;
-    int64_t span_ms; /* from the first sample to the last */
+    int64_t processes_gained; /* the largest rise of their number */
+    int64_t span_ms;          /* from the first sample to the last */
     size_t suspect_count, cycle_count;
     bool is_cut; /* there were more suspects */
     struct esi_suspect suspects[ESI_SUSPECTS_MAX];

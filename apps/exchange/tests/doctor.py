@@ -1,0 +1,66 @@
+#!/usr/bin/env python3
+"""doctor.py EXCHANGE ENGSET [RUNS] - `engset doctor` names nothing while SIPp makes 200 calls a second.
+
+The tables of the exchange fill during the first runs. A machine with other work may not carry that load. Then it is true
+that a mailbox grows: such a run does not count, and the callers slow down."""
+import contextlib
+import json
+import os
+import pathlib
+import socket
+import subprocess
+import sys
+import tempfile
+
+EXCHANGE, ENGSET = map(os.path.abspath, sys.argv[1:3])
+RUNS = int(sys.argv[3]) if sys.argv[3:] else 5
+SCENARIOS = pathlib.Path(__file__).resolve().parents[1] / 'scenarios'
+
+
+def free_ports(count):
+    with contextlib.ExitStack() as stack:
+        probes = [stack.enter_context(socket.socket(type=socket.SOCK_DGRAM)) for _ in range(count)]
+        for probe in probes:
+            probe.bind(('127.0.0.1', 0))
+        return [probe.getsockname()[1] for probe in probes]
+
+
+def carries(stack, rate):
+    folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
+    port, callee, *ports = free_ports(7)
+
+    def start(program, arguments):
+        process = stack.enter_context(subprocess.Popen([*program, *arguments.split()], cwd=folder, stdin=subprocess.DEVNULL,
+                                                       stdout=subprocess.DEVNULL, env={**os.environ, 'TERM': 'dumb'}))
+        stack.callback(process.kill)
+        return process
+
+    def sipp(scenario, own_port, arguments):
+        return start(['sipp', f'127.0.0.1:{port}', '-sf', SCENARIOS / f'{scenario}.xml'],
+                     f'-i 127.0.0.1 -bind_local -ci 127.0.0.1 -nostdin -timeout 200s -p {own_port} -cp {ports.pop()} {arguments}')
+
+    exchange = start([EXCHANGE], f'--folder kept --port {port} --set exchange.quiet=true --set exchange.log=<<"journal.log">>')
+    sipp('uas', callee, '-d 1')
+    assert sipp('register', ports.pop(), f'-s bob -key port {callee} -m 1').wait() == 0
+    caller = sipp('uac', ports.pop(), f'-s bob -r {rate} -d 6000 -l 2500 -m 40000')
+    records, runs = folder / 'kept/calls.log', 0
+    while runs < RUNS or not records.exists() or records.read_text().count('hung-up') < rate:
+        assert caller.poll() is None
+        done = subprocess.run([ENGSET, 'doctor', str(exchange.pid), '--json', '--timeout', '60s'], stdout=subprocess.PIPE, text=True, check=False)
+        print(f'{rate} calls a second: {done.stdout}', end='', flush=True)
+        if {finding['kind'] for finding in json.loads(done.stdout)['findings']} == {'mailbox'}:
+            return False
+        assert done.returncode == 0
+        runs += 1
+    return True
+
+
+def main():
+    for rate in 200, 50, 10:
+        with contextlib.ExitStack() as stack:
+            if carries(stack, rate):
+                return
+    sys.exit('doctor names a mailbox at every rate')
+
+
+main()

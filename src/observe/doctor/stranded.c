@@ -1,0 +1,39 @@
+/* stranded.c - reports all stranded processes as one finding. Each is still the current one of its thread. */
+#include "observe/doctor/stranded.h"
+
+#include "inspect/hold.h"
+
+/* Its registered name is free again, but its label stays. */
+static void stranded_print(struct esi_finding *finding, uint64_t id)
+{
+    struct esi_identity process = {.id = id};
+    struct esi_source_frame location;
+    esi_label_get(id, process.label);
+    const struct esi_culprit *culprit = esi_finding_add(
+        finding, &process, esi_stranded_locate((es_pid){.id = id}, &location) ? &location : NULL);
+    esi_finding_print(finding, " %s is", culprit->title);
+    esi_finding_print_location(finding, culprit);
+    esi_finding_print(finding, ".");
+}
+
+void esi_doctor_report_stranded(struct esi_finding *finding)
+{
+    struct esi_running running[ESI_WORKERS_MAX];
+    const int threads = esi_running_read(running);
+    size_t count = 0;
+    for (int i = 0; i < threads; i++)
+        if (running[i].id && esi_process_slot(running[i].id)->state == ES_STATE_STRANDED)
+            running[count++] = running[i];
+    if (!count || !esi_finding_begin(finding, "stranded"))
+        return;
+    if (count == 1)
+        esi_finding_print(finding, "A process was told to end, but could not be interrupted.");
+    else
+        esi_finding_print(finding, "%zu processes were told to end, but could not be interrupted.", count);
+    for (size_t i = 0; i < count && i < ESI_CULPRITS_MAX; i++)
+        stranded_print(finding, running[i].id);
+    esi_finding_end(finding, count,
+                    "Thread and memory are lost until the node ends (E0121). Give the call a timeout, or use "
+                    "es_blocking().",
+                    "log", "--level error");
+}

@@ -1,0 +1,128 @@
+"""test_doctor.py ENGSET TROUBLED HEALTHY - `engset doctor` names each culprit with its line, and no healthy process."""
+import json
+import os
+import pathlib
+import re
+import resource
+import sys
+import time
+import unittest
+
+import support
+
+ENGSET, TROUBLED = sys.argv[1:3]
+SOURCE = (pathlib.Path(__file__).parent / 'fixtures/troubled.c').read_text()
+LINES = {mark[1]: SOURCE.count('\n', 0, mark.start()) + 1 for mark in re.finditer(r'/\* at: (\w+) \*/', SOURCE)}
+HEALTHY = int(sys.argv[3])
+
+
+def start(parts, descriptors_max=None, **environment):
+    def limit():
+        if descriptors_max:
+            resource.setrlimit(resource.RLIMIT_NOFILE, (descriptors_max, descriptors_max))
+    return support.Node(TROUBLED, *parts.split(), env={**os.environ, 'ES_SCHEDULERS': '2', **environment}, preexec_fn=limit)
+
+
+def at(kind, name, mark=None):
+    return kind, name, f'troubled.c:{LINES[mark or name]}'
+
+
+def culprits(reply):
+    for finding in reply['findings']:
+        if not finding['processes']:
+            yield finding['kind'], re.fullmatch(r'The node uses \d+ of its (.*)\.', finding['text'])[1]
+        for process in finding['processes']:
+            location = process['location'] or {}
+            yield finding['kind'], process['name'], f'{os.path.basename(location.get("file") or "")}:{location.get("line")}'
+
+
+class Doctor(unittest.TestCase):
+    def run_doctor(self, node, *options):
+        return node.engset(ENGSET, 'doctor', '--timeout', '40s', *options)
+
+    def expect(self, node, *expected, first_ms=500):
+        """A culprit that gets no core shows nothing, so this watches longer and longer. No reply may name another process."""
+        for duration_ms in first_ms, 2000, 2000, 4000, 8000, 16000:
+            began = time.monotonic()
+            done = self.run_doctor(node, '--json', '--for', f'{duration_ms}ms')
+            print(f'{self.id()}: watched for {duration_ms} ms, answered in {time.monotonic() - began:.2f} s')
+            self.assertEqual(done.stderr, '')
+            reply = json.loads(done.stdout)
+            found = set(culprits(reply))
+            self.assertEqual((reply['schema'], done.returncode), (1, 1 if found else 0))
+            self.assertLessEqual({each[1] for each in found}, {each[1] for each in expected}, reply)
+            if found == set(expected):
+                break
+            print('  differs in', found ^ set(expected))
+        self.assertEqual(found, set(expected))
+        return reply
+
+    def test_each_culprit_is_found_among_many_healthy_processes(self):
+        with start(f'healthy={HEALTHY} ticker subscriber cycle leaker keeper spinner crasher blocked') as node:
+            reply = self.expect(node, at('mailbox', 'subscriber'), at('deadlock', 'sessions', 'cycle'), at('deadlock', 'router', 'cycle'),
+                                at('memory', 'leaker'), at('memory', 'keeper'), at('spinning', 'spinner'),
+                                at('crash_loop', 'crasher'), at('blocked', 'blocked'), first_ms=2000)
+        self.assertGreater(reply['processes'], HEALTHY)
+        for finding in reply['findings']:
+            self.assertRegex(finding['hint'], rf'Next: engset \w+ {node.pid}\b')
+            for process in finding['processes']:
+                self.assertRegex(finding['text'], rf'{process["name"]} {process["pid"]}.*troubled\.c:{process["location"]["line"]} ')
+
+    def test_a_busy_node_is_healthy(self):
+        with start('healthy=100 ticker busy=4 registry') as node:
+            done = self.run_doctor(node)
+        self.assertRegex(done.stdout, r'\ANothing is wrong among [\d,]+ processes, watched for 2s\.\n\Z')
+        self.assertEqual(done.returncode, 0)
+
+    def test_a_leak_is_found_while_the_node_gains_processes(self):
+        with start('registry leaker') as node:
+            self.expect(node, at('memory', 'leaker'))
+
+    def test_slow_troubles_are_found_and_a_victim_is_not_named(self):
+        with start('laggard hoarder slow_leaker cycle victim') as node:
+            self.expect(node, at('mailbox', 'laggard'), at('mailbox', 'hoarder', 'healthy'), at('memory', 'slow_leaker'),
+                        at('deadlock', 'sessions', 'cycle'), at('deadlock', 'router', 'cycle'), first_ms=2000)
+
+    def test_a_loop_that_calls_the_runtime_spins_too(self):
+        with start('yielder poller ticker') as node:
+            self.expect(node, at('spinning', 'yielder'), at('spinning', 'poller'))
+
+    def test_it_answers_while_all_schedulers_are_stuck(self):
+        with start('hoarder ticker stuck=300') as node:
+            support.soon(lambda: 258 in [each['count'] for each in node.query('doctor', duration_ms=500)['findings']])
+            reply = self.expect(node, at('blocked', 'stuck', 'blocked'), at('mailbox', 'hoarder', 'healthy'), ('limit', '256 spare threads'))
+            self.assertRegex(reply['findings'][0]['text'], r'blocked in read\(2\).* 257 more ')
+            self.assertRaises(support.QueryError, node.query, 'call', process='counter', term='get', timeout_ms=100)
+
+    def test_limits_that_are_near_are_named(self):
+        with start('healthy=900 descriptors=170 message_limit=90 memory_limit', 200, ES_PROCESS_LIMIT='1024') as node:
+            self.expect(node, ('limit', '1024 processes'), ('limit', '200 descriptors'),
+                        at('limit', 'message_limit', 'healthy'), at('limit', 'memory_limit', 'healthy'))
+
+    def test_limits_that_are_not_near_are_not_named(self):
+        with start('healthy=700 descriptors=120 message_limit=70', 200, ES_PROCESS_LIMIT='1024') as node:
+            self.expect(node)
+
+    def test_stranded_processes_are_found(self):
+        with start('locked=2 spin_locked=2') as node:
+            reply = self.expect(node, at('blocked', 'locked'), at('spinning', 'spin_locked'))
+            for finding in reply['findings']:
+                node.query('kill', process=finding['processes'][0]['pid'])
+            support.soon(lambda: node.query('overview')['stranded'] == len(reply['findings']))
+            self.expect(node, at('stranded', 'locked'), at('stranded', 'spin_locked'))
+
+    def test_it_counts_the_findings_that_it_leaves_out_and_keeps_names_as_text(self):
+        with start('crashers=22') as node:
+            support.soon(lambda: 'Not shown: 2 of the kinds above.' in self.run_doctor(node, '--for', '500ms').stdout)
+            done = self.run_doctor(node, '--for', '500ms')
+        self.assertIn(r'crash_loop  NODE\x1b[', done.stdout)
+        self.assertNotIn('\x1b', done.stdout)
+
+    def test_a_wrong_duration_is_refused(self):
+        with start('') as node:
+            self.assertEqual(self.run_doctor(node, '--for', '100ms').returncode, 2)
+            self.assertRaisesRegex(support.QueryError, 'from 500 to 600000 ms', node.query, 'doctor', duration_ms=600001)
+
+
+if __name__ == '__main__':
+    unittest.main(argv=sys.argv[:1] + sys.argv[4:])
