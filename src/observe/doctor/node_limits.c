@@ -20,7 +20,8 @@ static int64_t mappings_count(void)
     if (!file)
         return 0;
     int64_t count = 0;
-    for (char line[256]; fgets(line, sizeof line, file);)
+    char line[256];
+    while (fgets(line, sizeof line, file))
         count += strchr(line, '\n') != NULL;
     (void)fclose(file); /* was only read */
     return count;

@@ -11,6 +11,7 @@
 #include "inspect/process.h"
 #include "platform/thread_clock.h"
 #include "proc/fault/place.h"
+#include "proc/mailbox/deliver.h"
 #include "proc/node/outside.h"
 #include "proc/schedule/worker.h"
 
@@ -42,7 +43,7 @@ process_read(const volatile struct esi_process *p, struct reading *out)
     out->has_yielded = request == ESI_REQUEST_YIELD || request == ESI_REQUEST_GIVE_WAY;
     out->has_given_way = request == ESI_REQUEST_GIVE_WAY;
     out->has_extra = p->extra != NULL;
-    out->has_waiting_senders = p->has_room_waiters;
+    out->has_waiting_senders = esi_mailbox_has_waiting_senders(p);
 }
 
 static int64_t process_message_limit(struct esi_process *p)

@@ -18,7 +18,7 @@ struct tree_line {
 
 /* The lines of one supervisor. */
 struct tree_lines {
-    struct tree_line *all; /* has room for UNFOLDED_MAX more than the limit */
+    struct tree_line *all; /* has space for UNFOLDED_MAX more than the limit */
     int64_t count, limit;
     struct esi_child_snapshot run; /* the first of the equal children at the end */
     int64_t run_line, run_length;

@@ -36,4 +36,11 @@ static inline void esi_message_uncount(struct esi_process *self, struct esi_mess
     }
 }
 
+/* Do senders wait for free space in the mailbox of `p`? A hint, for any thread. */
+__attribute__((no_sanitize("thread"))) static inline bool
+esi_mailbox_has_waiting_senders(const volatile struct esi_process *p)
+{
+    return p->has_room_waiters;
+}
+
 #endif
