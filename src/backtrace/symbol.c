@@ -2,6 +2,7 @@
 #include "backtrace/symbol.h"
 
 #include <elf.h>
+#include <errno.h>
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
@@ -40,6 +41,7 @@ static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct file files[FILES_MAX];
 static int file_count;
 static bool is_from_earlier_node; /* no address was looked up since esi_symbols_trim() */
+static bool lacked_descriptor;    /* in the last lookup */
 static unsigned generation;       /* esi_modules_generation() when the files were read */
 static struct cached_line {
     uintptr_t pc;
@@ -92,6 +94,14 @@ static void read_symbols(struct file *file, const struct esi_elf *elf)
     esi_free(symbols);
 }
 
+static bool file_open(const struct esi_module *module, struct esi_elf *elf)
+{
+    if (esi_elf_open(module, elf))
+        return true;
+    lacked_descriptor |= elf->fd < 0 && (errno == EMFILE || errno == ENFILE);
+    return false;
+}
+
 static struct file *file_of(const struct esi_module *module)
 {
     for (int i = 0; i < file_count; i++) {
@@ -102,7 +112,7 @@ static struct file *file_of(const struct esi_module *module)
     *file = (struct file){.base = module->base};
     memcpy(file->path, module->path, sizeof file->path);
     struct esi_elf elf;
-    if (esi_elf_open(module, &elf)) {
+    if (file_open(module, &elf)) {
         read_symbols(file, &elf);
         esi_elf_close(&elf);
     }
@@ -161,7 +171,7 @@ static void symbol_read_lines(struct file *file, const struct esi_module *module
 {
     struct esi_elf elf;
     file->has_tried_lines = true;
-    file->lacks_lines = !esi_elf_open(module, &elf);
+    file->lacks_lines = !file_open(module, &elf);
     if (file->lacks_lines)
         return;
     file->lines.lines = take_section(file, &elf, ".debug_line");
@@ -251,7 +261,9 @@ static void symbol_find(uintptr_t pc, bool wants_line, bool is_outer, struct esi
         symbol_forget(KEEP_NONE);
     else if (generation != esi_modules_generation() || file_count == FILES_MAX)
         symbol_forget(KEEP_EXECUTABLE);
-    is_from_earlier_node = false;
+    else if (lacked_descriptor)
+        symbol_forget(KEEP_ALL);
+    is_from_earlier_node = lacked_descriptor = false;
     generation = esi_modules_generation();
     struct file *file = file_of(module);
     symbol_find_function(file, pc - module->base, out);

@@ -74,6 +74,8 @@ class ByPid(unittest.TestCase):
         self.skip_with_thread_sanitizer(node)
         tell(node, 'exhaust')
         self.answers(node)
+        tell(node, 'replenish')  # the node does not remember that it could not read its symbols
+        soon(lambda: any(frame['function'] == 'idle' and frame['line'] for frame in node.query('process', process='idle')['stack']))
 
     def test_nothing_listens_or_wakes_before_and_after(self):
         def is_quiet():
