@@ -31,6 +31,7 @@ module_sources = files(
   'load/sha256.c',
   'load/try_in_child.c',
   'load/version.c',
+  'load/version_table.c',
   'release/alarm.c',
   'release/client_output.c',
   'release/open.c',

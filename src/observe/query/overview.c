@@ -1,5 +1,4 @@
 /* overview.c - the query `overview`: the counters and limits of the node. */
-#include <engset/cluster.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,6 +14,7 @@
 #include "proc/process/table.h"
 #include "supervise/snapshot.h"
 #include "term/atom.h"
+#include "term/compare.h"
 
 static void overview_put_os(struct esi_query *q)
 {
@@ -83,7 +83,7 @@ void esi_answer_overview(struct esi_query *q)
     }
     es_node_info_get(&info);
     (void)snprintf(version, sizeof version, "%d.%d.%d", ES_VERSION_MAJOR, ES_VERSION_MINOR, ES_VERSION_PATCH);
-    esi_put_atom_text(q, "node", es_node_name());
+    esi_put_atom_text(q, "node", esi_node_name());
     esi_put_int(q, "os_pid", getpid());
     esi_put_text(q, "program", esi_node.name ? esi_node.name : program_invocation_short_name);
     esi_put_text(q, "engset_version", version);

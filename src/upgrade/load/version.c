@@ -1,4 +1,4 @@
-/* version.c - the table of loaded versions: loads, finds and retires them. The disk and the loader are used
+/* version.c - loads and retires versions, and finds the parts of each. The disk and the loader are used
  * in a thread of es_blocking(): no scheduler waits for them, and a fault in a constructor ends the node. */
 #include "upgrade/load/version.h"
 #include "base/assert.h"
@@ -16,9 +16,6 @@
 #include "proc/process/process.h"
 #include "proc/schedule/worker.h"
 
-struct esi_version esi_versions[ESI_VERSIONS];
-struct esi_version *_Atomic esi_version_current, *_Atomic esi_version_candidate,
-    *_Atomic esi_version_in_loader;
 static struct esi_version *_Atomic loading;
 
 es_err esi_fail_within(es_err error, const char *format, ...)
@@ -33,22 +30,6 @@ es_err esi_fail_within(es_err error, const char *format, ...)
 }
 
 /* ---- finding ---- */
-
-struct esi_version *esi_version_named(const char *name)
-{
-    for (int i = 0; i < ESI_VERSIONS; i++)
-        if (esi_versions[i].end && strcmp(esi_versions[i].name, name) == 0)
-            return &esi_versions[i];
-    return NULL;
-}
-
-struct esi_version *esi_version_at(uintptr_t address)
-{
-    for (int i = 0; i < ESI_VERSIONS; i++)
-        if (address < esi_versions[i].end && address >= esi_versions[i].start)
-            return &esi_versions[i];
-    return NULL;
-}
 
 const struct esi_part *esi_version_part(const struct esi_version *version, int kind, const char *name)
 {

@@ -1,8 +1,8 @@
 /* operators.c - compares a node's name with the list of operators. */
 #include "upgrade/release/operators.h"
 
-#include <engset/cluster.h>
 #include <string.h>
+#include "term/compare.h"
 
 static const char *const *_Atomic operators;
 
@@ -30,6 +30,6 @@ bool esi_is_operator(const char *node)
         if (strcmp(*name, node) == 0)
             return true;
     return !names &&
-           (strcmp(host, host_of(es_atom_text(es_node_name()))) == 0 || strcmp(host, "localhost") == 0 ||
+           (strcmp(host, host_of(es_atom_text(esi_node_name()))) == 0 || strcmp(host, "localhost") == 0 ||
             strcmp(host, "127.0.0.1") == 0 || strcmp(host, "::1") == 0);
 }
