@@ -10,72 +10,10 @@
 #include "proc/fault/error_trace.h"
 #include "proc/fault/module_kind.h"
 #include "proc/fault/place.h"
+#include "backtrace/search.h"
 #include "proc/schedule/hibernate.h"
 
-enum {
-    SAMPLE_PERIOD_NS = 100000,
-    WAIT_MS = 2000,
-    WAIT_IN_PROCESS_MS = 200,
-    OUTERMOST_FRAME_BYTES = 128,
-    SEARCH_BYTES = 128 << 10
-};
-
-/* ---- a blocked thread ---- */
-
-/* Can the call before `back` have led to the function at `pc`? A direct call of another function cannot. */
-static bool call_may_lead_to(uintptr_t back, uintptr_t pc)
-{
-#if defined(__x86_64__)
-    enum { CALL = 0xe8, CALL_BYTES = 5, PLT_JUMP_WITHIN = 7 };
-    const struct esi_module *module = esi_module_of(back - CALL_BYTES);
-    const uint8_t *call = (const uint8_t *)(back - CALL_BYTES);
-    uintptr_t start, end;
-    int32_t distance;
-    if (!module || !module->is_lasting || *call != CALL || !esi_function_bounds(pc, &start, &end))
-        return true;
-    memcpy(&distance, call + 1, sizeof distance);
-    const uintptr_t target = back + (uintptr_t)(intptr_t)distance;
-    if (target == start || esi_module_of(target) != module)
-        return true;
-    return esi_module_of(pc) != module && memmem((const void *)target, PLT_JUMP_WITHIN, "\xff\x25", 2);
-#else
-    (void)back, (void)pc;
-    return true;
-#endif
-}
-
-static bool frame_leads_to_top(struct esi_frame frame, struct esi_stack_span span)
-{
-    for (uintptr_t below = 0; frame.sp > below;) {
-        below = frame.sp;
-        if (!esi_unwind_step(&frame, span))
-            break;
-    }
-    return span.high - frame.sp <= OUTERMOST_FRAME_BYTES;
-}
-
-/* /proc shows neither the frame pointer nor the link register. Where a step needs them, this searches for a
- * saved frame pointer and return address from which the unwinding reaches the top of the stack. */
-static bool frame_search_caller(struct esi_frame *frame, struct esi_stack_span span)
-{
-    struct esi_frame caller = {.is_call = true};
-    for (uintptr_t at = frame->sp; at - frame->sp < SEARCH_BYTES && esi_stack_read(span, at, &caller.fp) &&
-                                   esi_stack_read(span, at + sizeof at, &caller.pc);
-         at += sizeof at) {
-        caller.pc = esi_without_signature(caller.pc);
-#if defined(__aarch64__)
-        caller.sp = caller.fp;
-#else
-        caller.sp = at + 2 * sizeof at;
-#endif
-        if (caller.sp > at && esi_module_of(caller.pc) && call_may_lead_to(caller.pc, frame->pc - 1) &&
-            frame_leads_to_top(caller, span)) {
-            *frame = caller;
-            return true;
-        }
-    }
-    return false;
-}
+enum { SAMPLE_PERIOD_NS = 100000, WAIT_MS = 2000, WAIT_IN_PROCESS_MS = 200 };
 
 /* ---- reading ---- */
 
@@ -93,9 +31,9 @@ static void reading_unwind(struct reading *reading, const struct esi_process *p,
     struct esi_backtrace *out = &reading->backtrace;
     do
         out->pcs[out->count++] = frame.pc - 1;
-    while (
-        out->count < ESI_BACKTRACE_MAX &&
-        (esi_unwind_step(&frame, span) || (reading->system_call >= 0 && frame_search_caller(&frame, span))));
+    while (out->count < ESI_BACKTRACE_MAX &&
+           (esi_unwind_step(&frame, span) ||
+            (reading->system_call >= 0 && esi_frame_search_caller(&frame, span))));
 }
 
 static void reading_stopped(struct reading *reading, struct esi_process *p)

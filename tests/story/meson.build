@@ -5,7 +5,7 @@ module_tests += 'second_wait'
 module_tests += ['misuse', 'snapshot', 'owned', 'receivers', 'report_fields', 'own_settings', 'last_signals', 'locks']
 module_tests += 'struct_fields'
 module_tests += ['supervisor_spec', 'supervisor_answer', 'application_start', 'server_answer', 'task_time']
-module_tests += ['application_end', 'terms', 'priority', 'poll_spin']
+module_tests += ['application_end', 'long_run', 'terms', 'priority', 'poll_spin']
 module_compiler_tests = ['stale', 'receive', 'send', 'call', 'spawn', 'schedule', 'crash_fault', 'crash_resources', 'loop', 'limits', 'report', 'sweep']
 # The rounding mode is changed by a function of libm.
 module_needs = {'limits': cc.find_library('m', required: false)}

@@ -34,6 +34,7 @@
 #include "proc/fault/loader.h"
 #include "proc/fault/module_kind.h"
 #include "proc/fault/crash_history.h"
+#include "proc/fault/place.h"
 #include "proc/fault/report.h"
 #include "proc/fault/sampler.h"
 #include "proc/fault/error_trace.h"
@@ -340,9 +341,16 @@ static void try_to_leave(struct esi_worker *w, struct esi_process *p, const void
      * worker thread that lost only its scheduler still runs its process. */
     /* acquire: pairs with the release in esi_worker_answer_for(): the watchdog may have taken the inbox. */
     bool is_ours = atomic_load_explicit(&w->lost, memory_order_acquire) != ESI_LOST_STRANDED;
-    if (is_ours && must_leave(p, context)) {
+    /* relaxed: values for the watchdog, which asks for them repeatedly */
+    bool wants_place = atomic_exchange_explicit(&w->want_place, 0, memory_order_relaxed);
+    if (is_ours && !wants_place && must_leave(p, context)) {
         w->fault->signo = 0;
         fault_leave(w);
+    }
+    /* The place of a kill that failed is for the report of a stranded process. */
+    if (is_ours && (wants_place || !atomic_load_explicit(&w->interrupted_at, memory_order_relaxed))) {
+        uintptr_t place = esi_place_of_running(esi_frame_of_context(context), esi_span_of(p), p->function);
+        atomic_store_explicit(&w->interrupted_at, place, memory_order_relaxed);
     }
     /* release: as esi_leave() */
     atomic_store_explicit(&w->in_runtime, 0, memory_order_release);
@@ -359,13 +367,8 @@ static void on_kill(int signo, siginfo_t *info, void *context)
     struct esi_worker *w = esi_worker_self();
     struct esi_process *p = fault_process_of(w);
     if (p && w->fault && !w->fault->is_handling &&
-        atomic_load_explicit(&w->in_runtime, memory_order_relaxed) == 0) {
-        /* relaxed: values for the watchdog, which asks for them repeatedly */
-        if (atomic_exchange_explicit(&w->want_place, 0, memory_order_relaxed))
-            atomic_store_explicit(&w->interrupted_at, esi_frame_of_context(context).pc, memory_order_relaxed);
-        else
-            try_to_leave(w, p, context);
-    }
+        atomic_load_explicit(&w->in_runtime, memory_order_relaxed) == 0)
+        try_to_leave(w, p, context);
     if (w)
         atomic_fetch_add_explicit(&w->kill_tried, 1, memory_order_relaxed);
     else if (esi_outside_signal_hook)

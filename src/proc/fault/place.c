@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/syscall.h>
 #include <unistd.h>
+#include "backtrace/search.h"
 #include "backtrace/symbol.h"
 #include "proc/fault/module_kind.h"
 #include "proc/fault/place.h"
@@ -86,6 +87,30 @@ place_find_caller(struct esi_stack_span stack, uintptr_t sp)
     return 0;
 }
 
+/* Unwinds to the innermost place in marked code, or to the function below all processes. Where the tables end
+ * before that, it searches the stack. 0: there is no such place. */
+static uintptr_t place_unwind(struct esi_frame frame, struct esi_stack_span stack, bool is_blocked)
+{
+    enum { FRAMES_MAX = 256 };
+    for (int i = 0; i < FRAMES_MAX; i++) {
+        const uintptr_t pc = frame.pc - frame.is_call;
+        if (esi_module_kind_of(pc) == ESI_MODULE_MARKED || esi_place_is_below_all(pc))
+            return pc;
+        if (!esi_unwind_step(&frame, stack) && !(is_blocked && esi_frame_search_caller(&frame, stack)))
+            break;
+    }
+    return place_find_caller(stack, frame.sp);
+}
+
+uintptr_t esi_place_of_running(struct esi_frame frame, struct esi_stack_span stack, void (*function)(void))
+{
+    const uintptr_t pc = place_unwind(esi_frame_first(frame, stack), stack, false);
+    if (!pc || (esi_place_is_below_all(pc) && esi_module_kind_of((uintptr_t)function) != ESI_MODULE_MARKED &&
+                esi_module_kind_of(frame.pc) != ESI_MODULE_LIBC))
+        return frame.pc;
+    return esi_place_for_people(pc, function);
+}
+
 static bool read_state(pid_t tid, char *bytes, size_t size)
 {
     char path_bytes[64];
@@ -132,12 +157,12 @@ bool esi_place_of(pid_t tid, struct esi_stack_span stack, void (*function)(void)
         esi_text_str(out, "system call ");
         esi_text_i64(out, number);
     }
-    uintptr_t caller = place_find_caller(stack, frame.sp);
+    uintptr_t caller = place_unwind(frame, stack, true);
     if (caller) {
         struct esi_symbol symbol;
         esi_text_str(out, ", called at ");
         caller = esi_place_for_people(caller, function);
-        esi_symbol_find(caller, true, &symbol);
+        esi_symbol_find_outer(caller, &symbol);
         esi_symbol_text_and_line(&symbol, caller, out);
     }
     return true;

@@ -1,5 +1,4 @@
-/* proc/fault/place.h - finds, from another thread, where a thread that does not return to the runtime is
- * blocked. */
+/* proc/fault/place.h - finds where a thread that does not return to the runtime is blocked or runs. */
 #ifndef PROC_FAULT_PLACE_H
 #define PROC_FAULT_PLACE_H
 
@@ -12,6 +11,10 @@
  * frame no longer exists. False, and nothing is appended: the thread runs, or its place is unknown. Reads
  * /proc: not for signal handlers. */
 bool esi_place_of(pid_t tid, struct esi_stack_span stack, void (*function)(void), struct esi_text *out);
+
+/* Returns the innermost place in marked code of a process that a signal has interrupted at `frame`. `function`:
+ * as above. For a process without marked code it is the place of the interruption. Async-signal-safe. */
+uintptr_t esi_place_of_running(struct esi_frame frame, struct esi_stack_span stack, void (*function)(void));
 
 /* The name of a system call, or NULL. */
 const char *esi_system_call_name(long number);

@@ -548,7 +548,9 @@ static void add_whereabouts(struct esi_report_text *r, const struct esi_long_run
         esi_text_str(esi_report_text_field(r), run->place);
         esi_report_text_finish(r, "blocked");
     } else if (run->pc) {
-        report_append_place(esi_report_text_field(r), run->pc);
+        struct esi_symbol symbol;
+        esi_symbol_find_outer(run->pc, &symbol);
+        esi_symbol_text_and_line(&symbol, run->pc, esi_report_text_field(r));
         esi_report_text_finish(r, "at");
     }
 }

@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <sched.h>
 #include <stdlib.h>
+#include "backtrace/search.h"
 #include "platform/thread_clock.h"
 #include "proc/fault/fault.h"
 
@@ -102,8 +103,9 @@ __attribute__((noinline, no_sanitize("thread"))) static void sample_fill(struct 
     if (!stack || (in_runtime && (uintptr_t)stack - at.sp >= ESI_STACK_GUARD))
         return;
     const struct esi_stack_span span = {(uintptr_t)stack->low, (uintptr_t)stack->high};
+    at = esi_frame_first(at, span);
     backtrace->count = esi_unwind(at, span, backtrace->pcs, ESI_BACKTRACE_MAX);
-    for (int i = 1; i < backtrace->count; i++)
+    for (int i = at.is_call ? 0 : 1; i < backtrace->count; i++)
         backtrace->pcs[i]--;
 }
 

@@ -109,6 +109,7 @@ static uint64_t running_for(struct esi_worker *w, uint64_t now)
         w->seen_since_ns = now;
         w->kill_since_ns = w->place_since_ns = w->used_when_asked_ns = 0;
         w->is_reported = false;
+        atomic_store_explicit(&w->interrupted_at, 0, memory_order_relaxed);
     }
     return now - w->seen_since_ns;
 }
@@ -160,6 +161,7 @@ static bool watchdog_describe(struct esi_worker *w, uint64_t ran_ns, struct esi_
         .name = runner.name,
         .label = label,
         .ran_ms = (int64_t)(ran_ns / ESI_NS_PER_MS),
+        .pc = atomic_load_explicit(&w->interrupted_at, memory_order_relaxed),
         .place = is_blocked ? place->bytes : NULL,
         .spare_count =
             atomic_load_explicit(&esi_node.worker_count, memory_order_relaxed) - esi_node.scheduler_count,
@@ -176,8 +178,10 @@ static uint64_t report_after_ns(void)
  * enough. */
 static bool has_told_its_place(struct esi_worker *w)
 {
-    if (!w->place_since_ns)
+    if (!w->place_since_ns) {
         w->place_since_ns = dog.lived_ns;
+        atomic_store_explicit(&w->interrupted_at, 0, memory_order_relaxed);
+    }
     if (w->interrupted_at || dog.lived_ns - w->place_since_ns >= PLACE_WAIT_NS)
         return true;
     /* A signal that cannot be sent (ulimit -i) is sent at the next tick. want_place is only a request: no
@@ -200,7 +204,6 @@ static void report_long_run(struct esi_worker *w, uint64_t ran_ns)
         return;
     run.pc = atomic_load_explicit(&w->interrupted_at, memory_order_relaxed);
     w->is_reported = true;
-    atomic_store_explicit(&w->interrupted_at, 0, memory_order_relaxed);
     esi_report_long_run(&run);
 }
 
@@ -220,8 +223,10 @@ static void look_at_kill(struct esi_worker *w, struct esi_process *p, uint64_t r
         w->kill_since_ns = 0;
         return;
     }
-    if (!w->kill_since_ns)
+    if (!w->kill_since_ns) {
         w->kill_since_ns = dog.lived_ns;
+        atomic_store_explicit(&w->interrupted_at, 0, memory_order_relaxed);
+    }
     uint64_t waited = dog.lived_ns - w->kill_since_ns;
     if (waited < KILL_AFTER_NS)
         return;

@@ -1,0 +1,94 @@
+/* search.c - finds callers by the words on a stack and by the instructions of calls. */
+#include "backtrace/search.h"
+
+#include <string.h>
+#include "backtrace/module.h"
+
+enum { OUTERMOST_FRAME_BYTES = 128, SEARCH_BYTES = 128 << 10 };
+
+/* Can the call before `back` have led to the function at `pc`? A direct call of another function cannot. */
+static bool call_may_lead_to(uintptr_t back, uintptr_t pc)
+{
+#if defined(__x86_64__)
+    enum { CALL = 0xe8, CALL_BYTES = 5, PLT_JUMP_WITHIN = 7 };
+    const struct esi_module *module = esi_module_of(back - CALL_BYTES);
+    const uint8_t *call = (const uint8_t *)(back - CALL_BYTES);
+    uintptr_t start, end;
+    int32_t distance;
+    if (!module || !module->is_lasting || *call != CALL || !esi_function_bounds(pc, &start, &end))
+        return true;
+    memcpy(&distance, call + 1, sizeof distance);
+    const uintptr_t target = back + (uintptr_t)(intptr_t)distance;
+    if (target == start || esi_module_of(target) != module)
+        return true;
+    return esi_module_of(pc) != module && memmem((const void *)target, PLT_JUMP_WITHIN, "\xff\x25", 2);
+#else
+    (void)back, (void)pc;
+    return true;
+#endif
+}
+
+static bool frame_leads_to_top(struct esi_frame frame, struct esi_stack_span span)
+{
+    for (uintptr_t below = 0; frame.sp > below;) {
+        below = frame.sp;
+        if (!esi_unwind_step(&frame, span))
+            break;
+    }
+    return span.high - frame.sp <= OUTERMOST_FRAME_BYTES;
+}
+
+bool esi_frame_search_caller(struct esi_frame *frame, struct esi_stack_span span)
+{
+    struct esi_frame caller = {.is_call = true};
+    for (uintptr_t at = frame->sp; at - frame->sp < SEARCH_BYTES && esi_stack_read(span, at, &caller.fp) &&
+                                   esi_stack_read(span, at + sizeof at, &caller.pc);
+         at += sizeof at) {
+        caller.pc = esi_without_signature(caller.pc);
+#if defined(__aarch64__)
+        caller.sp = caller.fp;
+#else
+        caller.sp = at + 2 * sizeof at;
+#endif
+        if (caller.sp > at && esi_module_of(caller.pc) && call_may_lead_to(caller.pc, frame->pc - 1) &&
+            frame_leads_to_top(caller, span)) {
+            *frame = caller;
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Moves `*frame` to its caller if it is in a stub of the PLT. Reads only the instructions that run next. */
+static bool frame_leave_stub(struct esi_frame *frame, struct esi_stack_span span)
+{
+    struct esi_frame caller = {.pc = frame->link, .sp = frame->sp, .fp = frame->fp, .is_call = true};
+#if defined(__x86_64__)
+    const uint8_t *code = (const uint8_t *)frame->pc;
+    if (code[0] == 0xf3 && code[1] == 0x0f && code[2] == 0x1e && code[3] == 0xfa) /* endbr64 */
+        code += 4;
+    code += code[0] == 0xf2;                                 /* bnd */
+    const bool is_stub = code[0] == 0xff && code[1] == 0x25; /* jmp *offset(%rip) */
+    if (!is_stub || !esi_stack_read(span, frame->sp, &caller.pc))
+        return false;
+    caller.sp += sizeof caller.pc;
+#else
+    uintptr_t start, end;
+    if (esi_function_bounds(frame->pc, &start, &end))
+        return false;
+#endif
+    if (!frame_leads_to_top(caller, span))
+        return false;
+    *frame = caller;
+    return true;
+}
+
+struct esi_frame esi_frame_first(struct esi_frame frame, struct esi_stack_span span)
+{
+    const struct esi_module *module = esi_module_of(frame.pc);
+    struct esi_frame caller = frame;
+    if (module && !frame_leave_stub(&frame, span) && strncmp(module->name, "linux-vdso", 10) == 0 &&
+        !esi_unwind_step(&caller, span))
+        (void)esi_frame_search_caller(&frame, span);
+    return frame;
+}
