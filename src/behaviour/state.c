@@ -18,7 +18,8 @@ static const struct esi_message *state_find_term(struct esi_process *self, es_te
     ESI_LIST_EACH(it, &self->memory)
     {
         const struct esi_message *block = ESI_CONTAINER_OF(it, struct esi_message, in_list);
-        const bool is_inside = root > (uintptr_t)block->words && root < (uintptr_t)block + block->size_bytes;
+        const bool is_inside =
+            root > (uintptr_t)block->words && root < (uintptr_t)block + esi_message_block_bytes(block);
         if (block->term.w == term.w || (is_inside && (block->has_terms || !es_is_none(block->term))))
             return block;
     }

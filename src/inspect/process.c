@@ -30,6 +30,7 @@ static const struct esi_message *chain_count(const struct esi_message *block, co
         if (block_is_message(block, p)) {
             count->messages++;
             count->bytes += (int64_t)block->size_bytes;
+            count->binary_bytes += (int64_t)esi_message_binary_bytes(block);
         }
     }
     return block;
@@ -58,6 +59,7 @@ struct esi_pending_count esi_held_count_pending(const struct esi_held *held)
                     &count)) {
         count.messages += last->count.messages;
         count.bytes += last->count.bytes;
+        count.binary_bytes += last->count.binary_bytes;
     } else {
         chain_count(p->taken, NULL, p, &count);
         chain_count(p->turning, NULL, p, &count);

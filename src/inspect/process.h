@@ -13,6 +13,7 @@ bool esi_inspect_info(es_pid pid, es_info *out);
 /* The messages and calls that have arrived and are not in the mailbox yet. */
 struct esi_pending_count {
     int64_t messages, bytes;
+    int64_t binary_bytes; /* a part of `bytes` */
 };
 struct esi_pending_count esi_held_count_pending(const struct esi_held *held);
 

@@ -38,6 +38,7 @@ void esi_builder_use(struct esi_builder *b, const uint64_t *end)
     size_t used = (size_t)(end - b->free_words);
     b->free_words += used;
     b->free_count -= used;
+    b->used_bytes += used * sizeof *end;
 }
 
 /* Doubles the room of an array; returns the array, or NULL if there is no memory. */
@@ -86,10 +87,12 @@ es_err esi_builder_copy(struct esi_builder *b, es_term value)
     uint64_t *words = esi_builder_words(b, count);
     if (words == NULL)
         return ES_ENOMEM;
+    const struct esi_offheap *before = b->offheap;
     es_term copy = esi_term_copy(value, words, &b->offheap);
     if (es_is_none(copy))
         return ES_ENOMEM;
     esi_builder_use(b, words + count);
+    b->used_bytes += esi_offheap_bytes(b->offheap, before);
     return esi_builder_push(b, copy) ? ES_OK : ES_ENOMEM;
 }
 

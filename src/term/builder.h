@@ -23,6 +23,7 @@ struct esi_builder {
     struct esi_builder_chunk *chunk;
     uint64_t *free_words;
     size_t free_count;
+    size_t used_bytes; /* of the marked words, and of the shared binaries that esi_builder_copy() has added */
     struct esi_offheap *offheap;
     es_term *values;
     size_t value_count, value_room;

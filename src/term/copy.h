@@ -101,6 +101,9 @@ void esi_offheap_release(struct esi_offheap *chain);
 /* The same for those that were added in front of `before`, which is the front again afterwards. */
 void esi_offheap_release_until(struct esi_offheap **chain, const struct esi_offheap *before);
 
+/* Returns the sum of the sizes of the binaries in front of `before`; NULL: of all. */
+size_t esi_offheap_bytes(const struct esi_offheap *chain, const struct esi_offheap *before);
+
 /* ---- shared bytes ---- */
 
 /* Allocates shared bytes with a reference count of 1; NULL if there is no memory. `size` may be 0. Write the

@@ -141,6 +141,14 @@ es_term esi_shared_box(uint64_t *to, struct esi_shared *shared, const uint8_t *b
     return term;
 }
 
+size_t esi_offheap_bytes(const struct esi_offheap *chain, const struct esi_offheap *before)
+{
+    size_t bytes = 0;
+    for (; chain != before; chain = chain->next)
+        bytes += (size_t)((chain->bit_count + 7) / 8);
+    return bytes;
+}
+
 void esi_offheap_release_until(struct esi_offheap **chain, const struct esi_offheap *before)
 {
     while (*chain != before) {

@@ -65,6 +65,7 @@ class Processes(unittest.TestCase):
         settled('process', lambda p: p['monitored_by'] == ['owner ' + owner['pid']], process='sleeper')
         self.assertEqual([d['description'] for d in owner['descriptors']], ['/dev/null'])
         self.assertEqual([owner['memory'][kind] // 100000 for kind in ('messages', 'allocated', 'binaries')], [0, 1, 2])
+        self.assertEqual(sum(owner['memory'].values()), owner['memory_bytes'])
 
     def test_messages_count_although_they_are_never_received(self):
         expected = [('spinner', 30), ('blocked', 20), ('yielder', 10)]

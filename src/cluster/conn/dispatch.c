@@ -87,6 +87,8 @@ static const char *deliver(struct esi_peer *peer, uint64_t to, uint64_t alias, b
     struct esi_message *block = esi_message_new_here((before + words) * sizeof(uint64_t));
     error = block ? esi_decode(&decoder, payload.bytes, block->words + before, &block->offheap, &block->term)
                   : ES_ENOMEM;
+    if (block && block->offheap)
+        esi_message_count_binaries(block);
     peer->new_atoms = decoder.new_atoms;
     const bool is_sent = error == ES_OK && !esi_is_restricted(block->term);
     if (is_sent) {

@@ -221,6 +221,8 @@ struct esi_memory esi_memory_used(void)
     for (size_t i = 0; i < count; i++)
         used.processes += all[i].memory_bytes;
     es_free(all);
+    if (used.total && used.processes > used.total) /* a shared binary counts for each process that has it */
+        used.processes = used.total;
     return used;
 }
 

@@ -17,7 +17,6 @@
 #include "proc/fault/place.h"
 #include "proc/mailbox/typed.h"
 #include "proc/process/own.h"
-#include "term/copy.h"
 #include "term/print.h"
 
 enum {
@@ -68,40 +67,31 @@ static void message_print(const struct esi_message *message, char out[LINE_BYTES
         esi_message_free(tuple);
 }
 
-static int64_t block_binary_bytes(struct esi_message *block)
-{
-    int64_t bytes = 0;
-    const struct esi_offheap *binary = block->has_terms  ? *esi_message_chain(block)
-                                       : block->is_typed ? NULL
-                                                         : block->offheap;
-    for (; binary; binary = binary->next)
-        bytes += (int64_t)(binary->bit_count / 8);
-    return bytes;
-}
-
 static void details_read_memory(struct details *details, const struct esi_held *held)
 {
     struct esi_process *p = held->process;
     const struct esi_pending_count pending = esi_held_count_pending(held);
     details->info.messages = p->mailbox.count + pending.messages;
     details->info.memory_bytes = p->memory_bytes + pending.bytes;
-    details->message_bytes = pending.bytes;
+    details->message_bytes = pending.bytes - pending.binary_bytes;
+    details->binary_bytes = pending.binary_bytes;
+    details->term_bytes = p->extra ? p->extra->builder_bytes : 0;
     ESI_LIST_EACH(it, &p->mailbox.messages)
     {
         struct esi_message *block = ESI_CONTAINER_OF(it, struct esi_message, in_list);
-        details->message_bytes += (int64_t)block->size_bytes;
-        details->binary_bytes += block_binary_bytes(block);
+        details->message_bytes += (int64_t)esi_message_block_bytes(block);
+        details->binary_bytes += (int64_t)esi_message_binary_bytes(block);
     }
     ESI_LIST_EACH(it, &p->memory)
     {
         struct esi_message *block = ESI_CONTAINER_OF(it, struct esi_message, in_list);
-        details->binary_bytes += block_binary_bytes(block);
+        details->binary_bytes += (int64_t)esi_message_binary_bytes(block);
         if (block->state != ESI_BLOCK_OWNED)
-            details->message_bytes += (int64_t)block->size_bytes;
+            details->message_bytes += (int64_t)esi_message_block_bytes(block);
         else if (es_is_none(block->term))
-            details->allocated_bytes += (int64_t)block->size_bytes;
+            details->allocated_bytes += (int64_t)esi_message_block_bytes(block);
         else
-            details->term_bytes += (int64_t)block->size_bytes;
+            details->term_bytes += (int64_t)esi_message_block_bytes(block);
     }
 }
 

@@ -11,6 +11,7 @@
 #include "proc/mailbox/deliver.h"
 #include "proc/node/node.h"
 #include "proc/node/outside.h"
+#include "proc/process/memory.h"
 #include "proc/schedule/schedule.h"
 
 /* ---- the answer ---- */
@@ -70,6 +71,8 @@ static void answer_arrive(struct esi_process *self, struct esi_message *block)
     esi_block_become(block, ESI_BLOCK_OWNED);
     self->memory_bytes += (int64_t)block->size_bytes;
     esi_list_push_back(&self->memory, &block->in_list);
+    if (__builtin_expect(self->extra != NULL, 0))
+        esi_memory_check(self);
 }
 
 static es_err send_answer(uint64_t asker, uint64_t reference, uint64_t from, int kind, es_term term)

@@ -53,8 +53,9 @@ static inline bool esi_block_is_listed(const struct esi_message *block)
 
 static inline void esi_message_release_binaries(struct esi_message *message)
 {
-    if (message->is_typed ? message->has_terms : message->offheap != NULL)
-        esi_offheap_release(message->is_typed ? *esi_message_chain(message) : message->offheap);
+    esi_check(message->is_typed || message->has_binaries == (message->offheap != NULL));
+    if (__builtin_expect(message->has_binaries, 0))
+        esi_message_unref_binaries(message);
 }
 
 static inline void esi_message_free_here(struct esi_message *message)

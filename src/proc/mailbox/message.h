@@ -61,7 +61,7 @@ struct esi_message {
         struct esi_offheap *offheap;             /* shared binaries that the words refer to */
         const struct es_struct_descriptor *type; /* of a typed message (term is none) */
     };
-    size_t size_bytes;        /* of the whole block, as allocated */
+    size_t size_bytes;        /* of the whole block and its shared binaries: what counts for its owner */
     uint16_t state;           /* enum esi_block_state */
     uint8_t is_typed;         /* `type` is valid, not `offheap` */
     uint8_t is_counted : 1;   /* counts against the message limit; of an owned block: it is an answer held */
@@ -70,6 +70,7 @@ struct esi_message {
     uint8_t is_to_free : 1;   /* of an owned block: proc/process/tentative.h */
     uint8_t was_typed : 1;    /* the tuple of a typed message: typed.h */
     uint8_t has_terms : 1;    /* a typed message with its terms behind the struct: typed.h */
+    uint8_t has_binaries : 1; /* see esi_message_count_binaries() */
     uint32_t tag;             /* esi_term_tag() of the term */
     uint64_t words[];
 };
@@ -124,10 +125,26 @@ ES_CHECKED es_err esi_message_copy_behind(size_t payload_bytes, es_term term, st
 /* Frees a block that the caller owns. Any thread. */
 void esi_message_free(struct esi_message *message);
 
-/* The shared binaries of a block with `has_terms`: its last word. */
+/* The head of the chain of a block's shared binaries. With `has_terms` it is the word behind the struct. Other
+ * typed blocks have none. */
 static inline struct esi_offheap **esi_message_chain(struct esi_message *block)
 {
-    return (struct esi_offheap **)(void *)((char *)block + block->size_bytes) - 1;
+    return block->is_typed ? (struct esi_offheap **)(void *)(block->words + (block->type->size + 7) / 8)
+                           : &block->offheap;
+}
+
+/* Adds the shared binaries of a new block to its `size_bytes`, so that code that moves blocks needs no test for
+ * them. Code that writes the chain must call this once, before the block is passed on or freed. */
+void esi_message_count_binaries(struct esi_message *block);
+
+/* Releases the binaries of a block with `has_binaries`, and subtracts them from its `size_bytes`. */
+void esi_message_unref_binaries(struct esi_message *block);
+
+/* The two parts of `size_bytes`. Both read the whole chain. */
+size_t esi_message_binary_bytes(const struct esi_message *block);
+static inline size_t esi_message_block_bytes(const struct esi_message *block)
+{
+    return block->size_bytes - esi_message_binary_bytes(block);
 }
 
 /* The block whose payload starts at `payload`. */

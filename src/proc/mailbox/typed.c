@@ -15,6 +15,7 @@ struct esi_message *esi_struct_to_message(const struct es_struct_descriptor *typ
     message->was_typed = true;
     message->words[words] = (uint64_t)(uintptr_t)esi_struct_kept(type);
     message->term = esi_struct_to_term(type, payload, message->words, &message->offheap);
+    esi_message_count_binaries(message);
     if (es_is_none(message->term)) {
         esi_message_free(message);
         return NULL;
@@ -25,7 +26,7 @@ struct esi_message *esi_struct_to_message(const struct es_struct_descriptor *typ
 
 const struct es_struct_descriptor *esi_struct_origin(const struct esi_message *message)
 {
-    const size_t last = (message->size_bytes - sizeof *message) / sizeof(uint64_t) - 1;
+    const size_t last = (esi_message_block_bytes(message) - sizeof *message) / sizeof(uint64_t) - 1;
     if (message->is_typed)
         return message->type;
     return message->was_typed ? (const struct es_struct_descriptor *)(uintptr_t)message->words[last] : NULL;
@@ -81,7 +82,8 @@ es_err esi_struct_copy(const struct es_struct_descriptor *kept, const void *payl
     memcpy(block->words, payload, kept->size);
     if (block->has_terms)
         error = esi_struct_each_term(kept, block->words, typed_copy_term,
-                                     &(struct typed_copy){block, struct_words});
+                                     &(struct typed_copy){block, struct_words + 1});
+    esi_message_count_binaries(block);
     if (error == ES_OK)
         *out = block;
     else

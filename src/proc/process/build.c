@@ -9,7 +9,30 @@
 
 struct es_builder {
     struct esi_builder inner;
+    uint64_t owner;        /* the id of the process that made it, or 0 */
+    int64_t counted_bytes; /* its part of the owner's memory_bytes */
 };
+
+static void builder_count(struct esi_process *self, es_builder *b, size_t bytes)
+{
+    if (!self || self->id != b->owner)
+        return;
+    const int64_t change = (int64_t)bytes - b->counted_bytes;
+    b->counted_bytes += change;
+    self->extra->builder_bytes += change;
+    self->memory_bytes += change;
+}
+
+/* Counts what `b` holds now. Ends `self` if that takes it over its memory limit. */
+static void builder_recount(struct esi_process *self, es_builder *b)
+{
+    if (!self || self->is_doomed)
+        return;
+    builder_count(self, b, b->inner.used_bytes + b->inner.value_count * sizeof(es_term));
+    esi_memory_check(self);
+    if (self->is_doomed)
+        esi_end_now(self);
+}
 
 static void builder_destroy(void *builder)
 {
@@ -33,6 +56,7 @@ es_builder *es_builder_new(void)
         esi_free(b);
         esi_no_term(self, "builder_new", ES_ENOMEM);
     }
+    b->owner = self ? self->id : 0;
     build_leave(self);
     return b;
 }
@@ -44,6 +68,7 @@ void es_builder_free(es_builder *b)
     struct esi_process *self = esi_enter();
     if (self && !esi_disown(self, b, builder_destroy))
         esi_no_term(self, "builder_free", ES_EINVAL);
+    builder_count(self, b, 0);
     builder_destroy(b);
     build_leave(self);
 }
@@ -77,6 +102,7 @@ void esi_build(es_builder *b, es_term term)
     es_err error = esi_builder_copy(&b->inner, term);
     if (error != ES_OK)
         esi_no_term(self, "build", error);
+    builder_recount(self, b);
     build_leave(self);
 }
 
@@ -88,6 +114,7 @@ void es_build_end(es_builder *b)
         esi_no_term(self, "build_end", ES_EINVAL);
     if (!esi_builder_close(&b->inner, NULL))
         esi_no_term(self, "build_end", ES_ENOMEM);
+    builder_recount(self, b);
     build_leave(self);
 }
 
@@ -96,6 +123,7 @@ es_term es_builder_finish(es_builder *b)
     struct esi_process *self = esi_enter();
     es_term term = es_none();
     es_err error = ES_EINVAL;
+    builder_count(self, b, 0);
     if (!esi_builder_bracket(&b->inner) && esi_builder_count(&b->inner) == 1)
         error = esi_keep_as(self, b->inner.values[0], &term);
     if (error != ES_OK || (self && !esi_disown(self, b, builder_destroy)))

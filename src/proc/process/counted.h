@@ -17,12 +17,13 @@ static inline int64_t esi_bytes_on(const struct esi_list *messages)
     return bytes;
 }
 
-/* Is memory_bytes the size of the control block, of the blocks that `self` owns and of the messages in its
- * mailbox? A behaviour adds its own state. */
+/* Is memory_bytes the size of the control block, of the blocks that `self` owns and of the terms in its
+ * mailbox and in its builders? A behaviour adds its own state. */
 static inline bool esi_memory_is_counted(const struct esi_process *self)
 {
     int64_t bytes =
         (int64_t)sizeof *self + esi_bytes_on(&self->memory) + esi_bytes_on(&self->mailbox.messages);
+    bytes += self->extra ? self->extra->builder_bytes : 0;
     return self->has_behaviour ? bytes <= self->memory_bytes : bytes == self->memory_bytes;
 }
 

@@ -123,6 +123,7 @@ static es_err decode_own(struct esi_process *self, struct esi_decoder *decoder, 
     if (!block)
         return ES_ENOMEM;
     es_err error = esi_decode(decoder, bytes, block->words, &block->offheap, &term);
+    esi_message_count_binaries(block);
     if (error != ES_OK || esi_term_is_word(term)) {
         esi_message_free(block);
     } else {

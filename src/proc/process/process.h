@@ -208,6 +208,7 @@ struct esi_process_extra {
     struct esi_defer *defers; /* on the process's stack, innermost first */
     es_limit_policy limit_policy;
     size_t memory_limit_bytes;
+    int64_t builder_bytes; /* the part of memory_bytes that is in unfinished builders */
     size_t stack_size_bytes;
     struct esi_error_trace *trace; /* the backtrace of the error that ends it, or NULL: there was none */
     int64_t over_limit_bytes;      /* its memory when it exceeded the limit; 0: it never did */

@@ -16,6 +16,7 @@
 #include "proc/schedule/scheduler.h"
 #include "proc/schedule/slice.h"
 #include "proc/schedule/worker.h"
+#include "proc/process/memory.h"
 #include "term/copy.h"
 
 /* Sets the fields that other threads may read at any time, also for the process that had this slot before.
@@ -78,6 +79,7 @@ static es_err apply_options(struct esi_process *p, const es_spawn_options *o)
         extra->stack_size_bytes = o->stack_size_bytes;
         extra->memory_limit_bytes = o->memory_limit_bytes;
         extra->limit_policy = o->message_limit_policy;
+        esi_memory_check(p); /* its argument counts already */
     }
     if (o->label)
         esi_label_set(p->id, o->label);

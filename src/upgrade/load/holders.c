@@ -96,7 +96,7 @@ static bool memory_points(struct esi_process *p, struct esi_span span)
         const struct esi_message *block = ESI_CONTAINER_OF(it, struct esi_message, in_list);
         const bool is_raw = block->is_typed ? !block->type : es_is_none(block->term);
         if (is_raw && block->state == ESI_BLOCK_OWNED &&
-            words_point(block->words, block->size_bytes - sizeof *block, span))
+            words_point(block->words, esi_message_block_bytes(block) - sizeof *block, span))
             return true;
     }
     return false;
