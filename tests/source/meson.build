@@ -16,6 +16,7 @@ source_tests = {
   'skips': [],                # a test that is skipped says why
   'scripts': [],              # shellcheck
   'new_code': [],             # clang-tidy, more warnings and types, in lines that are new
+  'third_party': [],          # files of other projects are unchanged, and have their licences
   'results': [],              # the end of a test run counts what ran
   'links': [],                # no page points to a file that is not there
   'tables': [],               # each report code and environment variable has a row in its page
