@@ -40,6 +40,8 @@ test-all|git|cmd git|optional|tells which lines are new, for the checks of new c
 test-all|clang-tidy|cmd clang-tidy|optional|finds mistakes in new code
 test-all|pyflakes3|cmd pyflakes3|optional|finds mistakes in new scripts
 test-all|mypy|cmd mypy|optional|checks the types in new scripts
+test-all|eslint|cmd eslint|optional|finds mistakes in the dashboard's JavaScript
+test-all|chromium|cmd chromium|optional|shows the dashboard in its tests
 test-all|patch|cmd patch|required|puts in the bugs that the tests must find
 test-all|gcc-aarch64-linux-gnu|cmd aarch64-linux-gnu-gcc|optional|compiles the library for aarch64
 test-all|libc6-dev-arm64-cross|file /usr/aarch64-linux-gnu/include/stdio.h|optional|the headers of the C library for aarch64

@@ -79,7 +79,7 @@ if cmocka.found()
     dependencies_beside += {'tls': [declare_dependency(link_with: libengset_tls.get_static_lib()), openssl]}
     folders_beside += 'tls'
   endif
-  foreach folder : module_names + folders_beside + ['story', 'surroundings', 'sweep', 'torture', 'interop', 'fuzz', 'cli', 'seeded']
+  foreach folder : module_names + folders_beside + ['story', 'surroundings', 'sweep', 'torture', 'interop', 'fuzz', 'cli', 'dashboard', 'seeded']
     module_tests = []
     module_thread_tests = []
     module_compiler_tests = []

@@ -1,4 +1,4 @@
-"""test_new_code.py - clang-tidy, the compiler's stricter warnings, pyflakes and mypy have nothing to say about new code.
+"""test_new_code.py - clang-tidy, the compiler's stricter warnings, pyflakes, mypy and ESLint have nothing to say about new code.
 
 New is what was written since the commit SINCE. Lines that stood there before are not looked at: a change for a check's sake
 alone would only hide the commits that explain them. Python is checked in files that are new as a whole; the types
@@ -109,12 +109,23 @@ def check_python(root: pathlib.Path, lines: dict[str, list[tuple[int, int]]]) ->
     return faults, len(new)
 
 
+def lint_javascript(root: pathlib.Path) -> list[str]:
+    if not shutil.which('eslint'):
+        print('eslint is not installed: the dashboard is not linted')
+        return []
+    # A Node.js that is not Debian's does not search the folder of Debian's modules.
+    status, said = source_tree.run('eslint', '--format=unix', 'src/cli/dashboard/web', cwd=root,
+                                   env={'NODE_PATH': '/usr/share/nodejs', **os.environ})
+    return [str(said)] if status else []
+
+
 def main() -> None:
     root, build = source_tree.arguments()
     source_tree.have('git', 'clang-tidy')
     lines = new_lines(root.resolve())
     faults, sources = tidy(root.resolve(), build, lines)
     more, scripts = check_python(root, lines)
+    more += lint_javascript(root)
     for fault in faults + more:
         print(fault)
     print(f'new since {SINCE}: {sources} sources and {scripts} scripts looked at, {len(faults + more)} with faults')

@@ -1,0 +1,99 @@
+// app.js - the frame around the pages: navigation, the state of the connection, and the history for the plots.
+import { IsPaused, useQuery } from './api.js';
+import { Crashes } from './crashes.js';
+import * as format from './format.js';
+import { html, render, useEffect, useState } from './libraries.js';
+import { Nodes } from './nodes.js';
+import { Overview, watchingPercent } from './overview.js';
+import { Process } from './process.js';
+import { Processes } from './processes.js';
+import { useRoute } from './route.js';
+import { Trace } from './trace.js';
+import { Tree } from './tree.js';
+import { Versions } from './versions.js';
+import { Alert, Badge } from './widgets.js';
+
+const HISTORY_MS = 5 * 60 * 1000;
+const COST_SAMPLES = 15;
+const PAGES = [
+    { name: 'overview', title: 'Overview', view: Overview },
+    { name: 'processes', title: 'Processes', view: Processes },
+    { name: 'process', parent: 'processes', view: Process },
+    { name: 'tree', title: 'Supervision', view: Tree },
+    { name: 'crashes', title: 'Crashes', view: Crashes },
+    { name: 'nodes', title: 'Nodes', view: Nodes },
+    { name: 'versions', title: 'Versions', view: Versions },
+    { name: 'trace', title: 'Trace', view: Trace },
+];
+
+// Returns the recent overviews of the present OS process, the oldest first.
+function useHistory(node) {
+    const [history, setHistory] = useState([]);
+    useEffect(() => {
+        const isEarlier = old => old.os_pid === node.os_pid && old.uptime_ms < node.uptime_ms && old.time_ms > node.time_ms - HISTORY_MS;
+        if (node)
+            setHistory([...history.filter(isEarlier), node]);
+    }, [node]);
+    return history;
+}
+
+const nodeName = node => (node.node && node.node !== 'nonode@nohost' ? node.node : node.program.split('/').pop());
+
+function Footer({ node, history }) {
+    const recent = history.slice(-COST_SAMPLES);
+    return html`
+        <footer class="row muted">
+            <span>Engset ${node.engset_version}</span>
+            <span>${node.has_actions ? 'Actions are on' : 'Read-only'}</span>
+            <span>Data of ${format.clock(node.time_ms)}</span>
+            ${recent.length > 1 && html`
+                <span>Watching costs the node ${format.percent(watchingPercent(recent[recent.length - 1], recent[0]))} of a core</span>`}
+            <a class="end" href="metrics">Metrics</a>
+        </footer>`;
+}
+
+function Frame({ isPaused, setPaused }) {
+    const route = useRoute();
+    const { data: node, error } = useQuery('overview');
+    const history = useHistory(node);
+    const page = PAGES.find(({ name }) => name === route.page) || PAGES[0];
+    const name = node ? nodeName(node) : 'Engset';
+    const [status, tone] = error ? ['lost', 'bad'] : isPaused ? ['paused', 'warning'] : node ? ['live', 'good'] : ['connecting'];
+    useEffect(() => {
+        document.title = `${name} (${status})`;
+    });
+    return html`
+        <header>
+            <div class="row">
+                <img src="icon.svg" alt="" width="30" height="30" />
+                <h1>${name}</h1>
+                ${node && html`<span class="wide">OS process ${node.os_pid}</span>`}
+                <span class="row end">
+                    <span role="status"><${Badge} tone=${tone}>${status}<//></span>
+                    <button onClick=${() => setPaused(!isPaused)}>${isPaused ? 'Resume' : 'Pause'}</button>
+                </span>
+            </div>
+            <nav>
+                ${PAGES.filter(tab => tab.title).map(tab => html`
+                    <a href="#${tab.name}" aria-current=${tab.name === (page.parent || page.name)}>${tab.title}</a>`)}
+            </nav>
+        </header>
+        <main>
+            ${error && html`
+                <${Alert}>
+                    <b>${node ? `The node is lost. It last answered at ${format.clock(node.time_ms)}.` : 'Waiting for the node.'}</b><br />${error}
+                <//>`}
+            ${node && html`
+                <div id="${page.name}-page" class="page ${error ? 'stale' : ''}">
+                    <${page.view} key="${node.os_pid} ${route.args.process}" node=${node} history=${history} args=${route.args} />
+                </div>`}
+        </main>
+        ${node && html`<${Footer} node=${node} history=${history} />`}`;
+}
+
+function App() {
+    const [isPaused, setPaused] = useState(false);
+    return html`<${IsPaused.Provider} value=${isPaused}><${Frame} isPaused=${isPaused} setPaused=${setPaused} /><//>`;
+}
+
+render(html`<${App} />`, document.getElementById('app'));

@@ -1,0 +1,34 @@
+// format.js - writes numbers, times and names for the reader. An absent value is a dash.
+const orDash = format => value => (value == null ? '–' : format(value));
+
+function scaled(value, base, units) {
+    let unit = 0;
+    for (; value >= 1000 && unit < units.length - 1; unit++)
+        value /= base;
+    return Number(value.toPrecision(3)) + units[unit];
+}
+
+export const text = orDash(String);
+export const count = orDash(value => Math.round(value).toLocaleString('en-US'));
+export const shortCount = orDash(value => scaled(value, 1000, ['', 'k', 'M', 'G', 'T']));
+export const bytes = orDash(value => scaled(value, 1024, [' B', ' KiB', ' MiB', ' GiB', ' TiB']));
+export const percent = orDash(value => `${Number(value.toFixed(1))} %`);
+export const permille = orDash(value => percent(value / 10));
+export const clock = orDash(ms => new Date(ms).toLocaleTimeString('en-GB'));
+export const date = orDash(ms => `${new Date(ms).toLocaleDateString()} ${clock(ms)}`);
+export const words = orDash(name => name.replace(/_/g, ' '));
+export const plural = (number, noun) => `${count(number)} ${noun}${number === 1 ? '' : 's'}`;
+
+export const duration = orDash(ms => {
+    const [s, min, h, d] = [1e3, 60e3, 3600e3, 86400e3].map(unit => Math.floor(ms / unit));
+    if (d)
+        return `${d} d ${h % 24} h`;
+    if (h)
+        return `${h} h ${min % 60} min`;
+    if (min)
+        return `${min} min ${s % 60} s`;
+    return s ? `${s} s` : `${Math.round(ms)} ms`;
+});
+
+export const frame = orDash(at => (at.function || '?') + (at.file ? ` (${at.file}:${at.line})` : ''));
+export const processName = process => [process.name, process.label].filter(Boolean).join(' · ');

@@ -1,0 +1,83 @@
+// process.js - the details of one process, and the button that kills it.
+import { request, useQuery } from './api.js';
+import * as format from './format.js';
+import { html, useState } from './libraries.js';
+import { link } from './route.js';
+import { Alert, Card, Empty, Figures, Memory, Pid, State, show } from './widgets.js';
+
+function Kill({ pid }) {
+    const [isAsking, setAsking] = useState(false);
+    const [error, setError] = useState();
+    async function kill() {
+        setAsking(false);
+        const reply = await request('POST', 'kill', { process: pid });
+        setError(reply.error);
+        if (reply.data)
+            location.hash = 'tree';
+    }
+    // Cancel takes the position of the first button, so that a double click kills nothing.
+    return html`
+        ${isAsking && html`<button id="confirm" class="bad" onClick=${kill}>Kill ${pid}</button>`}
+        <button id="kill" onClick=${() => setAsking(!isAsking)}>${isAsking ? 'Cancel' : 'Kill…'}</button>
+        ${error && html`<${Alert}>${error}<//>`}`;
+}
+
+const Lines = ({ title, lines, empty = 'None.' }) => html`
+    <${Card} title=${title}>
+        ${lines && lines.length > 0
+            ? html`<ul class="list lines">${lines.map(line => html`<li>${line}</li>`)}</ul>`
+            : html`<${Empty}>${empty}<//>`}
+    <//>`;
+
+const Frame = frame => (frame.is_program ? html`<b>${format.frame(frame)}</b>` : html`<span class="muted">${format.frame(frame)}</span>`);
+
+const Relation = ([title, [pids, total]]) => html`
+    <li class="row">
+        <span class="key">${title}</span>
+        ${pids && pids.length > 0 ? pids.map(pid => Pid({ pid })) : '–'}
+        ${pids && total > pids.length && `and ${format.count(total - pids.length)} more`}
+    </li>`;
+
+function Details({ process, mayKill }) {
+    const hidden = process.is_sensitive ? 'The process has marked itself sensitive.' : undefined;
+    const relations = {
+        Parent: [process.parent && [process.parent]],
+        Links: [process.links, process.link_count],
+        Monitors: [process.monitors, process.monitor_count],
+        'Monitored by': [process.monitored_by, process.monitored_by_count],
+    };
+    return html`
+        <div class="row title">
+            <h2>${format.processName(process) || process.function}</h2>
+            <code>${process.pid}</code><${State} state=${process.state} />
+            <span class="row end">
+                <a class="button" href=${link('trace', { processes: process.pid })}>Trace</a>
+                ${mayKill && html`<${Kill} key=${process.pid} pid=${process.pid} />`}
+            </span>
+        </div>
+        ${process.is_complete === false && html`<p class="alert warning">The process is ending or cannot be read now, so its lists are empty.</p>`}
+        ${process.waits_for && html`<p class="alert"><b>Waits for</b> ${process.waits_for}</p>`}
+        <${Figures} figures=${{
+            Mailbox: format.count(process.messages),
+            Memory: format.bytes(process.memory_bytes),
+            CPU: format.permille(process.cpu_permille),
+            Reductions: format.shortCount(process.reductions),
+            'In this state': format.duration(process.state_ms),
+            Behaviour: format.words(process.behaviour),
+        }} />
+        <${Lines} title="Stack" lines=${(process.stack || []).map(Frame)} empty="The stack cannot be read now." />
+        <div class="grid">
+            <${Lines} title="State" lines=${process.behaviour_state && [process.behaviour_state]} empty=${hidden} />
+            <${Lines} title="First messages" lines=${process.first_messages} empty=${hidden} />
+        </div>
+        <div class="grid">
+            <${Card} title="Related processes"><ul class="list">${Object.entries(relations).map(Relation)}</ul><//>
+            <${Lines} title="Descriptors" lines=${(process.descriptors || []).map(({ fd, description }) => `${fd}: ${description}`)} />
+            <${Memory} memory=${process.memory || {}} />
+        </div>`;
+}
+
+export function Process({ node, args: { process = '' } }) {
+    const reply = useQuery('process', { process });
+    return show(reply, data => html`<${Details} process=${data} mayKill=${node.has_actions && !reply.error} />`);
+}

@@ -1,0 +1,13 @@
+# `engset observe`: the server alone, and the pages in Chromium.
+if not is_variable('dashboard_sources')
+  subdir_done()
+endif
+dashboard_shop = executable('shop', 'shop.c', dependencies: engset_dep, override_options: unoptimized)
+test('dashboard/http', import('python').find_installation(), args: [files('test_http.py'), engset_command, dashboard_shop],
+  depends: engset_observe, suite: 'cli', env: test_env, timeout: 600)
+# The pages are the same with a sanitizer.
+if get_option('b_sanitize') == 'none'
+  test('dashboard/browser', import('python').find_installation(),
+    args: [files('test_browser.py'), engset_command, dashboard_shop, troubled, command_modules[0], command_modules[1]],
+    depends: [engset_observe, engset_node, engset_types], suite: ['cli', 'all'], env: test_env, timeout: 900)
+endif

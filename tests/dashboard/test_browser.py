@@ -1,0 +1,157 @@
+"""test_browser.py - the dashboard's pages in Chromium. With SCREENSHOTS=FOLDER it keeps a picture of each."""
+import itertools
+import json
+import os
+import pathlib
+import shutil
+import socket
+import subprocess
+import sys
+import unittest
+from unittest import mock
+
+from chromium import Chromium
+from served import ENGSET, Served, until
+
+TROUBLED, *VERSIONS = (pathlib.Path(path).resolve() for path in sys.argv[3:6])
+MARKUP = '<img src=x id=injected>'
+
+
+class Browser(Served):
+    @classmethod
+    def setUpClass(cls):
+        cls.browser = Chromium()
+        cls.addClassCleanup(cls.browser.close)
+
+    def open(self, page):
+        self.browser.call('Page.navigate', url=f'{self.address}#{page}')
+        self.wait(f'location.port == {self.port}')
+        self.see(f'#{page.split("?")[0]}-page')
+
+    def wait(self, expression):
+        until(expression, lambda: self.browser.evaluate(expression))
+
+    def see(self, selector, text=''):
+        self.wait(f'[...document.querySelectorAll("{selector}")].some(e => e.textContent.includes({json.dumps(text)}))')
+
+    def click(self, selector):
+        self.see(selector)
+        self.browser.evaluate(f'document.querySelector("{selector}").click()')
+
+    def check_page(self, name):
+        """At both widths and in both schemes the page fits the window. It has no injected element and no missing value."""
+        evaluate = self.browser.evaluate
+        self.wait('!document.querySelector("[aria-busy]")')
+        self.assertFalse(evaluate('!!document.querySelector("#injected, .page [role=alert]")'), name)
+        self.assertNotRegex(evaluate('document.body.innerText'), r'undefined|NaN|\[object')
+        for width, scheme in itertools.product((360, 1200), ('light', 'dark')):
+            self.browser.emulate(width, scheme)
+            if folder := os.environ.get('SCREENSHOTS'):
+                pathlib.Path(folder, f'{name}-{width}-{scheme}.png').write_bytes(self.browser.screenshot())
+            self.assertEqual(evaluate('document.documentElement.scrollWidth - document.documentElement.clientWidth'), 0, (name, width))
+            for part, is_dark in (('backgroundColor', scheme == 'dark'), ('color', scheme == 'light')):
+                self.assertEqual(evaluate(f'getComputedStyle(document.body).{part}.match(/[0-9]+/)[0] < 128'), is_dark, (name, scheme))
+
+    def test_each_page_fits_and_markup_stays_text(self):
+        self.serve(self.node.pid)
+        for page, selector, text in (('overview', '.plot canvas', ''), ('processes', 'td', MARKUP), ('tree', '.child', MARKUP),
+                                     ('crashes', 'details', MARKUP), ('nodes', '.empty', 'no peers'), ('versions', '.empty', 'no application')):
+            self.open(page)
+            self.see(selector, text)
+            self.check_page(page)
+
+    def test_the_filter_leads_to_a_process_and_its_trace(self):
+        self.serve(self.node.pid)
+        self.open('processes')
+        self.click('input')
+        self.browser.evaluate('document.querySelector("input").focus()')
+        self.browser.call('Input.insertText', text='injected')
+        self.wait('document.querySelectorAll("tbody tr").length == 1')
+        self.click('td a')
+        self.see('.title', MARKUP)
+        self.assertFalse(self.browser.evaluate('!!document.querySelector("#kill")'))
+        self.check_page('process')
+        self.click('.title a')
+        self.see('form')
+        self.browser.evaluate('document.forms[0].seconds.value = 30; document.forms[0].max.value = 10')
+        self.click('form button')
+        self.wait('document.querySelector(".chart img")?.naturalWidth > 0')
+        self.check_page('trace')
+
+    def test_a_kill_appears_in_the_tree(self):
+        self.serve(self.node.pid, '--actions')
+        self.open('process?process=cart')
+        self.click('#kill')
+        self.click('#confirm')
+        self.see('.child', '1 restart')
+        self.ask('kill?process=cart', 'POST')  # while the tree is shown
+        self.see('.child', '2 restarts')
+        self.check_page('restart')
+
+    def test_a_lost_node_is_shown_as_lost_and_found_again(self):
+        self.serve('--pid-file', 'pid')
+        self.open('tree')
+        self.see('.child', 'cart')
+        self.node.kill()
+        self.see('[role=alert]', 'The node is lost')
+        self.see('.stale .child', 'cart')
+        self.check_page('lost')
+        self.start_node()
+        self.see('header', f'OS process {self.node.pid}')
+        self.see('[role=status]', 'live')
+
+    def test_a_finding_leads_to_the_stack_of_its_process(self):
+        self.start_node(TROUBLED, 'cycle')
+        self.serve(self.node.pid)
+        self.open('overview')
+        self.see('.finding', 'sessions')
+        self.check_page('finding')
+        self.click('.finding a')
+        self.see('.lines', 'troubled.c:')
+
+    def test_a_node_with_a_name_shows_its_peers_and_its_trial(self):
+        mapper = self.enterContext(socket.socket())  # reserves the port; it does not listen, so the node can
+        mapper.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        mapper.bind(('127.0.0.1', 0))
+        self.enterContext(mock.patch.dict(os.environ, HOME=str(self.folder), ERL_EPMD_PORT=str(mapper.getsockname()[1])))
+        os.umask(0o022)
+        for version, module in enumerate(VERSIONS, 1):
+            folder = self.folder / 'app' / str(version)
+            folder.mkdir(parents=True)
+            shutil.copyfile(module, folder / 'app.so')
+            subprocess.run('sha256sum app.so > SHA256SUMS', shell=True, cwd=folder, check=True)
+        node = self.start(ENGSET, 'run', 'app', '--name', 'app', '--version', 1, stderr=subprocess.STDOUT)
+        self.assertTrue(any('takes commands' in line for line in node.stdout))
+        subprocess.run([ENGSET, 'upgrade', 'app', '2'], check=True)
+        self.serve('app')
+        self.open('versions')
+        self.see('h2', 'Version 2 is on trial')
+        self.check_page('trial')
+        self.open('nodes')
+        self.see('td', 'hidden')  # the command itself
+        self.check_page('peers')
+
+    def test_a_hidden_tab_asks_nothing(self):
+        self.serve(self.node.pid)
+        self.open('tree')
+        other = self.browser.call('Target.createTarget', url='about:blank')
+        self.wait('document.hidden')
+        self.browser.evaluate('const real = fetch; let asked = 0; fetch = (...args) => (asked++, real(...args))')
+        # The timer of a refresh, 2 s, would fire before this one.
+        self.assertEqual(self.browser.evaluate('new Promise(done => setTimeout(() => done(asked), 3000))'), 0)
+        self.browser.call('Target.closeTarget', **other)
+        self.browser.call('Page.bringToFront')
+        self.wait('asked > 0')
+
+    def test_a_missing_token_and_a_foreign_host_are_refused(self):
+        self.serve(self.node.pid)
+        for address, text in ((f'http://127.0.0.1:{self.port}/', 'missing token'), (self.address.replace('127.0.0.1', 'other.test'), 'Foreign Host')):
+            self.browser.call('Page.navigate', url=address)
+            self.see('body', text)
+
+
+if __name__ == '__main__':
+    if not shutil.which('chromium'):
+        print('chromium is not installed')
+        sys.exit(77)
+    unittest.main(argv=sys.argv[:1] + sys.argv[6:])
