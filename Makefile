@@ -8,7 +8,7 @@ export DESTDIR
 .PHONY: help demo test test-all test-long test-bare check bench soak install package docs clean
 
 help:
-	@echo 'make demo        see a telephone exchange survive its own crashes'
+	@echo 'make demo        see a telephone exchange survive its own crashes; KEEP=1 keeps it running'
 	@echo 'make check       the tests of the modules, after a change of a line'
 	@echo 'make test        the same, the examples, real Erlang nodes and telephones; the last line counts them'
 	@echo 'make test-all    also clang, the sanitizers, aarch64, the models and the checks of the source'
@@ -24,7 +24,7 @@ help:
 
 demo:
 	@scripts/setup.sh demo
-	@scripts/demo.sh
+	@scripts/demo.sh $(if $(filter-out 0,$(KEEP)),--keep)
 
 test:
 	@scripts/test.sh gcc

@@ -5,17 +5,24 @@
 #   --rate N                 new calls a second (200); each lasts 10 s, so ten times as many are up
 #   --kills-per-second N     processes anywhere in the tree that are killed (1)
 #   --crashes-per-second N   processes of calls that have a bug, and crash by it (0)
+#   --keep                   for a look at the dashboard: 20 new calls a second until Ctrl-C, for eight hours at most
 #
-# Builds for release in build/demo, starts the exchange and SIPp as caller and callee, and shows each kill and what became of it. Ctrl-C ends
+# Builds for release in build/demo, and prints the address of the dashboard, which follows the exchange through all scenes.
+# Starts the exchange and SIPp as caller and callee, and shows each kill and what became of it. Ctrl-C ends
 # it in order. Then come a record of the calls, and two exchanges on two nodes, of which one is killed. At the end the exchange is upgraded
 # under load, and goes back from a bad version. The exit status is 0 when no call was lost but those whose own processes were killed, or
 # a supervisor above them, and those that began in the bad version.
 set -u
 cd "$(dirname "$0")/.." || exit 1
 
-seconds=60 rate=200 kills=1 crashes=0
-options='--seconds N, --rate N, --kills-per-second N, --crashes-per-second N'
+seconds='' rate='' default_seconds=60 default_rate=200 kills=1 crashes=0
+options='--seconds N, --rate N, --kills-per-second N, --crashes-per-second N, --keep'
 while [ $# -gt 0 ]; do
+    if [ "$1" = --keep ]; then
+        default_seconds=28800 default_rate=20
+        shift
+        continue
+    fi
     case ${2-} in '' | *[!0-9]*) echo "demo: $1 needs a number; options: $options" >&2; exit 2 ;; esac
     case $1 in
     --seconds) seconds=$2 ;;
@@ -26,13 +33,14 @@ while [ $# -gt 0 ]; do
     esac
     shift 2
 done
+seconds=${seconds:-$default_seconds} rate=${rate:-$default_rate}
 
 scripts/setup.sh demo || exit 1
 build=build/demo
 log=build/demo.log
 mkdir -p build
 build() {
-    [ -f $build/build.ninja ] || { rm -rf $build; meson setup $build --buildtype=release -Db_ndebug=false -Dtests=disabled -Dsip=enabled; } || return 1
+    [ -f $build/build.ninja ] || { rm -rf $build; meson setup $build --buildtype=release -Ddebug=true -Db_ndebug=false -Dtests=disabled -Dsip=enabled; } || return 1
     ninja -C $build apps/exchange/exchange apps/exchange/exchange_attacked apps/exchange/exchange_{1,2,3}.so \
         commands
 }
@@ -42,9 +50,22 @@ if ! build >$log 2>&1; then
     echo "demo: the build failed; see $log" >&2
     exit 1
 fi
+
+# Each scene writes the pid of its exchange to this file.
+export EXCHANGE_PID_FILE=$PWD/build/demo.pid
+rm -f "$EXCHANGE_PID_FILE"
+exec 3< <(exec $build/src/cli/engset observe --pid-file "$EXCHANGE_PID_FILE" 2>>$log)
+dashboard=$!
+trap 'kill $dashboard 2>/dev/null' EXIT
+if read -r address <&3; then
+    echo "demo: the dashboard is at $address"
+else
+    echo "demo: no dashboard: $(tail -n 1 $log)" >&2
+fi
 echo "demo: $rate new calls a second for $seconds s, each lasts 10 s; $kills processes a second are killed, anywhere below the root"
 
 next="What to try next:
+  a longer look     make demo KEEP=1                           (the exchange and its dashboard run until Ctrl-C)
   two machines      'Several exchanges' in apps/exchange/README.md
   more kills        scripts/demo.sh --kills-per-second 5       (or --rate 400; the logs are in build/demo-logs)
   bugs, not kills   scripts/demo.sh --kills-per-second 0 --crashes-per-second 20

@@ -82,6 +82,8 @@ class Single(Stage):
         process = self.start('exchange', *command, *(f'--set={setting}' for setting in settings),
                              start_new_session=True, **({'stdout': None} if options.show else {}))
         self.node.lives.append(Life(self.folder / 'exchange.log', process))
+        if pid_file := os.environ.get('EXCHANGE_PID_FILE'):  # for the demo's dashboard
+            Path(pid_file).write_text(f'{process.pid}\n')
 
     def play(self) -> None:
         """The programs have their own sessions, so that Ctrl-C leaves their order to end()."""
