@@ -45,8 +45,8 @@ endif
 engset_observe = []
 if jansson.found()
   subdir('observe')
-  engset_observe = executable('engset-observe', observe_command_sources,
-    c_args: libmicrohttpd.found() ? '-DESI_HAS_DASHBOARD' : [],
+  subdir('dashboard')
+  engset_observe = executable('engset-observe', observe_command_sources, dashboard_sources, 'chart.c',
     dependencies: [target_dep, libmicrohttpd],
     override_options: cold_options,
     install_rpath: '$ORIGIN/..' / get_option('libdir'),

@@ -47,6 +47,10 @@
       "Watches the node, and names what is wrong: deadlocks, growing mailboxes or\n" \
       "memory, spinning, blocked or stranded processes, crash loops, limits that are\n" \
       "near. The status is 0 only if nothing is.") \
+    X(observe, "serve a dashboard for the browser", "NODE", \
+      "4711", \
+      "Serves a dashboard at 127.0.0.1 until Ctrl-C, and prints its address. The token\n" \
+      "in the address is a password.") \
     X(top, "watch the processes, live", "NODE [FILTER]", \
       "4711 --sort cpu", \
       "Shows the processes as ps does, and refreshes them. Keys sort, filter and open\n" \
@@ -74,6 +78,10 @@
     X(nodes, "list peers, their traffic, and why connections failed", "NODE", \
       "shop@10.0.0.5 --certs certs", \
       "Lists the peers with their traffic and queues, and why a connection last failed.") \
+    X(trace, "record messages, spawns, links and exits", "NODE [PROCESS...]", \
+      "4711 counter --for 10s --format svg > trace.svg", \
+      "Records the events of the processes, or of all, until its time or its count is\n" \
+      "reached. PROCESS is a registered name, or a pid such as 0.5.0.") \
     X(profile, "sample stacks for a flame graph", "NODE [PROCESS]", \
       "4711 --for 10s > stacks.folded", \
       "Samples the processes that use the processor, and prints folded stacks with the\n" \

@@ -26,6 +26,7 @@ module_sources = files(
   'query/process.c',
   'query/processes.c',
   'query/profile.c',
+  'query/trace.c',
   'query/tree.c',
   'query/versions.c',
   'request.c',

@@ -5,20 +5,22 @@
 #include "observe/query.h"
 
 /* X(name, is_action) */
-#define ESI_QUERIES(X)  \
-    X(overview, false)  \
-    X(processes, false) \
-    X(process, false)   \
-    X(profile, false)   \
-    X(tree, false)      \
-    X(crashes, false)   \
-    X(log, false)       \
-    X(nodes, false)     \
-    X(versions, false)  \
-    X(doctor, false)    \
-    X(call, true)       \
-    X(send, true)       \
-    X(kill, true)       \
+#define ESI_QUERIES(X)   \
+    X(overview, false)   \
+    X(processes, false)  \
+    X(process, false)    \
+    X(profile, false)    \
+    X(tree, false)       \
+    X(crashes, false)    \
+    X(log, false)        \
+    X(nodes, false)      \
+    X(versions, false)   \
+    X(doctor, false)     \
+    X(trace, false)      \
+    X(trace_read, false) \
+    X(call, true)        \
+    X(send, true)        \
+    X(kill, true)        \
     X(stop, true)
 
 #define ESI_ANSWER_DECLARATION(name, is_action) void esi_answer_##name(struct esi_query *q);

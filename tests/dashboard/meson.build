@@ -1,5 +1,5 @@
 # `engset observe`: the server alone, and the pages in Chromium.
-if not is_variable('dashboard_sources')
+if not libmicrohttpd.found()
   subdir_done()
 endif
 dashboard_shop = executable('shop', 'shop.c', dependencies: engset_dep, override_options: unoptimized)

@@ -4,16 +4,18 @@
 
 #define MARKUP "<img src=x id=injected>"
 
-static es_answer stock_call(int *calls, es_term request, es_from from)
+ES_ATOMS(stock);
+
+static es_answer counter_call(int *calls, es_term request, es_from from)
 {
     (void)request, (void)from;
     return es_reply(++*calls);
 }
-ES_SERVER(stock, int, .call = stock_call);
+ES_SERVER(counter, int, .call = counter_call);
 
 static es_answer customer_timeout(int *answer)
 {
-    es_ask("stock", MARKUP, ES_INFINITY, answer);
+    es_ask(stock, MARKUP, ES_INFINITY, answer);
     return es_with_timeout(es_noreply(), 100);
 }
 
@@ -27,8 +29,8 @@ ES_SERVER(customer, int, .init = customer_init, .timeout = customer_timeout);
 
 ES_SUPERVISOR(front, .intensity = 10,
               ES_CHILDREN({.id = MARKUP, ES_START(customer)},
-                          {.id = "cart", ES_START(stock, .name = "cart")}));
-ES_SUPERVISOR(shop, ES_CHILDREN({.id = "stock", ES_START(stock, .name = "stock")},
+                          {.id = "cart", ES_START(counter, .name = "cart")}));
+ES_SUPERVISOR(shop, ES_CHILDREN({.id = "stock", ES_START(counter, .name = "stock")},
                                 {.id = "front", ES_START(front)}));
 
 static void crash(void)

@@ -65,7 +65,7 @@ class Http(Served):
 
     def test_a_start_that_fails_names_the_cause(self):
         self.serve(self.node.pid)
-        for options, cause in ((('--port', self.port), 'in use'), (('--port', 65536), '--port'), (('--token-file', 'pid'), '16 to 128'),
+        for options, cause in ((('--http-port', self.port), 'in use'), (('--http-port', 65536), '--http-port'), (('--token-file', 'pid'), '16 to 128'),
                                (('--token-file', 'absent'), 'No such file'), (('--pid-file', 'pid'), '--pid-file')):
             command = self.start(ENGSET, 'observe', self.node.pid, *options, stderr=subprocess.STDOUT)
             self.assertIn(cause, command.communicate(timeout=PATIENCE_S)[0])

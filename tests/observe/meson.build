@@ -39,5 +39,6 @@ if jansson.found()
   # Only the system's Python sees the package with the parser of Prometheus.
   test('observe/metrics', find_program('/usr/bin/python3', 'python3'), args: [files('test_command.py'), command_arguments, 'Metrics'],
     kwargs: command_test)
+  test('observe/trace', observe_python, args: [files('test_trace.py'), engset_command, troubled], kwargs: command_test)
   test('observe/top', observe_python, args: [files('test_top.py'), command_arguments], kwargs: command_test)
 endif

@@ -30,7 +30,7 @@ CANNOT_FAIL: dict[str, str] = {
         pthread_attr_destroy pthread_cond_broadcast pthread_cond_destroy pthread_cond_init pthread_cond_signal pthread_cond_wait
         pthread_condattr_destroy pthread_condattr_init pthread_condattr_setclock pthread_mutex_destroy pthread_mutex_init pthread_mutex_lock
         pthread_mutex_unlock pthread_mutexattr_destroy pthread_once pthread_spin_destroy pthread_spin_init pthread_spin_lock pthread_spin_unlock
-        sem_destroy sem_init sem_post''',
+        pthread_rwlock_rdlock pthread_rwlock_unlock pthread_rwlock_wrlock timer_delete sem_destroy sem_init sem_post''',
     'the thread exists, and no other thread joins it': 'pthread_detach pthread_join',
     'Linux always succeeds': 'sched_yield',
     "OpenSSL's own: gives no failure, or only one for a wrong argument": '''

@@ -1,4 +1,9 @@
 # `engset observe`. Calls go from dashboard.c to server.c, routes.c, cache.c and source.c. The pages are in web/.
+if not libmicrohttpd.found()
+  dashboard_sources = files('absent.c')
+  subdir_done()
+endif
+
 dashboard_assets = []
 foreach name : ['index.html', 'icon.svg', 'style.css', 'api.js', 'app.js', 'crashes.js', 'format.js', 'libraries.js', 'nodes.js',
                 'overview.js', 'plot.js', 'process.js', 'processes.js', 'route.js', 'trace.js', 'tree.js', 'versions.js', 'widgets.js']

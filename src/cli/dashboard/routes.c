@@ -6,7 +6,7 @@
 
 #include "cli/dashboard/assets.h"
 #include "cli/observe/metrics.h"
-#include "cli/observe/trace.h"
+#include "cli/observe/subcommands/trace.h"
 
 enum { PAGES_PERIOD_MS = 2000, DOCTOR_PERIOD_MS = 15000 };
 

@@ -76,6 +76,8 @@ int main(int argc, char **argv)
     json_set_alloc_funcs(allocate_or_exit, free);
     esi_print_init();
     esi_observe_options_read(argc, argv, &options);
+    if (options.pid_file)
+        return esi_run_observe(&options, NULL); /* its node may start later */
     if (!options.target.node)
         return refuse_without_node(argv[1]);
     struct esi_target *target = esi_target_open(&options.target, &error);

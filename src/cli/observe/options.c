@@ -56,6 +56,14 @@ static const struct option {
      .min = 1, .max = 600000},
     {"--hz", "N", OF(profile), NUMBER, AT(hz), "samples in a second of processor time", "99",
      .min = 1, .max = 1000},
+    {"--for", "TIME", OF(trace), TIME, AT(duration_ms), "how long it records", "5s", .min = 1, .max = 600000},
+    {"--max", "N", OF(trace), NUMBER, AT(limit), "the most events", "1000", .min = 1, .max = 20000},
+    {"--events", "LIST", OF(trace), TEXT, AT(events), "some of messages,spawns,links,exits", .fallback = "all"},
+    {"--format", "FORMAT", OF(trace), TEXT, AT(format), "the output", .choices = "text, svg, mermaid, perfetto"},
+    {"--http-port", "N", OF(observe), NUMBER, AT(http_port), "the dashboard's port (a free one)", .max = 65535},
+    {"--actions", NULL, OF(observe), FLAG, AT(has_actions), .help = "lets the page kill a process"},
+    {"--token-file", "FILE", OF(observe), TEXT, AT(token_file), .help = "a fixed token (a random one)"},
+    {"--pid-file", "FILE", OF(observe), TEXT, AT(pid_file), .help = "in place of NODE: follows the pid in FILE"},
 
     {"--json", NULL, ALL, FLAG, AT(is_json), .help = "prints JSON, with the version of its schema"},
     {"--timeout", "TIME", ALL, TIME, AT(target.timeout_ms), "how long it waits for an answer", "10s",
@@ -244,6 +252,10 @@ void esi_observe_options_read(int argc, char **argv, struct esi_observe_options 
     }
     operands[count] = NULL;
     out->operands = operands + (count > 0);
+    if (out->format && out->is_json)
+        esi_observe_refuse("give --format or --json, not both");
+    if (out->pid_file && (count > 0 || for_name))
+        esi_observe_refuse("give --pid-file or %s, not both", count > 0 ? "NODE" : for_name->name);
     if (count == 0)
         return;
     operands_check(operands, count);

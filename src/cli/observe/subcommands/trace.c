@@ -1,5 +1,5 @@
-/* trace.c - a thread waits for the reply of a trace, while the main thread reads its events so far. */
-#include "cli/observe/trace.h"
+/* trace.c - `engset trace`. A thread waits for the reply, while the main thread reads the events so far. */
+#include "cli/observe/subcommands/trace.h"
 
 #include <poll.h>
 #include <pthread.h>
@@ -7,21 +7,16 @@
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
+#include "cli/observe/run.h"
 
 enum { READ_INTERVAL_MS = 100 };
-
-static const char *trace_text(const json_t *object, const char *key)
-{
-    const char *text = json_string_value(json_object_get(object, key));
-    return text ? text : "";
-}
 
 static void trace_summarize(const json_t *trace, char *text, size_t size)
 {
     const size_t count = json_array_size(json_object_get(trace, "events"));
-    const long long elapsed_ms = json_integer_value(json_object_get(trace, "elapsed_ms"));
-    const long long dropped = json_integer_value(json_object_get(trace, "dropped"));
-    if (strcmp(trace_text(trace, "ended_by"), "max") == 0)
+    const long long elapsed_ms = esi_field_int(trace, "elapsed_ms");
+    const long long dropped = esi_field_int(trace, "dropped");
+    if (strcmp(esi_field_text(trace, "ended_by", ""), "max") == 0)
         snprintf(text, size, "ended after %lld ms at its limit of %zu events; %lld more were dropped",
                  elapsed_ms, count, dropped);
     else
@@ -38,14 +33,13 @@ static bool trace_write_from(FILE *file, const json_t *trace, enum esi_chart_for
     if (!events)
         return false;
     for (const json_t *event; (event = json_array_get(list, first + count)); count++)
-        events[count] =
-            (struct esi_chart_event){.time_ns = json_integer_value(json_object_get(event, "time_ns")),
-                                     .kind = trace_text(event, "kind"),
-                                     .from = trace_text(event, "from"),
-                                     .from_name = trace_text(event, "from_name"),
-                                     .to = trace_text(event, "to"),
-                                     .to_name = trace_text(event, "to_name"),
-                                     .text = trace_text(event, "text")};
+        events[count] = (struct esi_chart_event){.time_ns = esi_field_int(event, "time_ns"),
+                                                 .kind = esi_field_text(event, "kind", ""),
+                                                 .from = esi_field_text(event, "from", ""),
+                                                 .from_name = esi_field_text(event, "from_name", ""),
+                                                 .to = esi_field_text(event, "to", ""),
+                                                 .to_name = esi_field_text(event, "to_name", ""),
+                                                 .text = esi_field_text(event, "text", "")};
     trace_summarize(trace, caption, sizeof caption);
     const bool is_written = esi_chart_write(file, format, events, count, caption);
     free(events);
@@ -104,8 +98,10 @@ static size_t trace_poll(struct esi_target *target, const struct trace_request *
     return printed;
 }
 
-json_t *esi_trace_follow(struct esi_target *target, struct esi_target *second, json_t *arguments,
-                         bool is_live, struct esi_target_error *error)
+/* Runs a trace until its bound or SIGINT. Takes `arguments`. `second` is another connection to the node. With
+ * `is_live` the events are printed as they come. Returns the reply, or NULL. */
+static json_t *trace_follow(struct esi_target *target, struct esi_target *second, json_t *arguments,
+                            bool is_live, struct esi_target_error *error)
 {
     struct trace_request request = {.target = target, .arguments = arguments, .error = error};
     struct timespec now;
@@ -129,11 +125,51 @@ json_t *esi_trace_follow(struct esi_target *target, struct esi_target *second, j
     if (!request.reply)
         return NULL;
     if (is_live && !trace_write_from(stdout, request.reply, ESI_CHART_TEXT, printed)) {
-        *error = (struct esi_target_error){.status = 1, .text = "cannot write the events"};
+        *error = (struct esi_target_error){.status = ESI_FAILED, .text = "cannot write the events"};
         json_decref(request.reply);
         return NULL;
     }
     trace_summarize(request.reply, summary, sizeof summary);
     fprintf(stderr, "%s\n", summary);
     return request.reply;
+}
+
+/* Returns the operands with commas between them; NULL if there are none. */
+static json_t *trace_join(char **operands)
+{
+    json_t *list = *operands ? json_string(*operands++) : NULL;
+    for (; *operands; operands++) {
+        json_t *longer = json_sprintf("%s,%s", json_string_value(list), *operands);
+        json_decref(list);
+        list = longer;
+    }
+    return list;
+}
+
+int esi_run_trace(const struct esi_observe_options *options, struct esi_target *target)
+{
+    struct esi_target_error error;
+    enum esi_chart_format format = ESI_CHART_TEXT;
+    if (options->format)
+        (void)esi_chart_format_parse(options->format, &format); /* options.c has checked it */
+    json_t *arguments =
+        json_pack("{s:I,s:i,s:s,s:o*}", "duration_ms", (json_int_t)options->duration_ms, "max",
+                  options->limit, "events", options->events, "processes", trace_join(options->operands));
+    if (!arguments)
+        esi_observe_refuse("--events is not valid UTF-8");
+    struct esi_target *second = esi_target_open(&options->target, &error);
+    if (!second) {
+        json_decref(arguments);
+        return esi_show_error(options, &error);
+    }
+    json_t *reply =
+        trace_follow(target, second, arguments, format == ESI_CHART_TEXT && !options->is_json, &error);
+    esi_target_close(second);
+    if (!reply)
+        return esi_show_error(options, &error);
+    if (options->is_json)
+        esi_show_json(reply);
+    const bool is_written = format == ESI_CHART_TEXT || esi_trace_write(stdout, reply, format);
+    json_decref(reply);
+    return is_written ? ESI_DONE : ESI_FAILED;
 }
