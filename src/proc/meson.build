@@ -6,7 +6,7 @@ module_sources = files(
   'schedule/worker_threads.c', 'schedule/thread_settings.c', 'schedule/loop.c', 'schedule/placement.c', 'schedule/poll_spin.c', 'schedule/yield.c', 'schedule/runq.c', 'schedule/scheduler.c',
   'schedule/timer.c', 'schedule/wait.c', 'schedule/leave.c', 'schedule/runnable.c', 'schedule/signal_mask.c', 'schedule/state.c', 'schedule/wake.c', 'schedule/watchdog.c', 'schedule/worker.c',
   # a message's way, from who sends it to who receives it
-  'mailbox/batch.c', 'mailbox/mailbox.c', 'mailbox/hand.c', 'mailbox/send_wait.c', 'mailbox/message.c', 'mailbox/quarantine.c', 'mailbox/receive.c', 'mailbox/references.c', 'mailbox/room.c', 'mailbox/send.c', 'mailbox/signal.c', 'mailbox/trap.c',
+  'mailbox/batch.c', 'mailbox/binaries.c', 'mailbox/mailbox.c', 'mailbox/hand.c', 'mailbox/send_wait.c', 'mailbox/message.c', 'mailbox/quarantine.c', 'mailbox/receive.c', 'mailbox/references.c', 'mailbox/room.c', 'mailbox/send.c', 'mailbox/signal.c', 'mailbox/trap.c',
   'mailbox/typed.c',
   # what happens when code of a process faults, and what is said of it
   'fault/decide.c', 'fault/report_text.c', 'fault/dump.c', 'fault/fault.c', 'fault/fault_rules.c', 'fault/leaf.c', 'fault/loader.c', 'fault/module_kind.c', 'fault/wrong_free.c',

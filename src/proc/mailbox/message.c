@@ -36,29 +36,6 @@ struct esi_message *esi_message_new_zeroed(size_t payload_bytes)
     return message;
 }
 
-void esi_message_count_binaries(struct esi_message *block)
-{
-    esi_check(!block->has_binaries);
-    if (!*esi_message_chain(block))
-        return;
-    block->has_binaries = true;
-    block->size_bytes += esi_message_binary_bytes(block);
-}
-
-void esi_message_unref_binaries(struct esi_message *block)
-{
-    block->size_bytes = esi_message_block_bytes(block);
-    block->has_binaries = false;
-    esi_offheap_release(*esi_message_chain(block));
-}
-
-size_t esi_message_binary_bytes(const struct esi_message *block)
-{
-    if (!block->has_binaries)
-        return 0;
-    return esi_offheap_bytes(*esi_message_chain((struct esi_message *)(uintptr_t)block), NULL);
-}
-
 es_err esi_message_copy_behind(size_t payload_bytes, es_term term, struct esi_message **out)
 {
     size_t words;
