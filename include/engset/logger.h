@@ -84,8 +84,10 @@ ES_API void esi_log_say(es_log_level level, const char *file, int line, const es
  * Process only. Source: logger:update_process_metadata/1. */
 ES_API es_err es_log_metadata(const char *key, const char *value);
 
-/* Sets whether reports and crash dumps leave out the messages that other processes sent to the caller (true),
- * or show them (false, the default). Returns the previous value. Process only. Source:
+/* Sets whether the caller's messages and state are hidden (true) or shown (false, the default). They are
+ * hidden from reports, crash dumps, traces, the trace and log of sys, the log of unknown messages,
+ * `engset inspect`, the dashboard, and other nodes. The exit reason is still shown, and a process of this
+ * node can still ask for the state. Returns the previous value. Process only. Source:
  * process_flag(sensitive, …). */
 ES_API bool es_sensitive(bool on);
 

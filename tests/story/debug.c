@@ -1,5 +1,6 @@
 /* debug.c - tracing, logs and statistics of behaviours: engset/sys.h. */
 #include <engset/event.h>
+#include <engset/logger.h>
 #include <engset/server.h>
 #include <engset/sys.h>
 #include "story.h"
@@ -50,7 +51,7 @@ static char last_line[300];
 static void take_line(int level, const char *line, size_t length)
 {
     (void)level;
-    if (!strstr(line, "*DBG*"))
+    if (!strstr(line, "*DBG*") && !strstr(line, "vault_server has no clause"))
         return;
     snprintf(last_line, sizeof last_line, "%.*s", (int)length, line);
     atomic_fetch_add(&lines, 1);
@@ -273,6 +274,36 @@ STORY(an_event_manager_shows_its_events_too, "SYS-05")
            es_match(events, ES_LIST(ES_TUPLE(in, ES_TUPLE(es_am_notify, ping)))));
 }
 
+static es_answer vault_init(counter *self, es_term args)
+{
+    (void)self, (void)args;
+    es_sensitive(true);
+    return es_ok();
+}
+ES_SERVER(vault_server, counter, .init = vault_init, .call = counter_call);
+
+STORY(the_events_of_a_sensitive_server_are_neither_traced_nor_kept, "")
+{
+    es_term events = es_none();
+    es_pid p = es_start(&vault_server, 0);
+    atomic_store(&lines, 0);
+    EXPECT(es_sys_trace(p, true) == ES_OK && es_sys_log(p, 3) == ES_OK);
+    EXPECT(add_to(p, 731) == 731);
+    EXPECT(es_sys_get_log(p, &events) == ES_OK && es_is_nil(events));
+    EXPECT(atomic_load(&lines) == 0);
+}
+
+STORY(the_unknown_messages_of_a_sensitive_server_are_logged_without_content, "")
+{
+    es_term reply;
+    es_pid p = es_start(&vault_server, 0);
+    EXPECT(es_try_call(p, ping, 5000, &reply) == ES_ECLOSED && strstr(last_line, "the call (private);"));
+    es_cast(p, ping);
+    EXPECT(add_to(p, 0) == 0 && strstr(last_line, "the cast (private);"));
+    es_send(p, ping);
+    EXPECT(add_to(p, 0) == 0 && strstr(last_line, "the message (private);"));
+}
+
 static void no_report(const char *text, size_t length)
 {
     (void)text, (void)length;
@@ -294,6 +325,8 @@ int main(void)
         cmocka_unit_test(timeouts_and_last_replies_are_events),
         cmocka_unit_test(erlangs_own_requests_are_understood),
         cmocka_unit_test(an_event_manager_shows_its_events_too),
+        cmocka_unit_test(the_events_of_a_sensitive_server_are_neither_traced_nor_kept),
+        cmocka_unit_test(the_unknown_messages_of_a_sensitive_server_are_logged_without_content),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

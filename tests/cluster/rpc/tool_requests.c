@@ -5,7 +5,7 @@
 
 ES_ATOMS(sys, statistics, now, monotonic_time, system_time, millisecond, second, wall_clock, is_loaded, this_,
          nobody, sbcast, nonexisting_name, top, box, prints, notsup, preloaded, get_childspec, tools,
-         process_info);
+         process_info, messages);
 
 static es_atom peer_node(void)
 {
@@ -217,6 +217,71 @@ STORY(servers_and_supervisors_are_read_but_not_changed, "")
     finish();
 }
 
+/* ---- sensitive processes ---- */
+
+static es_answer vault_init(boxed *self, es_term args)
+{
+    (void)args;
+    self->content = 731;
+    es_sensitive(true);
+    return es_ok();
+}
+ES_SERVER(vault_server, boxed, .init = vault_init, .state = ES_STATE(boxed));
+
+static void send_system(int fd, es_pid to, es_atom request)
+{
+    write_control(fd, ES_TUPLE(22, pid_there(), to),
+                  ES_TUPLE(es_am_system, ES_TUPLE(pid_there(), 1), request));
+}
+
+/* As peer_gets(), but one other signal may come first. */
+static bool peer_gets_soon(int fd, es_literal pattern)
+{
+    for (int i = 0; i < 2; i++)
+        if (peer_gets(fd, pattern))
+            return true;
+    return false;
+}
+
+STORY(a_sensitive_server_shows_its_state_to_no_other_node, "")
+{
+    begin();
+    const es_pid vault = es_start(&vault_server, 0);
+    int fd = meet("peer@127.0.0.1", "secret");
+    EXPECT(returns_like(fd, sys, es_am_get_state, ES_LIST(vault), FAILS(es_am_not_allowed)));
+    EXPECT(returns_like(fd, sys, es_am_get_status, ES_LIST(vault), FAILS(es_am_not_allowed)));
+    send_system(fd, vault, es_am_get_status);
+    const es_literal misc = ES_LIST(ES_ANY, ES_TUPLE(es_am_state, es_am_undefined));
+    const es_literal items = ES_LIST(ES_ANY, ES_ANY, ES_ANY, ES_ANY, misc);
+    EXPECT(peer_gets(fd, ES_TUPLE(1, ES_TUPLE(es_am_status, vault, ES_ANY, items))));
+    /* The node first asks for the peer's version. A monitor and its removal surround that call. */
+    send_system(fd, vault, es_am_get_state);
+    es_pid caller = {0};
+    es_term tag = es_nil();
+    const es_literal question = ES_TUPLE(es_am_gen_call, ES_TUPLE(&caller, &tag), ES_ANY);
+    EXPECT(peer_gets_soon(fd, question));
+    write_control(fd, ES_TUPLE(22, pid_there(), caller), ES_TUPLE(tag, ES_LIST('1', '5')));
+    EXPECT(peer_gets_soon(fd, ES_TUPLE(1, ES_TUPLE(es_am_ok, es_am_undefined))));
+    es_term state = es_none();
+    EXPECT(es_sys_get_state(vault, &state) == ES_OK && es_match(state, ES_TUPLE(ES_ANY, 731)));
+    es_close(fd);
+    finish();
+}
+
+STORY(a_sensitive_process_shows_its_messages_to_no_other_node, "")
+{
+    begin();
+    int fd = meet("peer@127.0.0.1", "secret");
+    const es_literal arguments = ES_LIST(es_self(), messages);
+    es_send(es_self(), hello);
+    EXPECT(returns_like(fd, es_am_erlang, process_info, arguments, ES_TUPLE(messages, ES_LIST(hello))));
+    es_sensitive(true);
+    EXPECT(returns_like(fd, es_am_erlang, process_info, arguments, ES_TUPLE(messages, ES_NIL)));
+    EXPECT(got(ES_T(hello)));
+    es_close(fd);
+    finish();
+}
+
 int main(void)
 {
     be_quiet();
@@ -229,6 +294,8 @@ int main(void)
         cmocka_unit_test(rex_passes_messages_on_and_prints_to_its_caller),
         cmocka_unit_test(nodes_clocks_and_modules_are_told),
         cmocka_unit_test(servers_and_supervisors_are_read_but_not_changed),
+        cmocka_unit_test(a_sensitive_server_shows_its_state_to_no_other_node),
+        cmocka_unit_test(a_sensitive_process_shows_its_messages_to_no_other_node),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
