@@ -6,6 +6,7 @@
 #include <string.h>
 #include "backtrace/module.h"
 #include "inspect/behaviour.h"
+#include "inspect/proc_files.h"
 #include "platform/clock.h"
 #include "proc/fault/error_trace.h"
 #include "proc/fault/module_kind.h"
@@ -48,16 +49,36 @@ static void reading_stopped(struct reading *reading, struct esi_process *p)
         esi_hibernate_stack(p);
 }
 
+struct system_call {
+    pid_t tid;
+    long number;
+    struct esi_frame frame;
+};
+
+static void system_call_read(void *context)
+{
+    struct system_call *call = context;
+    call->number = esi_system_call_of(call->tid, &call->frame);
+}
+
+static long system_call_find(pid_t tid, struct esi_frame *out)
+{
+    struct system_call call = {.tid = tid};
+    esi_proc_files_read(system_call_read, &call);
+    *out = call.frame;
+    return call.number;
+}
+
 /* False: the thread is not blocked, or has gone on meanwhile. */
 static bool reading_blocked(struct reading *reading, const struct esi_held *held)
 {
     struct esi_frame frame, after;
-    reading->system_call = esi_system_call_of(held->worker->tid, &frame);
+    reading->system_call = system_call_find(held->worker->tid, &frame);
     if (reading->system_call < 0)
         return false;
     reading_unwind(reading, held->process, frame);
     /* In the runtime the thread waits only for this reader. */
-    if (esi_system_call_of(held->worker->tid, &after) == reading->system_call && after.sp == frame.sp &&
+    if (system_call_find(held->worker->tid, &after) == reading->system_call && after.sp == frame.sp &&
         !held->worker->in_runtime)
         return true;
     reading->system_call = -1;
@@ -85,7 +106,7 @@ static bool reading_try(struct reading *reading, es_pid pid, int64_t *steps)
     if (!reading->stranded)
         return esi_hold_try(pid, steps, reading_visit, reading) != ESI_HOLD_GONE;
     struct esi_frame frame;
-    reading->system_call = esi_system_call_of(esi_running_thread(pid), &frame);
+    reading->system_call = system_call_find(esi_running_thread(pid), &frame);
     reading->is_done = reading->system_call >= 0;
     if (reading->is_done)
         reading_unwind(reading, reading->stranded, frame);

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 #include "deadlock/build_graph.h"
+#include "inspect/proc_files.h"
 #include "inspect/process.h"
 #include "platform/thread_clock.h"
 #include "proc/fault/place.h"
@@ -221,19 +222,31 @@ static struct reading suspect_probe(struct esi_suspect *suspect, struct history 
     return now;
 }
 
+struct thread_state {
+    pid_t tid;
+    bool is_blocked;
+    struct esi_suspect *suspect; /* gets the name of the system call */
+};
+
+static void thread_state_read(void *context)
+{
+    struct thread_state *state = context;
+    state->is_blocked = esi_thread_is_blocked(state->tid);
+    if (state->is_blocked && !state->suspect->system_call[0]) {
+        struct esi_text text;
+        esi_text_init(&text, state->suspect->system_call, sizeof state->suspect->system_call);
+        esi_place_of(state->tid, (struct esi_stack_span){0, 0}, NULL, &text);
+    }
+}
+
 static void suspect_sample_thread(struct esi_suspect *suspect, struct history *history, bool is_first_turn)
 {
     const pid_t tid = esi_running_thread((es_pid){.id = suspect->id});
     if (!tid)
         return;
-    if (esi_thread_is_blocked(tid)) {
-        suspect->blocked_samples++;
-        if (!suspect->system_call[0]) {
-            struct esi_text text;
-            esi_text_init(&text, suspect->system_call, sizeof suspect->system_call);
-            esi_place_of(tid, (struct esi_stack_span){0, 0}, NULL, &text);
-        }
-    }
+    struct thread_state state = {.tid = tid, .suspect = suspect};
+    esi_proc_files_read(thread_state_read, &state);
+    suspect->blocked_samples += state.is_blocked;
     if (!is_first_turn)
         return;
     const int64_t cpu_ns = esi_thread_cpu_ns(tid);
@@ -288,8 +301,8 @@ static bool sampler_sample(struct sampler *sampler)
         for (int step = 0; step < ESI_AWAITED_MAX && suspect->awaited[step]; step++)
             suspect->awaits_cycle |= cycles_contain(out, suspect->awaited[step]);
     }
-    sampler->sample++;
-    return true;
+    /* A cycle that has closed since the start may contain no suspect. */
+    return ++sampler->sample < ESI_SAMPLES || cycles_search(out, 0);
 }
 
 /* Returns whether a suspect needs further probes. Control blocks stay readable without a node. */

@@ -6,6 +6,7 @@
 #include <time.h>
 #include <unistd.h>
 #include "cluster/observer/process_info.h"
+#include "inspect/proc_files.h"
 #include "observe/descriptors.h"
 #include "observe/queries.h"
 #include "observe/query/optional.h"
@@ -29,17 +30,25 @@ static void overview_put_os(struct esi_query *q)
     esi_put_int(q, "watching_cpu_ns", esi_query_cpu_ns());
 }
 
+enum { STATM_BYTES = 128 };
+
+static void statm_read(void *context)
+{
+    char *line = context;
+    FILE *file = fopen("/proc/self/statm", "re");
+    if (!file)
+        return;
+    if (!fgets(line, STATM_BYTES, file))
+        line[0] = 0;
+    (void)fclose(file); /* it was only read */
+}
+
 /* `stacks` counts the one page that each stack has at least. `other` is the rest of the resident memory:
  * malloc(), deeper stacks, free blocks. */
 static void overview_put_memory(struct esi_query *q, int64_t processes)
 {
-    char line[128] = "", *at = line;
-    FILE *file = fopen("/proc/self/statm", "re");
-    if (file) {
-        if (!fgets(line, sizeof line, file))
-            line[0] = 0;
-        (void)fclose(file); /* it was only read */
-    }
+    char line[STATM_BYTES] = "", *at = line;
+    esi_proc_files_read(statm_read, line);
     const int64_t page_bytes = sysconf(_SC_PAGESIZE);
     (void)strtoll(at, &at, 10); /* skips the size of the address space */
     const int64_t resident = strtoll(at, &at, 10) * page_bytes;

@@ -1,0 +1,36 @@
+/* proc_files.c - repeats a read on another thread. The caller cannot leave the node's descriptor table itself,
+ * because it wakes schedulers through it. */
+#include "inspect/proc_files.h"
+
+#include <errno.h>
+#include <pthread.h>
+#include <unistd.h>
+#include "platform/sanitize.h"
+#include "platform/valgrind.h"
+#include "proc/schedule/worker.h"
+
+struct retry {
+    void (*reader)(void *);
+    void *context;
+};
+
+static void *retry_main(void *argument)
+{
+    const struct retry *retry = argument;
+    if (close_range(STDERR_FILENO + 1, ~0u, CLOSE_RANGE_UNSHARE) == 0)
+        retry->reader(retry->context);
+    return NULL;
+}
+
+void esi_proc_files_read(void (*reader)(void *context), void *context)
+{
+    errno = 0;
+    reader(context);
+    /* These tools assume that all threads have one descriptor table. */
+    if (errno != EMFILE || esi_worker_self() || ESI_TSAN || esi_valgrind_is_running())
+        return;
+    struct retry retry = {reader, context};
+    pthread_t thread;
+    if (pthread_create(&thread, NULL, retry_main, &retry) == 0)
+        pthread_join(thread, NULL);
+}
