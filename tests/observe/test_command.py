@@ -122,6 +122,15 @@ class Subcommands(Case):
         self.text('call', 'counter', '{add, 731}')
         self.assertRegex(self.screen('inspect', self.json('inspect', 'counter')['pid'].strip('<>')), r'(?s)state [^\n]*731.*links +root <')
 
+    def test_a_function_is_found_as_ps_shows_it(self):
+        self.start(TROUBLED)
+        self.assertIn('counter_server()', self.screen('ps', 'counter_server()'))
+
+    def test_inspect_says_how_a_missing_state_is_shown(self):
+        self.start(TROUBLED, 'callers')
+        self.assertRegex(self.screen('inspect', 'router'), r'state +not shown.*ES_STATE')
+        self.assertNotIn('ES_STATE', self.screen('inspect', 'root'))
+
     def test_a_kill_appears_in_the_tree(self):
         self.start(TROUBLED)
         self.assertRegex(self.screen('tree'), r'\nroot .* one_for_one 1000/1s\n├─ counter +\S+ +- +running\n└─ workers .*\n   ├─ worker ')

@@ -1,6 +1,7 @@
 /* processes.c - the query `processes`: one pass over the table that keeps the first rows. */
 #include "observe/query/processes.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include "inspect/process.h"
@@ -73,7 +74,9 @@ static bool filter_matches_function(struct filter *filter, const es_info *info)
     if (verdict->function != info->function) {
         struct esi_symbol symbol;
         esi_process_function(info, &symbol);
-        *verdict = (struct verdict){info->function, strcasestr(symbol.function, filter->text) != NULL};
+        char shown[sizeof symbol.function + 2];
+        (void)snprintf(shown, sizeof shown, "%s()", symbol.function);
+        *verdict = (struct verdict){info->function, strcasestr(shown, filter->text) != NULL};
     }
     return verdict->matches;
 }

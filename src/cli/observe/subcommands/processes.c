@@ -108,6 +108,16 @@ static void details_print_resources(FILE *out, const json_t *process)
             esi_format("%lld %s", esi_field_int(item, "fd"), esi_field_text(item, "description", "")).text);
 }
 
+/* Returns what stands in place of a server's missing state, or NULL. */
+static const char *details_state_hint(const json_t *process)
+{
+    static const char kind[] = "gen_server ";
+    if (esi_field_is_true(process, "is_sensitive") ||
+        strncmp(esi_field_text(process, "behaviour", ""), kind, sizeof kind - 1) != 0)
+        return NULL;
+    return "not shown: that needs .state = ES_STATE(TYPE), or format_status and a server that is not busy";
+}
+
 void esi_show_process(FILE *out, const json_t *process)
 {
     const long long state_ms = esi_field_int(process, "state_ms");
@@ -128,7 +138,7 @@ void esi_show_process(FILE *out, const json_t *process)
     detail_print(out, "waits for", esi_field_text(process, "waits_for", NULL));
     details_print_stack(out, process);
     detail_print(out, "behaviour", esi_field_text(process, "behaviour", NULL));
-    detail_print(out, "state", esi_field_text(process, "behaviour_state", NULL));
+    detail_print(out, "state", esi_field_text(process, "behaviour_state", details_state_hint(process)));
     detail_print(out, "mailbox", esi_format_noun(esi_field_int(process, "messages"), "message").text);
     details_print_list(out, process, "", "first_messages", "messages");
     details_print_resources(out, process);
