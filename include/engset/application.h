@@ -31,8 +31,9 @@ typedef enum es_start_type {
 } es_start_type;
 
 /* A start phase: a step that runs after the supervision tree has started, in the order of the array. If `run`
- * does not return ES_OK, the start fails with {phase, Name, Error}. All phases of an application run in one
- * process, which lives as long as the application. */
+ * does not return ES_OK, the start fails with {phase, Name, Error}. Error is a text: es_strerror(), and
+ * es_last_detail() if that is about this error. All phases of an application run in one process, which lives
+ * as long as the application. */
 typedef struct es_phase {
     const char *name;
     es_err (*run)(void);
@@ -120,6 +121,18 @@ ES_API es_atom es_application_of(es_pid pid);
  * last, by es_application_set_env() or on the command line (see es_application_run()), or else the one from
  * .env. ES_ENOTFOUND: there is none, or the application is not loaded. Source: application:get_env/2. */
 ES_API es_err es_application_env(const char *name, es_atom key, es_term *out);
+
+/* Return the setting `key` of the application `name` as a C value:
+ *
+ *     self->limit = es_setting_int("shop", "limit", 1, 1000);
+ *
+ * An integer is from `min` to `max`. A text is a binary, a string or an atom, without a zero byte; the caller
+ * owns the result until es_free(), or until it ends. Defaults belong in .env. If the setting is missing or has
+ * another value, the caller exits with {bad_setting, Text}, such as "shop.limit is 0, and must be an integer
+ * from 1 to 1000". Without memory it exits with system_limit. Process only. */
+ES_API int64_t es_setting_int(const char *name, const char *key, int64_t min, int64_t max);
+ES_API char *es_setting_text(const char *name, const char *key);
+ES_API bool es_setting_bool(const char *name, const char *key);
 
 ES_API es_err esi_application_set_env(const char *name, es_atom key, es_term value);
 #ifndef __cplusplus

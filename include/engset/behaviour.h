@@ -125,17 +125,19 @@ ES_API es_err esi_start(const es_spawn_options *options, const es_behaviour *beh
  *
  * Where no term is named here, `*why` is es_none(). ES_ECLOSED without a reason: the node is stopping.
  *
- * After an error the process no longer exists and its name is free when the function returns.
+ * After an error the process no longer exists and its name is free when the function returns. The macros
+ * that return a pid log an error as es_spawn() does, except ES_ECLOSED and ES_EIGNORE.
  *
  * A linked caller that traps exits gets the EXIT message of a process whose init failed. It gets none if the
  * name was taken, or if the process was killed before init returned. Process only (elsewhere ES_ENOPROC).
  * Source: gen_server:start/4, start_link/4. */
-#define es_start(behaviour, args) esi_started(NULL, (behaviour), esi_lend(ES_T(args)))
+#define es_start(behaviour, args) ESI_LOGGED(esi_started(NULL, (behaviour), esi_lend(ES_T(args))))
 #define es_start_link(behaviour, args) \
-    esi_started((&(const es_spawn_options){.link = true}), (behaviour), esi_lend(ES_T(args)))
+    ESI_LOGGED(esi_started((&(const es_spawn_options){.link = true}), (behaviour), esi_lend(ES_T(args))))
 #define es_start_monitor(ref, behaviour, args) \
-    esi_started((&(const es_spawn_options){.monitor = (ref)}), (behaviour), esi_lend(ES_T(args)))
-#define es_start_opt(options, behaviour, args) esi_started((options), (behaviour), esi_lend(ES_T(args)))
+    ESI_LOGGED(esi_started((&(const es_spawn_options){.monitor = (ref)}), (behaviour), esi_lend(ES_T(args))))
+#define es_start_opt(options, behaviour, args) \
+    ESI_LOGGED(esi_started((options), (behaviour), esi_lend(ES_T(args))))
 #define es_try_start(options, behaviour, args, out, why) \
     esi_start((options), (behaviour), esi_lend(ES_T(args)), (out), (why))
 #endif

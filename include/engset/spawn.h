@@ -77,6 +77,23 @@ static inline __attribute__((always_inline, unused)) esi_argument esi_marked(esi
 ES_API es_pid esi_spawn(const es_spawn_options *options, void (*function)(void), esi_argument argument);
 ES_API ES_NORETURN void esi_become(void (*function)(void), esi_argument argument);
 
+/* Logs the caller's last error as that of a spawn at `file` and `line`. */
+ES_API __attribute__((cold)) void esi_spawn_log_failure(const char *file, int line);
+
+static inline es_pid esi_spawn_logged(es_pid pid, const char *file, int line)
+{
+    if (!pid.id)
+        esi_spawn_log_failure(file, line);
+    return pid;
+}
+
+/* The library handles the failures of its own spawns. */
+#if defined(ESI_RUNTIME) || defined(ESI_TLS_LIBRARY)
+#define ESI_LOGGED(pid) pid
+#else
+#define ESI_LOGGED(pid) esi_spawn_logged(pid, __FILE__, __LINE__)
+#endif
+
 #ifndef __cplusplus
 /* Starts a process that runs `function`. The process ends with the reason `normal` when the function returns.
  *
@@ -99,6 +116,9 @@ ES_API ES_NORETURN void esi_become(void (*function)(void), esi_argument argument
  *               {badarg, spawn}
  *   ES_ENOMEM
  *
+ * Unless the node is stopping, a failure is also logged as a warning with file and line, at most once a second
+ * for a call site.
+ *
  * Any thread (link and monitor: process only). Source: erlang:spawn_opt/4. */
 #define es_spawn(...)              ESI_SPAWN(NULL, __VA_ARGS__)
 #define es_spawn_link(...)         ESI_SPAWN((&(const es_spawn_options){.link = true}), __VA_ARGS__)
@@ -106,7 +126,7 @@ ES_API ES_NORETURN void esi_become(void (*function)(void), esi_argument argument
 #define es_spawn_opt(options, ...) ESI_SPAWN((options), __VA_ARGS__)
 #define ES_WITH(...)               (&(const es_spawn_options){__VA_ARGS__})
 
-#define ESI_SPAWN(options, ...) ESI_SPAWN_AS(ESI_ORIGIN, options, __VA_ARGS__)
+#define ESI_SPAWN(options, ...) ESI_LOGGED(ESI_SPAWN_AS(ESI_ORIGIN, options, __VA_ARGS__))
 #define ESI_SPAWN_AS(origin, options, ...) \
     ESI_SPAWN_PICK(__VA_ARGS__, ESI_SPAWN2, ESI_SPAWN1, ~)(origin, options, __VA_ARGS__)
 

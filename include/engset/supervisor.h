@@ -120,6 +120,12 @@ typedef struct es_child_spec {
      * does not answer within the same time hangs, and is killed. 0: no check. */
     int64_t heartbeat_ms;
     es_isolation isolation; /* for .isolated */
+    /* As in es_spawn_options: limits for the child's own process, from before its init on, at each start.
+     * With .start they hold for each process that the function spawns and links in one step; if there is none,
+     * the start fails with {invalid_limit, Text}. At an upgrade a child that runs keeps its limits. */
+    int64_t message_limit;
+    es_limit_policy message_limit_policy;
+    size_t memory_limit_bytes;
 } es_child_spec;
 
 /* The flags of a supervisor, and its children. */

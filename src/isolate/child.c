@@ -39,6 +39,7 @@ static struct {
     es_ref report;
     const es_behaviour *behaviour;
     es_pid conn, child;
+    int64_t message_limit, message_limit_policy, memory_limit_bytes;
     const char *unconfined; /* why it could not be confined; NULL: it is, or need not be */
 } inside;
 
@@ -91,7 +92,10 @@ static bool start_child(es_bin name, es_term args, es_ref *monitor)
     char text[256];
     es_term reason = es_none();
     snprintf(text, sizeof text, "%.*s", (int)name.size, (const char *)name.data);
-    es_err error = es_try_start(ES_WITH(.name = text[0] ? text : NULL, .link = true, .monitor = monitor),
+    es_err error = es_try_start(ES_WITH(.name = text[0] ? text : NULL, .link = true, .monitor = monitor,
+                                        .message_limit = inside.message_limit,
+                                        .message_limit_policy = (es_limit_policy)inside.message_limit_policy,
+                                        .memory_limit_bytes = (size_t)inside.memory_limit_bytes),
                                 &begins, args, &inside.child, &reason);
     if (error == ES_OK)
         es_send(inside.report, ES_TUPLE(inside.report, up, es_self()));
@@ -226,7 +230,9 @@ static void isolated_keeper(void *unused)
     es_trap_exit(true);
     if (!own_connection() || !esi_isolated_read(inside.fd, ES_NEW_ATOMS, &what) ||
         !es_match(what, ES_TUPLE(ES_TUPLE(&module, &offset, &behaviour), &name, &inside.report, &node,
-                                 &creation, &args)))
+                                 &creation, &args,
+                                 ES_TUPLE(&inside.message_limit, &inside.message_limit_policy,
+                                          &inside.memory_limit_bytes))))
         es_halt(STATUS);
     snprintf(path, sizeof path, "%.*s", (int)module.size, (const char *)module.data);
     if (inside.unconfined)

@@ -51,6 +51,7 @@ struct proxy {
     es_isolation limits;
     es_pid supervisor;
     es_term args;
+    es_term process_limits; /* Limits of isolate.h */
 
     es_child program;
     int fd; /* the connection */
@@ -145,7 +146,7 @@ static bool greet(struct proxy *p)
     if (!esi_module_address_of(p->behaviour, module, &offset))
         return false;
     es_literal what = ES_TUPLE(ES_TUPLE(module, offset, p->behaviour->name), p->name, p->report, p->node,
-                               p->creation, p->args);
+                               p->creation, p->args, p->process_limits);
     bool is_there = esi_isolated_write(p->fd, what, &alias) && esi_isolated_read(p->fd, 0, &answer) &&
                     es_get_pid(answer, &p->child) && p->child.node == esi_atom_index(p->node);
     es_bin reason;
@@ -326,7 +327,7 @@ static void proxy_main(es_term about)
     uint64_t behaviour;
     char text[256];
     if (!es_match(about, ES_TUPLE(&behaviour, &p.name, &p.limits.memory_bytes, &p.limits.cpu_s,
-                                  &p.limits.confined, &p.supervisor, &p.args)))
+                                  &p.limits.confined, &p.supervisor, &p.args, &p.process_limits)))
         es_exit(es_am_badarg);
     es_trap_exit(true);
     p.behaviour = (const es_behaviour *)(uintptr_t)behaviour;

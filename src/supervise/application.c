@@ -53,7 +53,7 @@ static es_err verdict(const char *name, es_term answer, es_term *why)
     es_err error = ES_OK;
     bool is_start = es_match(answer, ES_TUPLE(start_failed, &reason));
     if (is_start || es_match(answer, ES_TUPLE(es_am_error, &reason))) {
-        char text[160];
+        char text[ESI_DETAIL_BYTES];
         bool is_there = es_match(reason, ES_TUPLE(es_am_already_started, ES_ANY)) ||
                         es_match(reason, ES_TUPLE(already_loaded, ES_ANY)) ||
                         es_match(reason, ES_TUPLE(es_am_running, ES_ANY));

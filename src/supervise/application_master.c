@@ -11,6 +11,7 @@
  * owns what they made. */
 #include <engset/link.h>
 #include <engset/receive.h>
+#include <stdio.h>
 #include <string.h>
 #include "behaviour/retry.h"
 #include "behaviour/say.h"
@@ -189,11 +190,15 @@ static es_pid start_top(const es_application *a)
 static void run_phases(const es_application *a, es_pid master)
 {
     for (int64_t i = 0; i < a->phase_count; i++) {
+        char text[ESI_DETAIL_BYTES];
+        if (es_last_error() != ES_OK) /* an error of an earlier phase says nothing about this one */
+            es_fail(ES_OK, "%s", "");
         es_err error = a->phases[i].run();
         if (error == ES_OK)
             continue;
-        ESI_RETRY(
-            es_send(master, ES_TUPLE(phases_failed, ES_TUPLE(phase, a->phases[i].name, es_strerror(error)))));
+        const char *detail = es_last_error() == error ? es_last_detail() : "";
+        snprintf(text, sizeof text, "%s%s%s", es_strerror(error), *detail ? ": " : "", detail);
+        ESI_RETRY(es_send(master, ES_TUPLE(phases_failed, ES_TUPLE(phase, a->phases[i].name, text))));
         return;
     }
     ESI_RETRY(es_send(master, phases_are_over));

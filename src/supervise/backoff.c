@@ -163,8 +163,9 @@ static ES_NORETURN void too_often(struct esi_gen *gen, struct esi_supervisor *s,
 {
     if (ended)
         esi_sup_decided(s, child, ended,
-                        "given up: it would be more than %lld restarts within %lld s; the supervisor ends",
-                        (long long)s->intensity.limit, (long long)(s->intensity.period_ns / 1000000000));
+                        "given up: it would be more than %lld restart%s within %lld s; the supervisor ends",
+                        (long long)s->intensity.limit, s->intensity.limit == 1 ? "" : "s",
+                        (long long)(s->intensity.period_ns / 1000000000));
     else
         esi_sup_say(s, child, "has been restarted too often; the supervisor gives up",
                     es_from_atom(es_am_reached_max_restart_intensity));

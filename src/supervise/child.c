@@ -16,7 +16,7 @@
 #include "supervise/spec.h"
 
 ES_ATOMS(duplicate_child_name, bad_start_spec, bad_return, heartbeat, failed_to_start_child, process_limit,
-         module_closed);
+         module_closed, invalid_limit);
 
 /* Sends a heartbeat request every .heartbeat_ms. A child that has not answered by the next one hangs; it is
  * killed and counts as failed. */
@@ -75,11 +75,15 @@ static es_err child_start_behaviour(const struct esi_child *child, es_pid *out, 
     es_spawn_options options = {.name = child->is_proxied ? NULL : spec->name,
                                 .link = true,
                                 .start_timeout_ms = spec->start_timeout_ms};
-    if (!spec->isolated || esi_node.is_sim)
+    if (!spec->isolated || esi_node.is_sim) {
+        esi_spec_copy_limits(spec, &options);
         return esi_start_child_of_mine(&options, spec->behaviour, args, out, why);
+    }
     const es_isolation *limits = &spec->isolation;
-    es_literal about = ES_TUPLE((uint64_t)(uintptr_t)spec->behaviour, spec->name ? spec->name : "",
-                                limits->memory_bytes, limits->cpu_s, limits->confined, es_self(), args);
+    es_literal about =
+        ES_TUPLE((uint64_t)(uintptr_t)spec->behaviour, spec->name ? spec->name : "", limits->memory_bytes,
+                 limits->cpu_s, limits->confined, es_self(), args,
+                 ES_TUPLE(spec->message_limit, (int)spec->message_limit_policy, spec->memory_limit_bytes));
     return esi_start_child_of_mine(&options, esi_isolated_hooks.outside, es_lend(about), out, why);
 }
 
@@ -89,12 +93,31 @@ static bool is_a_new_one(const struct esi_supervisor *s, es_pid pid)
     return !es_pid_is_none(pid) && !pid.node && !esi_child_list_by_pid(&s->children, pid);
 }
 
+/* Sets the limits for the processes that the supervisor spawns; NULL: none. False: no memory. */
+static bool child_set_spawn_limits(struct esi_spawn_limits *limits)
+{
+    struct esi_process *self = esi_enter();
+    struct esi_process_extra *extra = limits ? esi_process_extra(self) : self->extra;
+    if (extra)
+        extra->spawn_limits = limits;
+    esi_leave();
+    return extra != NULL;
+}
+
 static es_err start_by_function(struct esi_supervisor *s, struct esi_child *child, es_pid *out, es_term *info)
 {
     es_started started = {.pid = ES_NO_PID, .info = es_none()};
+    const es_child_spec *spec = child->spec;
+    const bool has_limits = spec->message_limit || spec->memory_limit_bytes;
+    struct esi_spawn_limits limits = {spec->message_limit, spec->message_limit_policy,
+                                      spec->memory_limit_bytes, false};
+    if (has_limits && !child_set_spawn_limits(&limits))
+        return ES_ENOMEM;
     s->starting = child;
-    es_err error = child->spec->start(child->args, &started);
+    es_err error = spec->start(child->args, &started);
     s->starting = NULL;
+    if (has_limits)
+        child_set_spawn_limits(NULL);
     *out = started.pid;
     *info = started.info;
     if (error == ES_EIGNORE) {
@@ -106,6 +129,13 @@ static es_err start_by_function(struct esi_supervisor *s, struct esi_child *chil
         *info = es_from_atom(bad_return);
         return ES_ECLOSED;
     }
+    if (error == ES_OK && has_limits && !limits.is_used) {
+        es_drop(started.info);
+        ESI_RETRY(es_send_exit(started.pid, es_am_kill));
+        *info = esi_keep_reason(
+            es_lend(ES_TUPLE(invalid_limit, "spawn and link in one step, as es_spawn_link() does")));
+        return ES_ECLOSED;
+    }
     return error;
 }
 
@@ -114,6 +144,7 @@ bool esi_sup_start_crashed(struct esi_gen *gen, es_term reason)
     struct esi_supervisor *s = esi_sup_of(gen);
     if (!s || !s->starting)
         return false;
+    child_set_spawn_limits(NULL);
     s->crash = esi_keep_reason(reason);
     return true;
 }

@@ -14,6 +14,7 @@ module_sources = files(
   'request.c',
   'respec.c',
   'restart.c',
+  'setting.c',
   'snapshot.c',
   'spec.c',
   'stop.c',

@@ -7,6 +7,7 @@
 #include "behaviour/retry.h"
 #include "behaviour/why.h"
 #include "link/name.h"
+#include "supervise/spec.h"
 #include "supervise/supervisor.h"
 
 ES_ATOM(proxy, "$proxy");
@@ -34,8 +35,9 @@ static void proxied_start_twin(const struct esi_child *child, es_from from)
     const es_behaviour *behaviour = hooks ? hooks->candidate(esi_current(child->spec->behaviour)) : NULL;
     es_term why = es_none();
     es_pid pid;
-    if (behaviour && es_try_start(ES_WITH(.link = true, .start_timeout_ms = ANSWER_MS / 2), behaviour,
-                                  child->args, &pid, &why) == ES_OK)
+    es_spawn_options options = {.link = true, .start_timeout_ms = ANSWER_MS / 2};
+    esi_spec_copy_limits(child->spec, &options);
+    if (behaviour && es_try_start(&options, behaviour, child->args, &pid, &why) == ES_OK)
         ESI_RETRY(es_reply_to(from, pid));
     else
         ESI_RETRY(

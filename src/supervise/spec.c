@@ -16,7 +16,7 @@ ES_ATOMS(supervisor_data, start_spec, duplicate_child_name, bad_start_spec);
 ES_ATOMS(invalid_intensity, invalid_period, invalid_partitions, invalid_strategy, invalid_auto_shutdown,
          missing_id, missing_start, invalid_restart_type, invalid_shutdown, invalid_child_type,
          bad_combination, invalid_isolated, never, significant, auto_shutdown, invalid_backoff,
-         invalid_heartbeat);
+         invalid_heartbeat, invalid_limit);
 
 enum { DEFAULT_INTENSITY = 1, DEFAULT_PERIOD_S = 5, DEFAULT_SHUTDOWN_MS = 5000 };
 
@@ -81,6 +81,13 @@ es_term esi_child_fault(const es_supervisor_spec *spec, const es_child_spec *chi
         return spec_kept(ES_TUPLE(invalid_backoff, "times from 0 on, and a jitter from 0 to 1"));
     if (child->heartbeat_ms < ES_INFINITY)
         return spec_kept(ES_TUPLE(invalid_heartbeat, child->heartbeat_ms));
+    if (child->message_limit < 0 || child->message_limit > INT32_MAX)
+        return spec_kept(ES_TUPLE(invalid_limit, ".message_limit is from 0 to 2147483647"));
+    if ((unsigned)child->message_limit_policy > (child->message_limit ? ES_LIMIT_DROP_OLDEST : 0))
+        return spec_kept(
+            ES_TUPLE(invalid_limit, ".message_limit_policy is an es_limit_policy, and needs .message_limit"));
+    if (child->memory_limit_bytes > INT64_MAX)
+        return spec_kept(ES_TUPLE(invalid_limit, ".memory_limit_bytes is negative; 0 sets no limit"));
     if (child->significant && spec->auto_shutdown == ES_SHUTDOWN_NEVER)
         return spec_kept(
             ES_TUPLE(bad_combination, ES_LIST(ES_TUPLE(auto_shutdown, never), ES_TUPLE(significant, true))));
@@ -100,9 +107,9 @@ es_term esi_child_fault(const es_supervisor_spec *spec, const es_child_spec *chi
 
 bool esi_is_child_fault(es_term reason)
 {
-    const es_atom tags[] = {invalid_restart_type, invalid_shutdown,  invalid_child_type,
-                            invalid_backoff,      invalid_heartbeat, bad_combination,
-                            bad_start_spec,       invalid_isolated,  duplicate_child_name};
+    const es_atom tags[] = {invalid_restart_type, invalid_shutdown, invalid_child_type, invalid_backoff,
+                            invalid_heartbeat,    bad_combination,  bad_start_spec,     invalid_isolated,
+                            duplicate_child_name, invalid_limit};
     es_atom tag;
     if (es_is(reason, missing_id) || es_is(reason, missing_start))
         return true;

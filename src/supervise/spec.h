@@ -9,6 +9,13 @@ int esi_intensity_of(const es_supervisor_spec *spec);
 int64_t esi_period_ns_of(const es_supervisor_spec *spec);
 int64_t esi_shutdown_ms_of(const es_child_spec *child);
 
+static inline void esi_spec_copy_limits(const es_child_spec *child, es_spawn_options *options)
+{
+    options->message_limit = child->message_limit;
+    options->message_limit_policy = child->message_limit_policy;
+    options->memory_limit_bytes = child->memory_limit_bytes;
+}
+
 /* Returns es_none() if the flags are valid. Otherwise returns OTP's name of the fault, as a term that the
  * process owns: {invalid_intensity, -3}, missing_id, {invalid_shutdown, -7}... `system_limit`: there was no
  * memory for that term. */

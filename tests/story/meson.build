@@ -68,6 +68,8 @@ test('story/stale_unoptimised', executable('test_story_stale_unoptimised', 'stal
   override_options: ['optimization=0']),
   suite: 'story', env: test_env, timeout: test_timeout)
 
+module_tests += ['application_settings', 'supervisor_limits']
+
 module_tests += 'trim'
 module_thread_tests += ['trim', 'poll_spin']
 

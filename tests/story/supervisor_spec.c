@@ -24,6 +24,10 @@ LOGGED_STORY(each_field_of_a_child_is_valid_up_to_its_limit_and_named_beyond_it)
         {CHILD(c, .backoff = {.jitter = 1.01}), "{invalid_backoff,"},
         {CHILD(c, .backoff = {.jitter = NAN}), "{invalid_backoff,"},
         {CHILD(c, .heartbeat_ms = -2), "{invalid_heartbeat,-2}"},
+        {CHILD(c, .message_limit = -1), "{invalid_limit,"},
+        {CHILD(c, .message_limit = INT64_C(1) << 31), "{invalid_limit,"},
+        {CHILD(c, .message_limit_policy = ES_LIMIT_DROP_NEWEST), "{invalid_limit,"},
+        {CHILD(c, .memory_limit_bytes = (size_t)-1), "{invalid_limit,"},
         {CHILD(c, .restart = ES_TRANSIENT, .significant = true),
          "{bad_combination,[{auto_shutdown,never},{significant,true}]}"},
         {{.id = "c", .start = start_stubborn, .isolated = true}, "{invalid_isolated,"}};

@@ -18,7 +18,7 @@ static es_answer worker_init(worker *self, es_term args)
 }
 ES_SERVER(worker_server, worker, .init = worker_init);
 ES_SUPERVISOR(top_sup, ES_CHILDREN({.id = "a", ES_START(worker_server)}));
-ES_APPLICATION(below, .supervisor = &top_sup, .env = "#{port => 5060}");
+ES_APPLICATION(below, .supervisor = &top_sup, .env = "#{port => 5060, on => true}");
 ES_APPLICATION(above, .supervisor = &top_sup, .needs = ES_NEEDS("below"));
 
 /* No other processes are left than those from before, and the controller. */
@@ -138,6 +138,32 @@ SWEEP(es_application_env, MAY_END)
     if (is_done(error))
         EXPECT(es_match(value, 5060));
     es_drop(value);
+    end();
+}
+
+SWEEP(es_setting_int, MAY_END)
+{
+    begin();
+    EXPECT(es_application_load("below") == ES_OK);
+    EXPECT(TRY(es_setting_int("below", "port", 1, 65535)) == 5060);
+    end();
+}
+
+SWEEP(es_setting_bool, MAY_END)
+{
+    begin();
+    EXPECT(es_application_load("below") == ES_OK);
+    EXPECT(TRY(es_setting_bool("below", "on")));
+    end();
+}
+
+SWEEP(es_setting_text, MAY_END)
+{
+    begin();
+    EXPECT(es_application_load("below") == ES_OK);
+    char *text = TRY(es_setting_text("below", "on"));
+    EXPECT(strcmp(text, "true") == 0);
+    es_free(text);
     end();
 }
 

@@ -18,6 +18,12 @@ ES_STRUCT(parcel, number, text);
 
 /* ---------------------------------------------------------------- spawn */
 
+SWEEP(esi_spawn_log_failure, TAKES_NOTHING)
+{
+    es_fail(ES_ELIMIT, "spawn");
+    EXPECT(TRY((esi_spawn_log_failure(__FILE__, __LINE__), es_last_error())) == ES_ELIMIT);
+}
+
 SWEEP(esi_spawn, 0)
 {
     es_ref ref;

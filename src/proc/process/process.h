@@ -202,6 +202,14 @@ enum { ESI_DETAIL_BYTES = 256 };
 
 enum { ESI_METADATA_BYTES = 512 };
 
+/* Limits that replace those in the options of a spawn with a link. A limit that is 0 replaces nothing. */
+struct esi_spawn_limits {
+    int64_t messages;
+    es_limit_policy policy;
+    size_t memory_bytes;
+    bool is_used; /* a process has got them */
+};
+
 /* The fields that few processes need. */
 struct esi_process_extra {
     struct esi_list owned;    /* struct esi_owned, newest first */
@@ -224,6 +232,7 @@ struct esi_process_extra {
     /* Not NULL: it had a fault, and this runs at the top of its stack when its branches have ended. */
     esi_fiber_entry *then;
     es_term exit_tag; /* not none: es_exit(Reason) ends it with {Tag, exit, Reason}, as erpc expects */
+    struct esi_spawn_limits *spawn_limits; /* of a supervisor, while a start function runs; or NULL */
 };
 
 /* ------------------------------------------------------------ the table (table.c) */

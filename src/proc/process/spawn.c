@@ -2,6 +2,7 @@
  * runnable. The process gets a stack when it first runs. */
 #include <stdlib.h>
 #include <string.h>
+#include "base/log.h"
 #include "base/probe.h"
 #include "platform/barrier.h"
 #include "platform/clock.h"
@@ -69,26 +70,45 @@ static bool needs_extra(const es_spawn_options *o)
     return o->stack_size_bytes || o->message_limit || o->memory_limit_bytes;
 }
 
-static es_err apply_options(struct esi_process *p, const es_spawn_options *o)
+static es_err spawn_apply_limits(struct esi_process *p, const es_spawn_options *o)
 {
-    p->priority = (uint8_t)o->priority;
-    if (needs_extra(o)) {
-        struct esi_process_extra *extra = esi_process_extra(p);
-        if (!extra)
-            return ES_ENOMEM;
-        extra->stack_size_bytes = o->stack_size_bytes;
-        extra->memory_limit_bytes = o->memory_limit_bytes;
-        extra->limit_policy = o->message_limit_policy;
-        esi_memory_check(p); /* its argument counts already */
-    }
-    if (o->label)
-        esi_label_set(p->id, o->label);
+    struct esi_process_extra *extra = esi_process_extra(p);
+    if (!extra)
+        return ES_ENOMEM;
+    extra->stack_size_bytes = o->stack_size_bytes;
+    extra->memory_limit_bytes = o->memory_limit_bytes;
+    extra->limit_policy = o->message_limit_policy;
+    esi_memory_check(p); /* its argument counts already */
     if (o->message_limit) {
         atomic_store_explicit(&p->message_limit, (int32_t)o->message_limit, memory_order_relaxed);
         atomic_store_explicit(&p->limit_policy, (uint8_t)o->message_limit_policy, memory_order_relaxed);
         atomic_store_explicit(&p->flags, ESI_FLAG_LIMITED, memory_order_relaxed);
     }
     return ES_OK;
+}
+
+static __attribute__((noinline)) es_err spawn_replace_limits(struct esi_process *p, const es_spawn_options *o,
+                                                             struct esi_spawn_limits *limits)
+{
+    es_spawn_options options = *o;
+    if (limits->messages) {
+        options.message_limit = limits->messages;
+        options.message_limit_policy = limits->policy;
+    }
+    if (limits->memory_bytes)
+        options.memory_limit_bytes = limits->memory_bytes;
+    limits->is_used = true;
+    return spawn_apply_limits(p, &options);
+}
+
+static es_err apply_options(struct esi_process *self, struct esi_process *p, const es_spawn_options *o)
+{
+    p->priority = (uint8_t)o->priority;
+    if (o->label)
+        esi_label_set(p->id, o->label);
+    if (__builtin_expect(o->link && self->extra && self->extra->spawn_limits, 0))
+        return spawn_replace_limits(p, o, self->extra->spawn_limits);
+    return needs_extra(o) ? spawn_apply_limits(p, o) : ES_OK;
 }
 
 static bool are_valid(const es_spawn_options *o, bool is_process)
@@ -277,7 +297,7 @@ static es_pid spawn(struct esi_process *self, const es_spawn_options *o, void (*
     }
     es_err error = copy_argument(p, argument);
     if (error == ES_OK && o)
-        error = apply_options(p, o);
+        error = apply_options(self, p, o);
     if (error == ES_OK) {
         esi_inbox_open(&p->inbox);
         if (is_too_late())
@@ -362,6 +382,26 @@ es_pid esi_spawn(const es_spawn_options *options, void (*function)(void), esi_ar
     esi_charge(self, 20);
     esi_leave_here();
     return pid;
+}
+
+void esi_spawn_log_failure(const char *file, int line)
+{
+    static struct esi_log_limit limits[64]; /* by line, so that one call site seldom hides another */
+    struct esi_log_limit *limit = &limits[(unsigned)line % (sizeof limits / sizeof *limits)];
+    const es_err error = es_last_error();
+    const char *detail = es_last_detail();
+    uint64_t suppressed = 0;
+    if (error == ES_EIGNORE || (error == ES_ECLOSED && esi_node.state != ESI_NODE_DOWN))
+        return;
+    struct esi_process *self = esi_enter();
+    if (esi_log_is_on(ESI_LOG_WARNING) && esi_log_limit_admits(limit, 1, &suppressed)) {
+        if (suppressed)
+            esi_log(ESI_LOG_WARNING, "suppressed %llu similar", (unsigned long long)suppressed);
+        esi_log(ESI_LOG_WARNING, "no process was started at %s:%d: %s", file, line,
+                *detail ? detail : es_strerror(error));
+    }
+    if (self)
+        esi_leave();
 }
 
 es_pid es_self(void)
