@@ -85,6 +85,7 @@ meson.override_dependency('engset-preempt', engset_preempt_dep)
 
 subdir('tls')
 subdir('cli')
+subdir('gdb')
 
 pkg.generate(libengset,
   name: 'engset',

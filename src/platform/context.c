@@ -6,8 +6,13 @@
 #include <stdint.h>
 #include <string.h>
 #include "base/assert.h"
+#include "base/layout.h"
 
 void esi_context_entry(void);
+
+/* clang-format off */
+#define SAVED(name, field) {"register." #name, offsetof(struct picture, field)}
+/* clang-format on */
 
 #if defined(__x86_64__)
 
@@ -21,6 +26,9 @@ struct picture {
 };
 _Static_assert(offsetof(struct picture, goes_on) == 56, "as context_x86_64.S has it");
 _Static_assert(offsetof(struct picture, behind) % 16 == 0, "a call finds the stack 16-aligned");
+
+ESI_LAYOUT({"context.size", offsetof(struct picture, behind)}, SAVED(rip, goes_on), SAVED(rbp, rbp),
+           SAVED(rbx, entry), SAVED(r12, argument), SAVED(r13, r13), SAVED(r14, r14), SAVED(r15, r15));
 
 static void save_floating_point_control(struct picture *picture)
 {
@@ -42,6 +50,12 @@ struct picture {
 _Static_assert(offsetof(struct picture, goes_on) == 152, "as context_aarch64.S has it");
 _Static_assert(offsetof(struct picture, fpcr) == 160, "as context_aarch64.S has it");
 _Static_assert(offsetof(struct picture, behind) == 176, "as context_aarch64.S has it");
+
+ESI_LAYOUT({"context.size", offsetof(struct picture, behind)}, SAVED(pc, goes_on), SAVED(x19, entry),
+           SAVED(x20, argument), SAVED(x21, x21_to_x28[0]), SAVED(x22, x21_to_x28[1]),
+           SAVED(x23, x21_to_x28[2]), SAVED(x24, x21_to_x28[3]), SAVED(x25, x21_to_x28[4]),
+           SAVED(x26, x21_to_x28[5]), SAVED(x27, x21_to_x28[6]), SAVED(x28, x21_to_x28[7]), SAVED(x29, x29),
+           SAVED(x30, goes_on));
 
 static void save_floating_point_control(struct picture *picture)
 {

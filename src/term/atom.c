@@ -20,6 +20,7 @@
 #include <stdlib.h>
 #include <sys/auxv.h>
 #include "base/alloc.h"
+#include "base/layout.h"
 #include "base/uninterrupted.h"
 #include "base/utf8.h"
 #include "term/atom_names.h"
@@ -44,6 +45,10 @@ static _Atomic(_Atomic(struct entry *) *) segments[SEGMENTS];
 static _Atomic bool predefined_are_in;
 static _Atomic uint32_t atom_count = ESI_AM_COUNT;
 static _Atomic uint32_t atom_limit = ESI_ATOM_LIMIT_DEFAULT;
+
+ESI_LAYOUT({"atom.predefined", (uintptr_t)predefined_names}, {"atom.predefined_count", ESI_AM_COUNT},
+           {"atom.count", (uintptr_t)&atom_count}, {"atom.segments", (uintptr_t)segments},
+           {"atom.per_segment", SEGMENT}, {"atom.text", offsetof(struct entry, text)});
 
 /* Guards all writes, and the chunk below. No other lock is taken while it is held. */
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;

@@ -5,6 +5,7 @@
  * usual call needs two blocks and no more. */
 #include "proc/call/call.h"
 
+#include "base/layout.h"
 #include "base/probe.h"
 #include "proc/node/hooks.h"
 #include "proc/mailbox/block.h"
@@ -214,6 +215,11 @@ static void call_nobody(struct esi_message *block)
 }
 
 const struct esi_signal_kind esi_call_kind = {"call", call_arrive, call_nobody, NULL};
+
+ESI_LAYOUT({"kind.call", (uintptr_t)&esi_call_kind}, ESI_LAYOUT_FIELD(message, next),
+           ESI_LAYOUT_FIELD(message, to), ESI_LAYOUT_FIELD(message, kind), ESI_LAYOUT_FIELD(message, term),
+           ESI_LAYOUT_FIELD(message, type), ESI_LAYOUT_FIELD(message, is_typed),
+           ESI_LAYOUT_FIELD(message, words));
 
 /* Does `self` still have to answer the call `reference`? */
 static bool serves(struct esi_process *self, uint64_t reference)

@@ -13,6 +13,7 @@
 #include <stdatomic.h>
 #include <string.h>
 #include <sys/mman.h>
+#include "base/layout.h"
 #include "base/unmap.h"
 
 enum { INDEX_BITS = 28, PART_BITS = 14, WORDS = ESI_LABEL_BYTES / 8 };
@@ -25,6 +26,9 @@ struct entry {
 #define PART_BYTES (sizeof(struct entry) << PART_BITS)
 
 static _Atomic(struct entry *) parts[1 << (INDEX_BITS - PART_BITS)]; /* NULL: no label in this range yet */
+
+ESI_LAYOUT({"label.parts", (uintptr_t)parts}, {"label.per_part", 1 << PART_BITS},
+           {"label.size", sizeof(struct entry)}, {"label.text", offsetof(struct entry, words)});
 
 static _Atomic(struct entry *) *part_of(uint64_t id)
 {

@@ -13,6 +13,7 @@
 #include <string.h>
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "base/layout.h"
 #include "base/log.h"
 #include "base/unmap.h"
 #include "platform/valgrind.h"
@@ -73,6 +74,19 @@ static struct {
 } table = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
 struct esi_table esi_table;
+
+ESI_LAYOUT({"table.base", (uintptr_t)&esi_table.base}, {"table.capacity", (uintptr_t)&esi_table.room},
+           {"process.size", sizeof(struct esi_process)}, {"flag.sensitive", ESI_FLAG_SENSITIVE},
+           {"inbox.waiting", ESI_INBOX_WAITING}, {"hibernated", ESI_HIBERNATED},
+           {"process.messages", offsetof(struct esi_process, mailbox.messages)},
+           ESI_LAYOUT_FIELD(process, id), ESI_LAYOUT_FIELD(process, inbox), ESI_LAYOUT_FIELD(process, state),
+           ESI_LAYOUT_FIELD(process, flags), ESI_LAYOUT_FIELD(process, name),
+           ESI_LAYOUT_FIELD(process, function), ESI_LAYOUT_FIELD(process, react),
+           ESI_LAYOUT_FIELD(process, has_behaviour), ESI_LAYOUT_FIELD(process, is_hibernated),
+           ESI_LAYOUT_FIELD(process, mailbox.count), ESI_LAYOUT_FIELD(process, taken),
+           ESI_LAYOUT_FIELD(process, turning), ESI_LAYOUT_FIELD(process, fiber.sp),
+           ESI_LAYOUT_FIELD(process, fiber.stack), ESI_LAYOUT_FIELD(stack, guard_low),
+           ESI_LAYOUT_FIELD(stack, high));
 
 /* The number of processes created minus the number ended, by threads that hold no scheduler. The other
  * threads count in their schedulers. */

@@ -3,6 +3,7 @@
 
 #include <sys/mman.h>
 #include <unistd.h>
+#include "base/layout.h"
 #include "platform/valgrind.h"
 #include "proc/schedule/worker.h"
 
@@ -24,6 +25,10 @@ struct frozen {
     uint32_t bytes;    /* the size of this struct */
     uint64_t packed[]; /* a bit for each word: is it kept? Then the kept words */
 };
+
+ESI_LAYOUT({"frozen.sp", offsetof(struct frozen, sp)},
+           {"frozen.word_count", offsetof(struct frozen, word_count)},
+           {"frozen.packed", offsetof(struct frozen, packed)});
 
 static size_t bitmap_words(size_t word_count)
 {
