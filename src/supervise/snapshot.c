@@ -57,9 +57,12 @@ void esi_sup_adopt(es_pid child)
 
 void esi_restart_history_add(const struct esi_sup_entry *entry, const struct esi_child *child, int64_t now_ns)
 {
+    const es_atom id = entry->flags.strategy == ES_SIMPLE_ONE_FOR_ONE
+                           ? (es_atom){0}
+                           : ESI_CONTAINER_OF(child, const struct esi_named_child, child)->id;
     const uint32_t before = esi_uninterrupted_lock(&table_lock);
     restarts[restart_count++ % ESI_RESTARTS_KEPT] =
-        (struct esi_restart_event){{.id = entry->in_table.key.b}, child->pid, child->number, now_ns};
+        (struct esi_restart_event){{.id = entry->in_table.key.b}, child->pid, child->number, now_ns, id};
     esi_uninterrupted_unlock(&table_lock, before);
 }
 

@@ -45,6 +45,7 @@ struct esi_restart_event {
     es_pid supervisor, pid; /* `pid` has ended */
     int64_t child;          /* its number, which a restart does not change */
     int64_t at_ns;
+    es_atom id; /* of the child; 0: none */
 };
 
 /* Copies the last restarts, newest first, and returns their number. `*total` counts all since the node's

@@ -114,6 +114,16 @@ class Doctor(unittest.TestCase):
             self.assertIn('blocked in read(2)', reply['findings'][0]['text'])
             self.assertTrue(node.query('overview')['resident_bytes'])
 
+    def test_children_that_are_killed_again_and_again_are_named_in_one_finding(self):
+        with start('') as node:
+            def pid_of(name):
+                return next((each['pid'] for each in node.query('processes', filter=name)['processes'] if each['name'] == name), None)
+            for name in ('counter', 'workers') * 3:
+                node.query('kill', process=(pid := pid_of(name)))
+                support.soon(lambda: pid_of(name) not in (pid, None))
+            finding, = node.query('doctor', duration_ms=500)['findings']
+            self.assertRegex(finding['text'], r'root .* keeps restarting workers \(3 times .*, counter \(3 times ')
+
     def test_limits_that_are_near_are_named(self):
         with start('healthy=900 descriptors=170 message_limit=90 memory_limit', 200, ES_PROCESS_LIMIT='1024') as node:
             self.expect(node, ('limit', '1024 processes'), ('limit', '200 descriptors'),

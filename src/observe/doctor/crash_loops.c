@@ -9,6 +9,9 @@
 #include "proc/fault/crash_history.h"
 #include "supervise/snapshot.h"
 
+/* A supervisor that has ended counts for a while, since its successor has no restarts yet. */
+enum { CHILDREN_NAMED_MAX = 3, ENDED_SUPERVISOR_MS = 2000 };
+
 struct history {
     struct esi_crash crashes[ESI_CRASHES_KEPT];
     struct esi_restart_event restarts[ESI_RESTARTS_KEPT];
@@ -71,9 +74,9 @@ static bool restart_follows_crash(const struct history *history, const struct es
     return history_has_supervisor(history, restart->pid);
 }
 
-/* The same for a child that ends without a crash: it returns, or is killed. */
-static void restart_report(struct esi_finding *finding, const struct history *history,
-                           const struct esi_restart_event *restart)
+/* Returns how often the child has ended without a crash in a loop whose newest restart is `restart`, or 0. */
+static size_t restart_loop_length(const struct history *history, const struct esi_restart_event *restart,
+                                  int64_t *age_ms)
 {
     int64_t ages_ms[ESI_RESTARTS_KEPT] = {0};
     size_t count = 0;
@@ -82,16 +85,50 @@ static void restart_report(struct esi_finding *finding, const struct history *hi
         if (other->supervisor.id != restart->supervisor.id || other->child != restart->child)
             continue;
         if (other < restart)
-            return;
+            return 0;
         ages_ms[count++] = history_age_ms(history, other->at_ns);
     }
     count = esi_crash_loop_length(ages_ms, count);
-    if (!count || restart_follows_crash(history, restart) || !esi_finding_begin(finding, "crash_loop"))
+    if (!count || restart_follows_crash(history, restart))
+        return 0;
+    *age_ms = ages_ms[count - 1];
+    return count;
+}
+
+/* Reports the children of a supervisor that return or are killed in a loop, if `restart` is its newest. */
+static void restart_report(struct esi_finding *finding, const struct history *history,
+                           const struct esi_restart_event *restart)
+{
+    struct esi_sup_snapshot supervisor;
+    size_t loops = 0;
+    if (!esi_sup_read(restart->supervisor, &supervisor) &&
+        history_age_ms(history, restart->at_ns) > ENDED_SUPERVISOR_MS)
         return;
-    esi_finding_print(finding, "%s has restarted the same child at least %zu times in %" PRId64 " s.",
-                      esi_finding_add_living(finding, restart->supervisor.id)->title, count,
-                      ages_ms[count - 1] / 1000 + 1);
-    esi_finding_end(finding, 1, "The child stops or is killed, and leaves no crash report.", "tree", "");
+    for (const struct esi_restart_event *other = history->restarts;
+         other < history->restarts + history->restart_count; other++) {
+        int64_t age_ms;
+        if (other->supervisor.id != restart->supervisor.id)
+            continue;
+        if (other < restart)
+            return;
+        const size_t count = restart_loop_length(history, other, &age_ms);
+        if (!count || ++loops > CHILDREN_NAMED_MAX)
+            continue;
+        if (loops == 1) {
+            if (!esi_finding_begin(finding, "crash_loop"))
+                return;
+            esi_finding_print(finding, "Supervisor %s keeps restarting",
+                              esi_finding_add_living(finding, restart->supervisor.id)->title);
+        }
+        esi_finding_print(finding, "%s %s (%zu times in %" PRId64 " s)", loops > 1 ? "," : "",
+                          other->id.w ? es_atom_text(other->id) : "a child", count, age_ms / 1000 + 1);
+    }
+    if (!loops)
+        return;
+    if (loops > CHILDREN_NAMED_MAX)
+        esi_finding_print(finding, " and %zu more", loops - CHILDREN_NAMED_MAX);
+    esi_finding_print(finding, ".");
+    esi_finding_end(finding, 1, "A child that stops or is killed leaves no crash report.", "tree", "");
 }
 
 void esi_doctor_report_crash_loops(struct esi_finding *finding)

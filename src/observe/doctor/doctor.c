@@ -93,8 +93,8 @@ static void cycles_report(struct esi_finding *finding, struct esi_cycle **cycles
 static const struct {
     const char *kind, *advice;
 } diagnoses[] = {
-    [ESI_DIAGNOSIS_BLOCKED] = {"blocked",
-                               "It holds a thread. Use Engset's sockets and files, or es_blocking()."},
+    [ESI_DIAGNOSIS_BLOCKED] =
+        {"blocked", "It holds a thread. Use Engset's sockets, files and mutexes, or es_blocking()."},
     [ESI_DIAGNOSIS_SPINNING] =
         {"spinning", "Unless it is meant to compute for so long, look for a loop that does not end."},
     [ESI_DIAGNOSIS_MESSAGE_LIMIT] = {"limit", "At .message_limit, its .message_limit_policy applies."},

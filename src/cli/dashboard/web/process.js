@@ -67,7 +67,8 @@ function Details({ process, mayKill }) {
         }} />
         <${Lines} title="Stack" lines=${(process.stack || []).map(Frame)} empty="The stack cannot be read now." />
         <div class="grid">
-            <${Lines} title="State" lines=${process.behaviour_state && [process.behaviour_state]} empty=${hidden} />
+            <${Lines} title="State" lines=${process.behaviour_state && [process.behaviour_state]}
+                empty=${hidden || (process.behaviour ? 'Not readable. Describe its fields by .state.' : undefined)} />
             <${Lines} title="First messages" lines=${process.first_messages} empty=${hidden} />
         </div>
         <div class="grid">

@@ -52,6 +52,8 @@ int esi_run_ps(const struct esi_observe_options *options, struct esi_target *tar
 
 /* ---- the details ---- */
 
+enum { PEERS_MAX = 8 }; /* more would push the stack off the screen */
+
 /* Prints nothing if `text` is NULL. */
 static void detail_print(FILE *out, const char *title, const char *text)
 {
@@ -76,11 +78,10 @@ static void details_print_stack(FILE *out, const json_t *process)
 
 /* `total_key` names the length of the list before the node cut it. */
 static void details_print_list(FILE *out, const json_t *process, const char *title, const char *key,
-                               const char *total_key)
+                               const char *total_key, size_t max)
 {
-    const json_t *item;
-    size_t i;
-    json_array_foreach(json_object_get(process, key), i, item)
+    size_t i = 0;
+    for (const json_t *item; i < max && (item = json_array_get(json_object_get(process, key), i)); i++)
         detail_print(out, i ? "" : title, json_string_value(item));
     const long long omitted = esi_field_int(process, total_key) - (long long)i;
     if (i > 0 && omitted > 0)
@@ -140,12 +141,12 @@ void esi_show_process(FILE *out, const json_t *process)
     detail_print(out, "behaviour", esi_field_text(process, "behaviour", NULL));
     detail_print(out, "state", esi_field_text(process, "behaviour_state", details_state_hint(process)));
     detail_print(out, "mailbox", esi_format_noun(esi_field_int(process, "messages"), "message").text);
-    details_print_list(out, process, "", "first_messages", "messages");
+    details_print_list(out, process, "", "first_messages", "messages", SIZE_MAX);
     details_print_resources(out, process);
     detail_print(out, "parent", esi_field_text(process, "parent", NULL));
-    details_print_list(out, process, "links", "links", "link_count");
-    details_print_list(out, process, "monitors", "monitors", "monitor_count");
-    details_print_list(out, process, "monitored by", "monitored_by", "monitored_by_count");
+    details_print_list(out, process, "links", "links", "link_count", PEERS_MAX);
+    details_print_list(out, process, "monitors", "monitors", "monitor_count", PEERS_MAX);
+    details_print_list(out, process, "monitored by", "monitored_by", "monitored_by_count", PEERS_MAX);
 }
 
 int esi_run_inspect(const struct esi_observe_options *options, struct esi_target *target)

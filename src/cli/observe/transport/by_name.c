@@ -46,7 +46,9 @@ static bool name_fail(const struct by_name *n, es_err code, es_term reason, stru
         return esi_target_lost(error, "%s has no memory or no process left: give its pid, on its host", node);
     if (esi_local_node_take_warning(cause, sizeof cause))
         return esi_target_lost(error, "%s", cause);
-    return esi_target_lost(error, "%s cannot be reached, or has ended", node);
+    return esi_target_lost(
+        error, "%s cannot be reached, or has ended. For a program that has joined no cluster, give its pid",
+        node);
 }
 
 static bool name_connect(void *state, struct esi_target_error *error)
