@@ -16,7 +16,7 @@
 #define EXPECT(expected, ...)                                          \
     do {                                                               \
         struct esi_suspect suspect = {__VA_ARGS__};                    \
-        esi_diagnose(&suspect, 1, 0);                                  \
+        esi_suspects_diagnose(&suspect, 1, 0);                         \
         assert_int_equal(suspect.diagnosis, ESI_DIAGNOSIS_##expected); \
     } while (0)
 
@@ -36,9 +36,9 @@ static void test_a_table_may_grow_with_the_number_of_processes(void **state)
     (void)state;
     struct esi_suspect table = {.has_waited = true, .memory = GROWING};
     table.memory.samples[ESI_SAMPLES - 1] *= 2; /* its buckets */
-    esi_diagnose(&table, 1, 5);
+    esi_suspects_diagnose(&table, 1, 5);
     assert_int_equal(table.diagnosis, ESI_DIAGNOSIS_NONE);
-    esi_diagnose(&table, 1, 1);
+    esi_suspects_diagnose(&table, 1, 1);
     assert_int_equal(table.diagnosis, ESI_DIAGNOSIS_MEMORY_GROWS);
 }
 
@@ -59,7 +59,7 @@ static void test_a_victim_is_not_named(void **state)
     (void)state;
     struct esi_suspect two[] = {{.id = 1, .has_waited = true, .messages = GROWING, .awaited = {3, 2}},
                                 {.id = 2, .has_run = true, .turns = 50}};
-    esi_diagnose(two, 2, 0);
+    esi_suspects_diagnose(two, 2, 0);
     assert_int_equal(two[0].diagnosis, ESI_DIAGNOSIS_NONE);
     assert_int_equal(two[1].diagnosis, ESI_DIAGNOSIS_SPINNING);
 }

@@ -112,7 +112,7 @@ static bool suspect_is_victim(const struct esi_suspect *suspect, const struct es
     return suspect->awaits_cycle;
 }
 
-void esi_diagnose(struct esi_suspect *suspects, size_t count, int64_t processes_gained)
+void esi_suspects_diagnose(struct esi_suspect *suspects, size_t count, int64_t processes_gained)
 {
     for (size_t i = 0; i < count; i++)
         suspects[i].diagnosis = diagnose_alone(&suspects[i], processes_gained);

@@ -56,7 +56,7 @@ struct esi_suspect {
 
 /* Sets each `diagnosis`. A process whose mailbox fills because it waits for a culprit gets none.
  * `processes_gained` tells by how many processes the node has grown meanwhile. */
-void esi_diagnose(struct esi_suspect *suspects, size_t count, int64_t processes_gained);
+void esi_suspects_diagnose(struct esi_suspect *suspects, size_t count, int64_t processes_gained);
 
 /* `limit` 0: there is none. */
 bool esi_limit_is_near(int64_t used, int64_t limit);

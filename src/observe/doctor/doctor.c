@@ -216,7 +216,7 @@ void esi_answer_doctor(struct esi_query *query)
     struct esi_sampling *sampling = esi_sampling_new(query, duration_ms);
     if (!sampling)
         return;
-    esi_diagnose(sampling->suspects, sampling->suspect_count, sampling->processes_gained);
+    esi_suspects_diagnose(sampling->suspects, sampling->suspect_count, sampling->processes_gained);
     struct esi_finding finding = {.query = query};
     esi_put_int(query, "duration_ms", duration_ms);
     esi_put_int(query, "processes", sampling->processes);
