@@ -65,6 +65,14 @@
 #define ESI_TAKES(n)
 #endif
 
+/* For a call that returns a descriptor or an error. The type stays int64_t, but the compiler sees that the value
+ * fits an int: `int fd = es_accept(…)` needs no cast, also with -Wconversion. */
+#define ESI_FD(call) (1 ? esi_fd_narrow(call) : (int64_t)0)
+static inline __attribute__((unused)) int esi_fd_narrow(int64_t fd)
+{
+    return (int)fd;
+}
+
 /* As a time limit or a deadline: no limit. */
 #define ES_INFINITY ((int64_t)-1)
 

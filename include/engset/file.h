@@ -87,5 +87,9 @@ ES_API ES_CHECKED es_err es_file_read_all(const char *path, es_term *out);
  *           EBUSY a mount point, as /etc/hosts is in a container */
 ES_API ES_CHECKED es_err es_file_write_all(const char *path, es_bin data);
 
+#if !defined(__cplusplus) && !defined(ESI_RUNTIME)
+#define es_file_open(...) ESI_FD(es_file_open(__VA_ARGS__))
+#endif
+
 ES_END_DECLS
 #endif

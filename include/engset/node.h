@@ -141,6 +141,10 @@ ES_API ES_NORETURN void es_halt(int status);
  * thread. */
 ES_API int64_t es_now_ns(void);
 
+/* Returns the deadline that is `time_ms` from now, for a parameter `deadline_ns`. ES_INFINITY stays as it is.
+ * The log warns of a deadline that is plainly a duration, such as 5000. Any thread. */
+ES_API int64_t es_deadline_in_ms(int64_t time_ms);
+
 /* Returns an unpredictable random number, for names, tokens and choices. It costs a system call. In a
  * simulated world the number comes from the seed, so that a program that calls this function, and not the
  * system, repeats its run. Any thread; in a simulated world, processes only. Source: rand:uniform/1,

@@ -172,5 +172,9 @@ ES_API int64_t es_release_take_fd(const char *name);
  * or it has ended. Any thread. */
 ES_API es_atom es_release_predecessor(void);
 
+#if !defined(__cplusplus) && !defined(ESI_RUNTIME)
+#define es_release_take_fd(...) ESI_FD(es_release_take_fd(__VA_ARGS__))
+#endif
+
 ES_END_DECLS
 #endif

@@ -4,11 +4,11 @@
  *     if (es_address_parse("[::]:8080", &local) == ES_OK)
  *         listener = es_listen(&local, NULL);
  *     …
- *     int64_t fd = es_accept((int)listener, NULL, ES_INFINITY);
+ *     int fd = es_accept(listener, NULL, ES_INFINITY);
  *
  * A connection is a stream: es_read(), es_write() and es_active() are in engset/stream.h, which also says who
  * owns a descriptor and what a deadline is. es_resolve() looks up host names (engset/resolve.h), and
- * es_tls_connect() encrypts a connection (engset/tls.h). */
+ * es_tls_connect() encrypts a connection (engset/tls.h). ES_LISTENER() is a whole server (engset/listener.h). */
 #ifndef ENGSET_SOCKET_H
 #define ENGSET_SOCKET_H
 
@@ -123,6 +123,13 @@ ES_API int64_t es_recvfrom(int fd, void *buffer, size_t size, es_address *from, 
  * as es_recvfrom(); ES_EOS: also a datagram that is too long (EMSGSIZE). Process only: any process, also one
  * that does not own the socket. Source: gen_udp:send/4. */
 ES_API int64_t es_sendto(int fd, const void *buffer, size_t size, const es_address *to, int64_t deadline_ns);
+
+#if !defined(__cplusplus) && !defined(ESI_RUNTIME)
+#define es_listen(...)   ESI_FD(es_listen(__VA_ARGS__))
+#define es_accept(...)   ESI_FD(es_accept(__VA_ARGS__))
+#define es_connect(...)  ESI_FD(es_connect(__VA_ARGS__))
+#define es_udp_open(...) ESI_FD(es_udp_open(__VA_ARGS__))
+#endif
 
 ES_END_DECLS
 #endif

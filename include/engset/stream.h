@@ -1,6 +1,6 @@
 /* engset/stream.h - reads and writes streams: TCP and Unix connections, pipes. Also data as messages.
  *
- *     int64_t got = es_read(fd, buffer, sizeof buffer, es_now_ns() + INT64_C(5000000000));     // within 5 s
+ *     int64_t got = es_read(fd, buffer, sizeof buffer, es_deadline_in_ms(5000));
  *     if (got <= 0)
  *         …                                     // 0: the other side sends no more; < 0: an es_err
  *
@@ -15,7 +15,9 @@
  * inherit it. In a simulated world the descriptor belongs to the simulated machine: the functions of the
  * library know it, and direct system calls fail with EBADF.
  *
- * Deadlines are absolute times of es_now_ns() (ES_INFINITY: no limit; 0 or any past time: try once). A loop
+ * A descriptor, or the error in its place, fits an int, and needs no cast in C.
+ *
+ * Deadlines are times, as of es_deadline_in_ms() (ES_INFINITY: no limit; 0 or any past time: try once). A loop
  * that retries therefore does not get more time. While a call waits, exit signals end the process as usual.
  * The functions handle EINTR, short reads and short writes. When a call fails, es_last_detail() gives the
  * address and the cause, and *es_errno() the error number of the system. */

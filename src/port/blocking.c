@@ -19,6 +19,7 @@
 #include "platform/clock.h"
 #include "platform/thread.h"
 #include "proc/node/hooks.h"
+#include "proc/schedule/deadline.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/worker.h"
 
@@ -258,9 +259,7 @@ es_err esi_job_do(struct esi_process *self, enum esi_job_kind kind, void *block,
 {
     struct job *job = job_of(block);
     job->kind = kind;
-    uint64_t until = deadline_ns == ES_INFINITY ? ESI_NO_DEADLINE
-                     : deadline_ns < 0          ? 0
-                                                : (uint64_t)deadline_ns;
+    uint64_t until = esi_deadline_convert(deadline_ns);
     if (esi_node.is_sim) {
         job->run(block);
         job->state = JOB_DONE;

@@ -11,6 +11,7 @@
 #include "platform/os.h"
 #include "platform/poller.h"
 #include "port/descriptor.h"
+#include "proc/schedule/deadline.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/worker.h"
 
@@ -80,7 +81,7 @@ static es_err wait_marked(struct esi_fd_waiter *w, uint64_t deadline_ns)
 
 uint64_t esi_fd_until(int64_t deadline_ns)
 {
-    return deadline_ns == ES_INFINITY ? ESI_NO_DEADLINE : deadline_ns < 0 ? 0 : (uint64_t)deadline_ns;
+    return esi_deadline_convert(deadline_ns);
 }
 
 es_err esi_fd_wait(struct esi_process *self, int fd, uint32_t wanted, int64_t deadline_ns)

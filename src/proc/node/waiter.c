@@ -17,6 +17,7 @@
 #include "proc/process/memory.h"
 #include "proc/node/outside.h"
 #include "proc/process/process.h"
+#include "proc/schedule/deadline.h"
 #include "proc/schedule/loop.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/worker.h"
@@ -249,9 +250,7 @@ es_err es_wait_process(es_pid pid, int64_t deadline_ns, es_term *reason)
     es_err error = waiter_begin(pid, &w);
     if (error != ES_OK)
         return error;
-    uint64_t until = deadline_ns == ES_INFINITY ? ESI_NO_DEADLINE
-                     : deadline_ns < 0          ? 0
-                                                : (uint64_t)deadline_ns;
+    uint64_t until = esi_deadline_convert(deadline_ns);
     if (wait_until_told(w, until)) {
         error = take_result(w, reason);
     } else {
