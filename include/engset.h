@@ -34,6 +34,7 @@
 #include <engset/statem.h>
 #include <engset/supervisor.h>
 #include <engset/application.h>
+#include <engset/listener.h>
 #include <engset/code.h>
 #include <engset/release.h>
 #include <engset/cluster.h>

@@ -30,6 +30,8 @@
  *   format_status(self, why)           returns the state as a term (es_keep() it) for reports and sys; `why`
  *                                      is normal or terminate. Default: as .state says, or undefined
  *
+ * A server of connections has further callbacks: see engset/listener.h.
+ *
  * An error in a callback ends the server, after terminate, with the reason of the error. If the type of the
  * state is also a message type, sys and the reports can show the state: ES_SERVER(…, .state =
  * ES_STATE(counter)). For calls, casts and stopping see es_call(), es_cast(), es_stop_process(). Source: OTP
@@ -57,6 +59,7 @@ struct esi_server_calls {
     es_err (*replace_state)(void *self, es_term state);
     /* Of the library's own servers, whose state has one type: the server is one of `behaviour` from now on. */
     void (*renew)(void *self, const es_behaviour *behaviour);
+    const void *connection; /* the fields of ES_SERVER() from `frame` on; NULL: it has none */
 };
 
 /* The function that a server's process runs. Process only. */
@@ -84,6 +87,11 @@ ES_END_DECLS
         es_err (*code_change)(S *, es_term, es_term);                                                  \
         es_term (*format_status)(S *, es_atom);                                                        \
         const struct es_struct_descriptor *state;                                                      \
+        int64_t (*frame)(S *, es_bin);                                                                 \
+        es_answer (*packet)(S *, es_bin);                                                              \
+        es_answer (*closed)(S *);                                                                      \
+        es_answer (*drain)(S *);                                                                       \
+        int framing;                                                                                   \
     } server##_has = {__VA_ARGS__};                                                                    \
     static es_answer server##_init_(void *self, es_term args)                                          \
     {                                                                                                  \
@@ -139,7 +147,8 @@ ES_END_DECLS
                                                            server##_code_change_,                      \
                                                            server##_format_status_,                    \
                                                            server##_replace_state_,                    \
-                                                           NULL};                                      \
+                                                           NULL,                                       \
+                                                           &server##_has.frame};                       \
     const es_behaviour server = {#server, server##_main, sizeof(S), &server##_calls};                  \
     ESI_PART_WITH_STATE(server, ESI_PART_SERVER, S)                                                    \
     ESI_CLOSES(server)                                                                                 \

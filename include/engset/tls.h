@@ -151,6 +151,28 @@ ES_API int64_t es_tls_write(es_tls *tls, const void *data, size_t size, int64_t 
  * Process only. Source: ssl:close/2. */
 ES_API es_err es_tls_close(es_tls **tls, int64_t deadline_ns);
 
+/* ------------------------ listeners */
+
+ES_API const struct esi_tls_transport *esi_tls_transport_get(void);
+struct esi_listener_tls {
+    const struct esi_tls_transport *(*transport)(void);
+    es_tls_options options;
+};
+
+#ifndef __cplusplus
+/* In ES_LISTENER() (engset/listener.h): its connections are encrypted. The arguments are fields of
+ * es_tls_options. The server needs the callback `packet`. A client that closes the connection without the
+ * announcement of es_tls_close() counts as lost. Not in a simulated world. */
+#define ES_LISTENER_TLS(...)                \
+    .tls = &(const struct esi_listener_tls) \
+    {                                       \
+        esi_tls_transport_get,              \
+        {                                   \
+            __VA_ARGS__                     \
+        }                                   \
+    }
+#endif
+
 /* ------------------------ clusters */
 
 /* As es_node_join(), with encrypted connections: other nodes, whether they call or are called, must have a

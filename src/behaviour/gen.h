@@ -47,6 +47,8 @@ struct esi_gen_kind {
     bool has_handlers; /* they have versions, and its own behaviour has none */
 };
 
+extern const struct esi_gen_kind esi_server_kind; /* server.c */
+
 enum esi_gen_phase { ESI_GEN_NEW, ESI_GEN_UP, ESI_GEN_ENDING };
 
 /* Which callback runs. */

@@ -388,8 +388,8 @@ static void pool_renew(void *self, const es_behaviour *pool)
 }
 
 static const struct esi_server_calls pool_calls = {
-    pool_init,      pool_call,        pool_cast,     pool_info,          pool_cast, nothing,
-    pool_terminate, pool_code_change, format_status, pool_replace_state, pool_renew};
+    pool_init,      pool_call,        pool_cast,     pool_info,          pool_cast,  nothing,
+    pool_terminate, pool_code_change, format_status, pool_replace_state, pool_renew, NULL};
 
 ES_NORETURN void esi_pool_main(const es_behaviour *pool, es_term args)
 {

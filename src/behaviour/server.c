@@ -16,7 +16,6 @@ static void carry_out_rest(struct esi_gen *gen, es_answer answer);
 static ES_NORETURN void server_not_up(es_answer answer);
 static void see_to_what_is_due(struct esi_gen *gen);
 static void timeout(struct esi_gen *gen);
-static const struct esi_gen_kind server_kind;
 
 static const struct esi_server_calls *server_calls_of(struct esi_gen *gen)
 {
@@ -213,7 +212,7 @@ static ES_NORETURN void server_not_up(es_answer answer)
 
 ES_NORETURN void esi_server_main(const es_behaviour *server, es_term args)
 {
-    struct esi_gen *gen = esi_gen_open(server, &server_kind);
+    struct esi_gen *gen = esi_gen_open(server, &esi_server_kind);
     es_answer answer = server_calls_of(gen)->init(esi_gen_state(gen), args);
     server_carry_out(gen, &answer);
     esi_gen_up(gen);
@@ -265,7 +264,7 @@ static void server_after(struct esi_gen *gen, es_answer answer)
     server_carry_out(gen, &answer);
 }
 
-static const struct esi_gen_kind server_kind = {
+const struct esi_gen_kind esi_server_kind = {
     .name = "gen_server",
     .handle = server_handle,
     .see_to_due = see_to_due,

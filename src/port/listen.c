@@ -220,6 +220,27 @@ static int accept_now(int listener, es_address *peer)
     }
 }
 
+static int accept_own(struct esi_process *self, int fd, const es_address *peer)
+{
+    const es_err error = esi_descriptor_open(
+        self, fd, peer->storage.ss_family == AF_UNIX ? ESI_FD_UNIX : ESI_FD_TCP, "accept");
+    return error == ES_OK ? fd : error;
+}
+
+int esi_stream_try_accept(struct esi_process *self, int listener, bool was_paused)
+{
+    es_address peer = {.length = 0};
+    const int fd = accept_now(listener, &peer);
+    if (fd >= 0)
+        return accept_own(self, fd, &peer);
+    if (!is_lack(-fd))
+        return fd == -EAGAIN ? ES_EEXIST : esi_fd_refused(self, "accept", -fd);
+    esi_pause_log(listener);
+    if (was_paused)
+        esi_spare_turn_away(listener);
+    return ES_ELIMIT;
+}
+
 /* Waits, since no descriptors are left. ES_OK: try again. `*was_paused`: the last wait lasted the full pause,
  * and there are still none. */
 static es_err wait_for_descriptors(struct esi_process *self, int listener, uint64_t seen, uint64_t until,
@@ -242,11 +263,8 @@ static int64_t accept_one(struct esi_process *self, struct esi_descriptor *d, es
         uint64_t seen = esi_pause_look();
         int fd = accept_now(d->fd, peer);
         es_err error;
-        if (fd >= 0) {
-            error = esi_descriptor_open(
-                self, fd, peer->storage.ss_family == AF_UNIX ? ESI_FD_UNIX : ESI_FD_TCP, "accept");
-            return error == ES_OK ? fd : error;
-        }
+        if (fd >= 0)
+            return accept_own(self, fd, peer);
         if (is_lack(-fd))
             error = wait_for_descriptors(self, d->fd, seen, esi_fd_until(deadline_ns), &was_paused);
         else if (fd == -EAGAIN || fd == -EWOULDBLOCK)

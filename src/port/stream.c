@@ -101,6 +101,20 @@ static int64_t try_to_read(struct esi_process *self, struct esi_descriptor *d, v
     return esi_stream_refused(self, "read", d, "", code);
 }
 
+bool esi_stream_is_drained(struct esi_descriptor *d)
+{
+    return is_drained(d, esi_edge_look(d, ESI_IN));
+}
+
+int64_t esi_stream_try_read(struct esi_process *self, struct esi_descriptor *d, void *buffer, size_t size)
+{
+    const struct esi_edge edge = esi_edge_look(d, ESI_IN);
+    const int64_t count = is_drained(d, edge) ? ES_EEXIST : try_to_read(self, d, buffer, size, edge);
+    if (count == ES_EEXIST) /* relaxed: as in note_drained() */
+        atomic_store_explicit(&d->drained, DRAINED_AT(edge.seen), memory_order_relaxed);
+    return count;
+}
+
 static int64_t stream_read_some(struct esi_process *self, struct esi_descriptor *d, void *buffer, size_t size,
                                 int64_t deadline_ns)
 {

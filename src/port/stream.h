@@ -95,6 +95,17 @@ enum { ESI_PIECES_MOST = 37 };
 es_err esi_stream_write_pieces(int fd, const struct iovec *pieces, size_t count, size_t *done,
                                int64_t deadline_ns);
 
+/* Has a read taken all data, with no event since? In the runtime or outside. */
+bool esi_stream_is_drained(struct esi_descriptor *d);
+
+/* Reads without waiting, and without a system call if the stream is drained. The poller must watch `d`. Returns
+ * as es_read(); ES_EEXIST: there are no data. In the runtime. */
+int64_t esi_stream_try_read(struct esi_process *self, struct esi_descriptor *d, void *buffer, size_t size);
+
+/* Accepts without waiting (listen.c). ES_EEXIST: no connection waits. ES_ELIMIT, ES_ENOMEM: no descriptor or
+ * memory is left; with `was_paused` waiting connections are then closed, as by es_accept(). In the runtime. */
+int esi_stream_try_accept(struct esi_process *self, int listener, bool was_paused);
+
 /* Faults if the caller of a public function may not write to all of `buffer`. Call outside the runtime. */
 void esi_stream_touch(void *buffer, size_t size);
 

@@ -116,7 +116,7 @@ static void supervisor_forget(struct esi_gen *gen)
     esi_block_free(s, sizeof *s);
 }
 
-static struct esi_supervisor *open_supervisor(struct esi_gen *gen, int64_t partition, es_term args)
+struct esi_supervisor *esi_sup_open(struct esi_gen *gen, int64_t partition, es_term args)
 {
     struct esi_process *self = esi_enter();
     struct esi_supervisor *s = esi_block_alloc(sizeof *s);
@@ -219,7 +219,7 @@ static void start_all(struct esi_gen *gen, struct esi_supervisor *s)
     }
 }
 
-static const struct esi_gen_kind supervisor_kind = {
+const struct esi_gen_kind esi_supervisor_kind = {
     .name = "supervisor",
     .handle = supervisor_handle,
     .after = no_answer,
@@ -241,11 +241,11 @@ ES_NORETURN void esi_supervisor_main(const es_behaviour *behaviour, es_term args
 
 static ES_NORETURN void supervise(const es_behaviour *behaviour, int64_t partition, es_term args)
 {
-    struct esi_gen *gen = esi_gen_open(behaviour, &supervisor_kind);
+    struct esi_gen *gen = esi_gen_open(behaviour, &esi_supervisor_kind);
     behaviour = gen->behaviour;
     esi_gen_heeds(gen);
     es_trap_exit(true);
-    struct esi_supervisor *s = open_supervisor(gen, partition, args);
+    struct esi_supervisor *s = esi_sup_open(gen, partition, args);
     ask_init(s, behaviour);
     es_term fault = esi_spec_fault(&s->spec);
     if (!es_is_none(fault))

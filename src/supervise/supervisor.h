@@ -45,6 +45,13 @@ static inline bool esi_sup_is_simple(const struct esi_supervisor *s)
     return s->spec.strategy == ES_SIMPLE_ONE_FOR_ONE;
 }
 
+/* ---- supervisor.c, for a behaviour that extends the supervisor ---- */
+
+extern const struct esi_gen_kind esi_supervisor_kind;
+
+/* Makes the caller a supervisor without a spec. Without memory it ends with system_limit. */
+struct esi_supervisor *esi_sup_open(struct esi_gen *gen, int64_t partition, es_term args);
+
 /* ---- partition.c ---- */
 
 enum { ESI_NO_PARTITION = -1 };

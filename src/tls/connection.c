@@ -117,7 +117,7 @@ static void step_shake(struct esi_tls_step *step)
 }
 
 /* Sends close_notify: this side sends no more data. */
-static void step_end(struct esi_tls_step *step)
+void esi_tls_step_end(struct esi_tls_step *step)
 {
     es_tls *tls = step->tls;
     int result = SSL_shutdown(tls->ssl);
@@ -353,7 +353,7 @@ static es_err say_goodbye(es_tls *tls, int64_t deadline_ns)
 {
     if (tls->broken != ES_OK)
         return esi_tls_say("tls_close", tls, tls->broken);
-    es_err error = (es_err)esi_tls_do(tls, step_end, NULL, 0);
+    es_err error = (es_err)esi_tls_do(tls, esi_tls_step_end, NULL, 0);
     if (error == ES_EEXIST)
         error = ES_OK;
     if (error == ES_OK)

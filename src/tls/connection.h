@@ -46,6 +46,11 @@ struct esi_tls_step {
     int64_t result;
 };
 
+/* The steps that decrypt, encrypt, and write close_notify. */
+void esi_tls_step_read(struct esi_tls_step *step);
+void esi_tls_step_write(struct esi_tls_step *step);
+void esi_tls_step_end(struct esi_tls_step *step);
+
 /* Runs one step for the calling process. ES_ENOMEM: no memory for its stack. */
 int64_t esi_tls_do(es_tls *tls, void (*step)(struct esi_tls_step *), void *buffer, size_t size);
 

@@ -89,7 +89,7 @@ es_err esi_tls_fill(es_tls *tls, int64_t deadline_ns)
 
 /* Reads the available data, as far as the buffer has room. An error after that data is found by the next
  * step. */
-static void step_read(struct esi_tls_step *step)
+void esi_tls_step_read(struct esi_tls_step *step)
 {
     es_tls *tls = step->tls;
     char *to = step->buffer;
@@ -144,7 +144,7 @@ static int64_t transfer_read_some(es_tls *tls, void *buffer, size_t size, int64_
         if (tls->broken != ES_OK)
             return tls->broken;
         if (!tls->wants_input) {
-            int64_t result = esi_tls_do(tls, step_read, buffer, size);
+            int64_t result = esi_tls_do(tls, esi_tls_step_read, buffer, size);
             es_err error = ES_OK;
             /* The data that was read is returned first. The next call reports an error that came after it, or
              * one from sending the answers. */
@@ -215,7 +215,7 @@ int64_t es_tls_read_exactly(es_tls *tls, void *buffer, size_t size, int64_t dead
 
 /* ---------------------------------------------------------------- writing */
 
-static void step_write(struct esi_tls_step *step)
+void esi_tls_step_write(struct esi_tls_step *step)
 {
     es_tls *tls = step->tls;
     size_t count = 0;
@@ -229,7 +229,8 @@ static size_t write_batch(es_tls *tls, const char *data, size_t size, int64_t de
 {
     *error = esi_tls_flush(tls, deadline_ns); /* data that earlier calls left unsent */
     while (*error == ES_OK) {
-        int64_t count = esi_tls_do(tls, step_write, (void *)(uintptr_t)data, size < BATCH ? size : BATCH);
+        int64_t count =
+            esi_tls_do(tls, esi_tls_step_write, (void *)(uintptr_t)data, size < BATCH ? size : BATCH);
         *error = count > 0 || count == ES_EEXIST ? esi_tls_flush(tls, deadline_ns) : tls->broken;
         if (count != ES_EEXIST)
             return count > 0 ? (size_t)count : 0;

@@ -38,8 +38,9 @@ enum {
     ESI_ATTACHMENT_GROUP,
     ESI_ATTACHMENT_CHAN_WAITER, /* its channels: chan/waiter.h */
     ESI_ATTACHMENT_DESCRIPTOR,
-    ESI_ATTACHMENT_JOB,   /* a blocking call that runs in another thread: port/blocking.h */
-    ESI_ATTACHMENT_CHILD, /* the key's id is the reference's */
+    ESI_ATTACHMENT_NOTIFIER, /* listener/notifier.h */
+    ESI_ATTACHMENT_JOB,      /* a blocking call that runs in another thread: port/blocking.h */
+    ESI_ATTACHMENT_CHILD,    /* the key's id is the reference's */
     ESI_ATTACHMENT_SIMULATED_CHILD,
     ESI_ATTACHMENT_TIMERS,
     ESI_ATTACHMENT_SUSPENDS, /* this process suspends another one */

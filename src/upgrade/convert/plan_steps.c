@@ -113,6 +113,11 @@ static es_err route_find(const struct search *s, struct esi_route *route)
                               .compares_layout = true,
                               .refuses_ambiguity = !s->options.is_unchecked && !s->options.is_fall_back,
                               .has_run = esi_version_has_run};
+    if (route->from->kind == ESI_PART_SUPERVISOR && ((const es_behaviour *)route->from->what)->state_bytes !=
+                                                        ((const es_behaviour *)route->to->what)->state_bytes)
+        return es_fail(ES_EINVAL,
+                       "%s cannot change between a supervisor and a listener: give it another name",
+                       route->from->name);
     if (route->from->kind == ESI_PART_STATEM && !states_of(route->from)->w != !states_of(route->to)->w)
         return es_fail(ES_EINVAL, "%s cannot change between .states and .handle_event", route->from->name);
     es_err error = esi_chain_find(&chain, s->newer);

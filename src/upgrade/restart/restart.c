@@ -261,8 +261,12 @@ static void drain_check_successor(void)
 static void drain_main(void)
 {
     bool (*is_drained)(void) = esi_version_current->application->drain;
-    while (is_drained && !is_drained())
+    for (;;) {
+        const bool has_connections = esi_listeners_drain_hook && !esi_listeners_drain_hook();
+        if ((!is_drained || is_drained()) && !has_connections)
+            return;
         es_sleep(DRAIN_POLL_MS);
+    }
 }
 
 bool esi_restart_drains(void)
@@ -354,9 +358,12 @@ es_err esi_restart(const struct esi_release_request *request)
     const int at = (int)strcspn(node, "@");
     snprintf(old_name, sizeof old_name, "%.*s_old%d%s", at, node, (int)getpid(), node + at);
     struct launch l = {.version = request->version, .node = old_name};
+    esi_successor_keep_listeners(true);
     const int64_t socket = launch(&l);
-    if (socket < 0)
+    if (socket < 0) {
+        esi_successor_keep_listeners(false);
         return (es_err)socket;
+    }
     if ((error = restart_await((int)socket, ESI_SUCCESSOR_LOADED)) == ES_OK)
         error = restart_hand_over((int)socket, &l);
     if (error != ES_OK) {
@@ -365,11 +372,13 @@ es_err esi_restart(const struct esi_release_request *request)
             (void)!es_blocking(launch_kill, &l.pid, sizeof l.pid, ES_INFINITY);
         if (es_own_fd((int)socket) == ES_OK)
             es_close((int)socket);
+        esi_successor_keep_listeners(false);
         return es_fail(error, "%s", reason);
     }
     esi_successor_keep_paths();
     esi_assert(!drain.has_begun); /* an OS process that drains refuses the command */
     drain.has_begun = true;
+    esi_successor_is_up = true;
     drain.session = es_whereis(engset_release_command);
     drain.process = esi_spawn_unmarked(NULL, drain_main);
     drain.deadline_ns =

@@ -39,6 +39,10 @@ struct descriptors {
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* guards the lists; before a descriptor's lock */
 static struct descriptors to_pass, passed;
 static struct descriptors taken; /* the last duplicates of those that stay in `passed` */
+static struct descriptors kept;  /* esi_successor_keep_listeners() */
+
+bool (*esi_listeners_drain_hook)(void);
+_Atomic bool esi_successor_is_up;
 
 /* Written before main(). */
 static char version[ESI_VERSION_BYTES], old_node[NODE_BYTES];
@@ -82,6 +86,11 @@ static bool is_valid_name(const char *name)
     return length > 0 && length < NAME_BYTES && !name[length];
 }
 
+static bool is_listener_name(const char *name)
+{
+    return strncmp(name, ESI_LISTENER_FD_PREFIX, strlen(ESI_LISTENER_FD_PREFIX)) == 0;
+}
+
 es_err es_release_pass_fd(const char *name, int fd)
 {
     if (!is_valid_name(name))
@@ -108,6 +117,8 @@ static int descriptors_get(const struct descriptors *list, const char *name)
  * original of such a socket stays here for that time. */
 static int64_t successor_take(struct esi_process *self, const char *name)
 {
+    if (descriptors_get(&kept, name) >= 0)
+        return esi_inherit_duplicate(self, descriptors_get(&kept, name), "release_take_fd");
     const int original = descriptors_get(&passed, name);
     if (original < 0)
         return esi_fail(self, ES_ENOTFOUND, "release_take_fd: no OS process has passed on %s", name);
@@ -153,11 +164,31 @@ int64_t esi_successor_read(int socket, char *out, size_t size, int64_t deadline_
 
 /* ---- the old OS process ---- */
 
+void esi_successor_keep_listeners(bool keeps)
+{
+    esi_enter();
+    pthread_mutex_lock(&lock);
+    while (kept.count > 0)
+        close(kept.all[--kept.count].fd);
+    for (int i = 0; keeps && i < to_pass.count; i++) {
+        const int copy =
+            is_listener_name(to_pass.all[i].name) ? fcntl(to_pass.all[i].fd, F_DUPFD_CLOEXEC, 3) : -1;
+        if (copy >= 0 && descriptors_add(&kept, to_pass.all[i].name, copy))
+            esi_inherit_keep_path(to_pass.all[i].fd);
+    }
+    pthread_mutex_unlock(&lock);
+    esi_leave();
+}
+
 bool esi_successor_describe(const char *to, int socket, const char *node, posix_spawn_file_actions_t *actions,
                             char out[static ESI_SUCCESSOR_VARIABLE_BYTES])
 {
     uint32_t before = esi_uninterrupted_lock(&lock);
-    const struct descriptors list = to_pass;
+    struct descriptors list = to_pass;
+    for (int i = 0; i < kept.count; i++) {
+        (void)descriptors_take(&list, kept.all[i].name);
+        (void)descriptors_add(&list, kept.all[i].name, kept.all[i].fd);
+    }
     esi_uninterrupted_unlock(&lock, before);
     size_t length = (size_t)snprintf(out, ESI_SUCCESSOR_VARIABLE_BYTES, "ES_SUCCESSOR=%.47s %d %.255s",
                                      to ? to : "*", socket, node);
@@ -274,6 +305,9 @@ static void successor_forget_predecessor(void)
     uint32_t before = esi_uninterrupted_lock(&lock);
     while (taken.count > 0)
         close(descriptors_take(&passed, taken.all[--taken.count].name));
+    for (int i = passed.count - 1; i >= 0; i--) /* no listener has its address any more */
+        if (is_listener_name(passed.all[i].name))
+            close(descriptors_take(&passed, passed.all[i].name));
     predecessor = 0;
     esi_uninterrupted_unlock(&lock, before);
 }

@@ -1,0 +1,160 @@
+/* engset/listener.h - a child of a supervisor that accepts connections, and runs a server for each.
+ *
+ *     typedef struct { int lines; } session;
+ *
+ *     static es_answer session_line(session *self, es_bin line)
+ *     {
+ *         self->lines++;
+ *         es_connection_write("you said: ", line);
+ *         return es_ok();
+ *     }
+ *     ES_SERVER(session_server, session, .framing = ES_PACKET_LINE, .packet = session_line);
+ *     ES_LISTENER(echo, .server = &session_server, .address = "127.0.0.1:7000", .setting = "listen");
+ *     ES_SUPERVISOR(root, ES_CHILDREN({.id = "echo", ES_START(echo)}));
+ *
+ * The server (engset/server.h) owns its descriptor when init runs, and init gets the arguments of the
+ * listener. A slow init or TLS handshake delays no other connection. ES_SERVER() takes these further fields:
+ *
+ *   packet(self, bytes)    gets each packet as an es_bin that is valid during the callback; returns as cast.
+ *                          Without it the library reads nothing, and the server reads es_connection_fd()
+ *   framing                an es_packet_type. Default: a packet is whatever has arrived
+ *   frame(self, bytes)     instead of `framing`: gets the input that is not handled yet, at least one byte.
+ *                          Returns the size of its first packet as an int64_t, which may be more than has
+ *                          arrived; 0 if the size is not known yet; or a negative number for invalid input.
+ *                          If the packet is complete, `packet` runs next, so `self` may keep what was parsed
+ *   closed(self)           the client sends no more, and all its packets are handled. Default: es_stop(normal)
+ *   drain(self)            the listener accepts no more, and waits for this connection to end. Default: es_ok()
+ *
+ * A whole packet ends the time of es_with_timeout() as a message does; a part of one does not. The library
+ * stops a server, through terminate, with {shutdown, Cause}: `closed` (the connection was lost), `bad_packet`
+ * (see frame), `max_packet_bytes` or `max_queued_bytes`.
+ *
+ * The listener is the supervisor of its connections, and restarts none. es_which_children(),
+ * es_count_children() and es_terminate_child() work on it. It changes over at an upgrade, as its servers do.
+ * At a restart (engset/release.h) the new OS process takes its socket, and the old one drains. Source:
+ * modelled on Ranch. The macros are C only. */
+#ifndef ENGSET_LISTENER_H
+#define ENGSET_LISTENER_H
+
+#include <engset/each.h>
+#include <engset/server.h>
+#include <engset/socket.h>
+
+ES_BEGIN_DECLS
+
+/* ------------------------ the listener */
+
+/* Describes a listener. ES_LISTENER() takes its fields. A field that is 0 has its default. After an upgrade
+ * the limits hold for new connections; the address and the options of socket and TLS from the next start. */
+typedef struct es_listener_spec {
+    const es_behaviour *server; /* the ES_SERVER() that each connection runs */
+    const char *address;        /* as for es_address_parse(); NULL: the setting is required */
+    /* The key of a setting of the listener's application, which overrides this description. Its value is an
+     * address as text; or a port, on the host of .address or else on 127.0.0.1; or a map with any of the keys
+     * address (either of the two), max_connections, certificate_file, key_file and ca_file. */
+    const char *setting;
+    es_listen_options socket;
+    const struct esi_listener_tls *tls; /* ES_LISTENER_TLS() of engset/tls.h; NULL: not encrypted */
+    int64_t handshake_ms;               /* the time limit of a TLS handshake; 0: 5,000 */
+    /* Further clients wait in the socket's backlog. 0: 10,000; ES_INFINITY: no limit. */
+    int64_t max_connections;
+    size_t max_packet_bytes; /* 0: 1 MiB */
+    /* The limit of a connection's output that is not sent yet; 0: 8 MiB. Above half of it the server gets no
+     * packets, so a client that only asks has to wait. */
+    size_t max_queued_bytes;
+    int64_t linger_ms; /* how long the output of a server that has stopped is still sent; 0: 30,000 */
+    /* When the listener is stopped, it closes its socket, and connections have so long to end; 0: 2,000. Then
+     * it stops them as a supervisor does, within 1 s. The child's .shutdown_ms must leave time for both. */
+    int64_t drain_ms;
+    int64_t message_limit;     /* of each connection, as in es_spawn_options */
+    size_t memory_limit_bytes; /* likewise; its input and output count */
+} es_listener_spec;
+
+/* The function that a listener's process runs. Process only. */
+ES_API ES_NORETURN void esi_listener_main(const es_behaviour *listener, es_term args);
+
+ES_API ES_CHECKED es_err esi_listener_address(es_term listener, es_address *out);
+#ifndef __cplusplus
+/* Writes the address of `listener`, a pid or a local name, to `*out`: with the port that the system has chosen
+ * for port 0. Errors as es_try_call(). Any thread. */
+#define es_listener_address(listener, out) esi_listener_address(esi_lend(ES_T(listener)), (out))
+#endif
+
+/* ------------------------ in the callbacks of a connection */
+
+/* Adds `count` pieces to the connection's output, and never waits. With ES_PACKET_1, _2 or _4 they are one
+ * packet, and get its header. The output is sent when the callback has returned; the answers to packets that
+ * came together are sent together. Output that remains after terminate is sent for .linger_ms.
+ *   ES_EFULL    the output would exceed .max_queued_bytes
+ *   ES_ERANGE   the length does not fit into the header
+ *   ES_ECLOSED  the connection is lost, or an earlier write has failed
+ *
+ * After an error nothing more is written, and the server stops when the callback returns: so the result needs
+ * no check. Without memory the process ends with system_limit.
+ *
+ * A process that no listener has started ends with {badarg, connection} in this function and the following
+ * ones. Process only. */
+ES_API es_err es_connection_writev(const es_bin *pieces, size_t count);
+
+ES_API es_bin esi_piece_of_term(es_term term);
+#ifndef __cplusplus
+/* As es_connection_writev(). Each piece is a string, an es_bin, or a term or literal that is a binary. */
+#define es_connection_write(...) \
+    es_connection_writev((const es_bin[]){ESI_EACH(ESI_PIECE, ~, __VA_ARGS__)}, ESI_COUNT(__VA_ARGS__))
+#endif
+
+/* As es_connection_writev(), for text that is formatted as by printf(3). */
+ES_API es_err es_connection_printf(const char *format, ...) __attribute__((format(printf, 1, 2)));
+
+/* Sends as much output as the socket takes now, and returns the number of bytes that remain. ES_ECLOSED. */
+ES_API int64_t es_connection_flush(void);
+
+/* While a connection is paused, its server gets no packets, and the client has to wait. */
+ES_API void es_connection_pause(bool is_paused);
+
+/* Returns the connection's descriptor, for es_peer_address() and the like. */
+ES_API int es_connection_fd(void);
+
+/* Returns the connection's es_tls, only for es_tls_info_get(). NULL: it is not encrypted. */
+ES_API struct es_tls *es_connection_tls(void);
+
+ES_END_DECLS
+
+#ifndef __cplusplus
+#include <engset/strict.h>
+
+ESI_INLINE es_bin esi_piece_of_bin(es_bin bytes)
+{
+    return bytes;
+}
+
+ESI_INLINE es_bin esi_piece_of_text(const char *text)
+{
+    return es_bytes(text, strlen(text));
+}
+
+ESI_INLINE es_bin esi_piece_of_literal(es_literal literal)
+{
+    return esi_piece_of_term(esi_lend(literal));
+}
+
+#define ESI_PIECE(unused, x)                                                                \
+    _Generic((x), ESI_WHEN(es_bin, esi_piece_of_bin), ESI_WHEN(es_term, esi_piece_of_term), \
+             ESI_WHEN(es_literal, esi_piece_of_literal), default                            \
+             : esi_piece_of_text)(x),
+
+/* Defines `const es_behaviour listener`. The other arguments are the fields of es_listener_spec. Write it at
+ * file scope. If it cannot listen, its start fails with {listen, Text}. */
+#define ES_LISTENER(listener, ...)                                                                    \
+    static const es_listener_spec listener##_spec = {__VA_ARGS__};                                    \
+    static void listener##_main(es_term args);                                                        \
+    const es_behaviour listener = {#listener, listener##_main, 2 * sizeof(void *), &listener##_spec}; \
+    ESI_PART_OF(listener, ESI_PART_SUPERVISOR)                                                        \
+    ESI_CLOSES(listener)                                                                              \
+    static void listener##_main(es_term args)                                                         \
+    {                                                                                                 \
+        esi_listener_main(&listener, args);                                                           \
+    }                                                                                                 \
+    _Static_assert(1, "")
+#endif
+#endif

@@ -1,0 +1,61 @@
+/* buffer.c - see buffer.h. Unlike memory of es_alloc(), a buffer is not zeroed, and an upgrade does not search it
+ * for pointers. */
+#include "listener/buffer.h"
+
+#include <string.h>
+#include "base/pool.h"
+#include "proc/process/memory.h"
+#include "proc/schedule/schedule.h"
+
+enum { CAPACITY_MIN = ESI_POOL_LARGEST - sizeof(struct esi_message) };
+
+static uint8_t *buffer_alloc(size_t capacity)
+{
+    struct esi_process *self = esi_enter();
+    struct esi_message *block = esi_message_new(capacity);
+    if (!block)
+        esi_end_with(self, es_from_atom(es_am_system_limit));
+    block->term = es_nil();
+    esi_memory_hang(self, block);
+    if (self->is_doomed && !self->is_ending)
+        esi_end_now(self);
+    esi_leave();
+    return (uint8_t *)block->words;
+}
+
+static void buffer_free(uint8_t *bytes)
+{
+    if (!bytes)
+        return;
+    struct esi_message *block = esi_message_of(bytes);
+    esi_memory_unhang(esi_enter(), block);
+    esi_message_free(block);
+    esi_leave();
+}
+
+/* The free space is at least as large as the data, so each byte is copied twice on average. */
+void esi_buffer_grow(struct esi_buffer *b, size_t more)
+{
+    const size_t size = esi_buffer_size(b), wanted = size + (more > size ? more : size);
+    const size_t capacity = wanted > CAPACITY_MIN ? wanted : CAPACITY_MIN;
+    uint8_t *bytes = buffer_alloc(capacity);
+    if (size)
+        memcpy(bytes, b->bytes + b->start, size);
+    buffer_free(b->bytes);
+    *b = (struct esi_buffer){bytes, 0, size, capacity};
+}
+
+void esi_buffer_append(struct esi_buffer *b, es_bin bytes)
+{
+    if (bytes.size)
+        memcpy(esi_buffer_reserve(b, bytes.size), bytes.data, bytes.size);
+    b->end += bytes.size;
+}
+
+void esi_buffer_trim(struct esi_buffer *b)
+{
+    if (b->start < b->end)
+        return;
+    buffer_free(b->bytes);
+    *b = (struct esi_buffer){0};
+}

@@ -1,0 +1,327 @@
+/* connection.c - a server that also gets the packets of its socket.
+ *
+ * A notification begins a turn: at most one read, the callbacks for the packets, one write. Packets are lent
+ * from the input buffer. The callbacks are looked up for each turn, so they follow an upgrade. */
+#include "listener/connection.h"
+
+#include <engset/receive.h>
+#include "behaviour/gen.h"
+#include "behaviour/part.h"
+#include "behaviour/say.h"
+#include "port/stream.h"
+#include "proc/mailbox/deliver.h"
+#include "proc/process/own.h"
+
+ES_ATOMS(packet, closed, drain, handshake, bad_packet, max_packet_bytes, max_queued_bytes);
+
+enum { PACKETS_A_TURN = 128 };
+
+/* The last fields of ES_SERVER(). */
+struct __attribute__((may_alias)) callbacks {
+    int64_t (*frame)(void *self, es_bin bytes);
+    es_answer (*packet)(void *self, es_bin bytes);
+    es_answer (*closed)(void *self);
+    es_answer (*drain)(void *self);
+    int framing;
+};
+
+static const struct callbacks *connection_callbacks(const es_behaviour *server)
+{
+    return ((const struct esi_server_calls *)server->calls)->connection;
+}
+
+es_err esi_connection_check(const es_behaviour *server, bool is_encrypted)
+{
+    const struct esi_part *part = server ? esi_part_of(server) : NULL;
+    if (!part || part->kind != ESI_PART_SERVER)
+        return es_fail(ES_EINVAL, ".server must be an ES_SERVER()");
+    const struct callbacks *has = connection_callbacks(server);
+    if (has->framing < ES_PACKET_RAW || has->framing > ES_PACKET_LINE || has->framing == 3)
+        return es_fail(ES_EINVAL, "%s: .framing must be an es_packet_type", server->name);
+    if (has->frame && has->framing)
+        return es_fail(ES_EINVAL, "%s has both .frame and .framing: remove one", server->name);
+    if (!has->packet && (has->frame || has->framing || has->closed || is_encrypted))
+        return es_fail(ES_EINVAL, "%s needs .packet for .frame, .framing, .closed or TLS", server->name);
+    return ES_OK;
+}
+
+/* ---- packets ---- */
+
+/* Finds the first packet of the input. False: none is complete, or `failure` is set. */
+static bool connection_frame(struct esi_connection *c, struct esi_gen *gen, struct esi_packet *out)
+{
+    const struct callbacks *has = connection_callbacks(gen->behaviour);
+    const es_bin input = esi_buffer_get(&c->input);
+    const size_t limit = c->options.max_packet_bytes;
+    size_t size = input.size < limit ? input.size : limit;
+    if (input.size == 0)
+        return false;
+    if (has->framing) {
+        const struct esi_stream stream = {.packet = (es_packet_type)has->framing,
+                                          .packet_max = limit,
+                                          .bytes = (char *)c->input.bytes,
+                                          .start = c->input.start,
+                                          .end = c->input.end};
+        const es_err error = esi_packet_find(&stream, out, &size);
+        if (error == ES_ERANGE)
+            c->failure = max_packet_bytes;
+        return error == ES_OK || (error == ES_ENOTFOUND && c->is_at_end && has->framing == ES_PACKET_LINE);
+    }
+    if (has->frame) {
+        const int64_t result = has->frame(esi_gen_state(gen), input);
+        size = (size_t)result;
+        if (result < 0)
+            c->failure = bad_packet;
+        else if ((size ? size : input.size) > limit)
+            c->failure = max_packet_bytes;
+    }
+    *out = (struct esi_packet){(const char *)input.data, size, size};
+    return !c->failure.w && size > 0 && size <= input.size;
+}
+
+static void connection_deliver(struct esi_gen *gen, es_bin bytes)
+{
+    if (gen->more)
+        esi_gen_before(gen, es_lend(ES_TUPLE(packet, bytes)));
+    gen->at = ESI_AT_INFO;
+    esi_server_kind.after(gen, connection_callbacks(gen->behaviour)->packet(esi_gen_state(gen), bytes));
+}
+
+static void connection_notify(struct esi_gen *gen, es_atom event, es_answer (*callback)(void *self))
+{
+    if (gen->more)
+        esi_gen_before(gen, es_from_atom(event));
+    gen->at = ESI_AT_INFO;
+    esi_server_kind.after(gen, callback ? callback(esi_gen_state(gen)) : es_stop(es_am_normal));
+}
+
+static bool connection_takes_input(const struct esi_connection *c)
+{
+    return !c->is_paused && !c->failure.w && esi_connection_queued(c) <= c->options.max_queued_bytes / 2;
+}
+
+/* Handles input. Returns true if none is left. */
+static bool connection_receive(struct esi_connection *c, struct esi_gen *gen)
+{
+    const struct esi_process *self = esi_process_slot(es_self().id);
+    bool has_read = false;
+    for (int i = 0; i < PACKETS_A_TURN && connection_takes_input(c) && !(self->flags & ESI_FLAG_SAFE_POINT);
+         i++) {
+        struct esi_packet found;
+        if (connection_frame(c, gen, &found)) {
+            c->input.start += found.whole;
+            connection_deliver(gen, es_bytes(found.data, found.size));
+        } else if (c->failure.w || (!c->is_at_end && !esi_connection_may_read(c))) {
+            return true;
+        } else if (c->is_at_end) {
+            c->is_closed = true;
+            connection_notify(gen, closed, connection_callbacks(gen->behaviour)->closed);
+            return true;
+        } else if (has_read) {
+            return false;
+        } else {
+            has_read = true;
+            esi_connection_read(c);
+        }
+    }
+    return false;
+}
+
+/* ---- the behaviour ---- */
+
+static void connection_turn(struct esi_connection *c, struct esi_gen *gen)
+{
+    const bool reads = connection_callbacks(gen->behaviour)->packet && !c->is_closed;
+    esi_notifier_arm(c->notifier);
+    esi_notifier_watch(c->notifier, ESI_IN, reads && esi_connection_has_socket(c));
+    c->is_held_back = reads && !connection_receive(c, gen);
+    esi_buffer_trim(&c->input);
+    esi_connection_send(c);
+}
+
+static ES_NORETURN void connection_fail(const struct esi_connection *c, struct esi_gen *gen)
+{
+    if (c->failure.w == max_packet_bytes.w || c->failure.w == max_queued_bytes.w) {
+        esi_enter();
+        esi_log_limited(1, ESI_LOG_WARNING, "%s: a connection exceeds .%s of its listener, and is closed",
+                        gen->behaviour->name, es_atom_text(c->failure));
+        esi_leave();
+    }
+    esi_gen_stop(gen, es_lend(ES_TUPLE(es_am_shutdown, c->failure)));
+}
+
+static es_next connection_handle(void *block, es_term message)
+{
+    struct esi_gen *gen = block;
+    struct esi_connection *c = esi_connection_self();
+    const bool is_new = !gen->more || !gen->more->again;
+    if (is_new && esi_is_notification(message)) {
+        connection_turn(c, gen);
+    } else {
+        if (!is_new || !es_is(message, socket_drain))
+            esi_server_kind.handle(gen, message);
+        else if (connection_callbacks(gen->behaviour)->drain)
+            connection_notify(gen, drain, connection_callbacks(gen->behaviour)->drain);
+        if (!c->is_blocked)
+            esi_connection_send(c);
+    }
+    if (c->failure.w)
+        connection_fail(c, gen);
+    /* An es_receive in a callback may have taken the notification. */
+    const bool is_missed = !esi_notifier_is_armed(c->notifier) && esi_gen_is_idle();
+    if (is_missed)
+        esi_notifier_arm(c->notifier);
+    if (is_missed || (c->is_held_back && connection_takes_input(c)))
+        esi_notifier_fire(c->notifier);
+    return ES_CONTINUE;
+}
+
+/* After init, and after es_answer_now(), connection_handle() is not on the stack. A turn does its work. */
+static void connection_after(struct esi_gen *gen, es_answer answer)
+{
+    const struct esi_connection *c = esi_connection_self();
+    const bool is_first = gen->at == ESI_AT_INIT;
+    if (is_first && answer.what != es_ok().what)
+        gen->kind->terminate(gen, es_none());
+    esi_server_kind.after(gen, answer);
+    if (is_first)
+        esi_notifier_arm(c->notifier);
+    esi_notifier_fire(c->notifier);
+}
+
+static void linger_drop(struct esi_message *signal)
+{
+    esi_close_fd((int)signal->words[0]);
+    esi_message_free(signal);
+}
+
+static void linger_arrive(struct esi_process *listener, struct esi_message *signal)
+{
+    const int fd = (int)signal->words[0];
+    if (esi_own_fd(listener, fd) != ES_OK) {
+        linger_drop(signal);
+        return;
+    }
+    esi_descriptor_find(fd)->owner = listener->id;
+    signal->kind = NULL;
+    esi_deliver(listener, signal);
+}
+
+/* One signal brings descriptor and message, so that no kill leaves the listener with only the descriptor. */
+static void connection_linger(const struct esi_connection *c, es_pid listener)
+{
+    static const struct esi_signal_kind kind = {
+        .name = "linger", .arrive = linger_arrive, .nobody = linger_drop};
+    const int fd = c->options.fd;
+    const es_term message = es_lend(ES_TUPLE(socket_linger, fd, esi_buffer_get(&c->output)));
+    struct esi_message *signal;
+    if (es_pid_is_none(listener) || es_active(fd, 0) != ES_OK)
+        return;
+    struct esi_process *self = esi_enter();
+    if (esi_message_copy_behind(sizeof(uint64_t), message, &signal) == ES_OK) {
+        esi_disown_fd(self, fd);
+        signal->kind = &kind;
+        signal->words[0] = (uint64_t)fd;
+        esi_signal_send(listener.id, signal);
+    }
+    esi_leave();
+}
+
+/* Also for an init that refuses the client. `terminate` may still answer invalid input. */
+static void connection_terminate(struct esi_gen *gen, es_term reason)
+{
+    struct esi_connection *c = esi_connection_self();
+    if (c->failure.w == bad_packet.w || c->failure.w == max_packet_bytes.w)
+        c->failure = (es_atom){0};
+    if (gen->phase != ESI_GEN_NEW)
+        esi_server_kind.terminate(gen, reason);
+    if (!esi_connection_finish(c))
+        connection_linger(c, esi_gen_parent(gen));
+}
+
+static void connection_take_framing(const struct esi_gen *gen)
+{
+    esi_connection_self()->header_bytes =
+        esi_packet_header_size((es_packet_type)connection_callbacks(gen->behaviour)->framing);
+}
+
+/* The new version may find a packet in the input that waits. */
+static void connection_commit(struct esi_gen *gen, struct esi_move *move)
+{
+    const struct esi_connection *c = esi_connection_self();
+    const bool did_read = connection_callbacks(gen->behaviour)->packet;
+    esi_server_kind.commit(gen, move);
+    connection_take_framing(gen);
+    if (!did_read || esi_buffer_size(&c->input))
+        esi_notifier_fire(c->notifier);
+}
+
+static struct esi_gen_kind connection_kind;
+
+__attribute__((constructor(150))) static void connection_register(void)
+{
+    connection_kind = esi_server_kind;
+    connection_kind.handle = connection_handle;
+    connection_kind.after = connection_after;
+    connection_kind.terminate = connection_terminate;
+    connection_kind.commit = connection_commit;
+}
+
+/* ---- the processes ---- */
+
+static void connection_await_socket(void)
+{
+    es_receive
+        es_case(socket_given) {
+        }
+}
+
+/* The process is no behaviour yet, so no upgrade waits for the client. */
+static void connection_shake_hands(struct esi_connection *c)
+{
+    const struct esi_connection_options *o = &c->options;
+    if (o->transport->accept(o->fd, o->tls_context, es_deadline_in_ms(o->handshake_ms), &c->tls) == ES_OK)
+        return;
+    const char *cause = es_last_detail();
+    esi_enter();
+    esi_log_limited(1, ESI_LOG_NOTICE, "%s: %s", o->server->name, cause);
+    esi_leave();
+    es_exit(ES_TUPLE(es_am_shutdown, handshake));
+}
+
+void esi_connection_main(es_term start)
+{
+    struct esi_connection *c = es_alloc(sizeof *c);
+    memcpy(&c->options, esi_piece_of_term(es_tuple_get(start, 0)).data, sizeof c->options);
+    connection_await_socket();
+    if (c->options.transport)
+        connection_shake_hands(c);
+    c->descriptor = esi_descriptor_find(c->options.fd);
+    c->generation = c->descriptor->generation;
+    c->notifier = esi_notifier_open(c->options.fd, c);
+    struct esi_gen *gen = esi_gen_open(c->options.server, &connection_kind);
+    c->options.server = NULL;
+    esi_process_set_function(esi_enter(), (void (*)(void))gen->behaviour->main);
+    esi_leave();
+    connection_take_framing(gen);
+    const struct esi_server_calls *calls = gen->behaviour->calls;
+    connection_after(gen, calls->init(esi_gen_state(gen), es_tuple_get(start, 1)));
+    esi_gen_up(gen);
+}
+
+void esi_linger_main(es_term start)
+{
+    char dropped[4096];
+    int fd;
+    es_bin output;
+    int64_t time_ms;
+    connection_await_socket();
+    if (!es_match(start, ES_TUPLE(&fd, &output, &time_ms)))
+        es_exit(es_am_badarg);
+    const int64_t deadline_ns = es_deadline_in_ms(time_ms);
+    if (es_write(fd, output.data, output.size, deadline_ns) < 0 || es_shutdown(fd, SHUT_WR) != ES_OK)
+        return;
+    while (es_read(fd, dropped, sizeof dropped, deadline_ns) > 0)
+        if (deadline_ns != ES_INFINITY && es_now_ns() >= deadline_ns)
+            return;
+}

@@ -1,0 +1,328 @@
+/* listener.c - a supervisor that also accepts connections: see engset/listener.h.
+ *
+ * It waits neither for a client nor for the start of a child, so it is always between two messages soon. */
+#include <engset/link.h>
+#include <engset/receive.h>
+#include "behaviour/move.h"
+#include "behaviour/retry.h"
+#include "behaviour/say.h"
+#include "link/timer.h"
+#include "listener/connection.h"
+#include "listener/socket.h"
+#include "port/address.h"
+#include "port/stream.h"
+#include "supervise/supervisor.h"
+#include "upgrade/restart/successor.h"
+
+ES_ATOMS(notsup, get_address, accept_again);
+ES_ATOM(listen_failed, "listen");
+ES_ATOM(all_listeners, "$listeners");
+
+enum {
+    MAX_CONNECTIONS = 10000,
+    MAX_QUEUED_BYTES = 8 << 20,
+    HANDSHAKE_MS = 5000,
+    LINGER_MS = 30000,
+    DRAIN_MS = 2000,
+    SHUTDOWN_MS = 1000,
+    PAUSE_MS = 100,
+    ACCEPTS_A_TURN = 64,
+};
+
+struct listener {
+    struct esi_supervisor *supervisor;
+    const es_listener_spec *spec;
+    es_child_spec child;
+    struct esi_listener_socket socket;
+    struct esi_notifier *notifier;
+    bool is_full;   /* it has stopped at its limit of connections */
+    bool is_paused; /* it lacks descriptors, processes or memory, and waits for accept_again */
+    bool is_draining;
+};
+
+/* The first word of the state is the supervisor's. */
+static struct listener **listener_slot(struct esi_gen *gen)
+{
+    return (struct listener **)esi_gen_state(gen) + 1;
+}
+
+/* ---- children ---- */
+
+/* Starts a child that gets `fd`. False: that has failed, and `fd` is closed. */
+static bool listener_spawn(struct listener *l, int fd, void (*function)(es_term), es_literal start)
+{
+    struct esi_child_list *children = &l->supervisor->children;
+    const es_spawn_options options = {.link = true,
+                                      .message_limit = l->spec->message_limit,
+                                      .memory_limit_bytes = l->spec->memory_limit_bytes};
+    struct esi_child *child = esi_child_list_add(children, &l->child, es_none(), es_nil());
+    const es_pid pid = child ? esi_spawn_unmarked(&options, function, start) : ES_NO_PID;
+    if (es_pid_is_none(pid)) {
+        if (child)
+            esi_child_list_remove(children, child);
+        es_close(fd);
+        return false;
+    }
+    esi_child_go(children, child, ESI_CHILD_UP, pid);
+    es_err error;
+    ESI_RETRY(error = es_fd_give(fd, pid));
+    if (error == ES_OK) {
+        ESI_RETRY(es_send(pid, socket_given));
+    } else {
+        es_close(fd);
+        ESI_RETRY(es_send_exit(pid, es_am_shutdown));
+    }
+    return error == ES_OK;
+}
+
+static bool listener_serve(struct listener *l, int fd)
+{
+    const es_listener_spec *spec = l->spec;
+    const struct esi_connection_options options = {
+        .server = spec->server,
+        .transport = spec->tls ? spec->tls->transport() : NULL,
+        .tls_context = l->socket.tls_context,
+        .handshake_ms = spec->handshake_ms ?: HANDSHAKE_MS,
+        .max_packet_bytes = spec->max_packet_bytes ?: ESI_PACKET_MAX_DEFAULT,
+        .max_queued_bytes = spec->max_queued_bytes ?: MAX_QUEUED_BYTES,
+        .fd = fd,
+    };
+    return listener_spawn(l, fd, esi_connection_main,
+                          ES_TUPLE(es_bytes(&options, sizeof options), l->supervisor->args));
+}
+
+static void listener_linger(struct listener *l, int fd, es_term output)
+{
+    if (fd != l->socket.fd)
+        listener_spawn(l, fd, esi_linger_main, ES_TUPLE(fd, output, l->spec->linger_ms ?: LINGER_MS));
+}
+
+/* ---- accepting ---- */
+
+static bool listener_is_at_limit(const struct listener *l)
+{
+    const int64_t limit = l->socket.max_connections ?: l->spec->max_connections ?: MAX_CONNECTIONS;
+    return limit != ES_INFINITY && l->supervisor->children.count >= limit;
+}
+
+static void listener_accept(struct listener *l, bool was_paused)
+{
+    if (l->is_draining || l->is_paused)
+        return;
+    esi_notifier_arm(l->notifier);
+    for (int i = 0; i < ACCEPTS_A_TURN; i++) {
+        l->is_full = listener_is_at_limit(l);
+        if (l->is_full) {
+            esi_enter();
+            esi_log_limited(1, ESI_LOG_WARNING,
+                            "listener %s has reached max_connections, %lld: further clients wait",
+                            l->supervisor->name, (long long)l->supervisor->children.count);
+            esi_leave();
+            return;
+        }
+        const int fd = esi_stream_try_accept(esi_enter(), l->socket.fd, was_paused && i == 0);
+        esi_leave();
+        if (fd == ES_EEXIST)
+            return;
+        if (fd == ES_EOS || fd == ES_ECLOSED)
+            es_exit(ES_TUPLE(listen_failed, es_last_detail()));
+        if (fd < 0 || !listener_serve(l, fd)) {
+            es_ref timer;
+            l->is_paused = true;
+            ESI_RETRY(esi_remind_try(PAUSE_MS, ES_T(accept_again), &timer));
+            return;
+        }
+    }
+    esi_notifier_fire(l->notifier);
+}
+
+/* ---- draining ---- */
+
+static void listener_drain(struct listener *l)
+{
+    if (l->is_draining)
+        return;
+    l->is_draining = true;
+    esi_notifier_watch(l->notifier, ESI_IN, false);
+    esi_listener_socket_close(&l->socket);
+    ESI_LIST_EACH(node, &l->supervisor->children.order)
+    {
+        ESI_RETRY(es_send(ESI_CHILD_OF(node)->pid, socket_drain));
+    }
+}
+
+/* Registered as esi_listeners_drain_hook. */
+static bool listeners_drain(void)
+{
+    const int64_t capacity = es_members(all_listeners, NULL, 0);
+    es_pid *pids = es_alloc((size_t)(capacity + 1) * sizeof *pids);
+    const int64_t count = es_members(all_listeners, pids, capacity);
+    bool is_done = count <= capacity;
+    for (int64_t i = 0; i < count && i < capacity; i++)
+        is_done &= es_try_ask(pids[i], socket_drain, SHUTDOWN_MS, 0) == ES_OK;
+    es_free(pids);
+    return is_done;
+}
+
+/* ---- the behaviour ---- */
+
+/* False: the request is for the supervisor. */
+static bool listener_call(struct listener *l, es_term request, es_from from)
+{
+    char text[ESI_ADDRESS_TEXT];
+    if (es_is(request, get_address)) {
+        esi_address_text(&l->socket.address, text);
+        ESI_RETRY(es_reply_to(from, es_bytes(text, strlen(text))));
+    } else if (es_is(request, socket_drain) && esi_successor_is_up) {
+        listener_drain(l);
+        ESI_RETRY(es_reply_to(from, l->supervisor->children.count));
+    } else if (es_match(request, ES_TUPLE(es_am_start_child, ES_ANY))) {
+        ESI_RETRY(es_reply_to(from, ES_TUPLE(es_am_error, notsup)));
+    } else {
+        return false;
+    }
+    return true;
+}
+
+static es_next listener_handle(void *gen, es_term message)
+{
+    struct listener *l = *listener_slot(gen);
+    es_term from, content;
+    int fd;
+    if (esi_is_notification(message)) {
+        listener_accept(l, false);
+    } else if (es_is(message, accept_again)) {
+        l->is_paused = false;
+        listener_accept(l, true);
+    } else if (es_match(message, ES_TUPLE(socket_linger, &fd, &content))) {
+        listener_linger(l, fd, content);
+    } else if (!es_match(message, ES_TUPLE(es_am_gen_call, &from, &content)) ||
+               !listener_call(l, content, from)) {
+        esi_supervisor_kind.handle(gen, message);
+        if (l->is_full && !listener_is_at_limit(l))
+            listener_accept(l, false);
+    }
+    return ES_CONTINUE;
+}
+
+/* Connections may still call the listener while it waits for them. */
+static void listener_terminate(struct esi_gen *gen, es_term reason)
+{
+    struct listener *l = *listener_slot(gen);
+    struct esi_supervisor *s = l->supervisor;
+    const uint64_t deadline_ns = esi_deadline_in_ms(l->spec->drain_ms ?: DRAIN_MS);
+    es_term from, content;
+    es_pid pid;
+    int fd;
+    listener_drain(l);
+    for (int64_t left_ms; s->children.count > 0 && (left_ms = esi_ms_until(deadline_ns)) != 0;)
+        es_receive {
+            es_case(ES_TUPLE(es_am_EXIT, &pid, &content)) {
+                struct esi_child *child = esi_child_list_by_pid(&s->children, pid);
+                if (child)
+                    esi_sup_child_ended(gen, s, child, content);
+            }
+            es_case(ES_TUPLE(socket_linger, &fd, &content))
+                listener_linger(l, fd, content);
+            es_case(ES_TUPLE(es_am_gen_call, &from, &content)) {
+                if (!listener_call(l, content, from))
+                    esi_sup_call(gen, content, from);
+            }
+            es_after(left_ms) {
+            }
+        }
+    esi_supervisor_kind.terminate(gen, reason);
+}
+
+static es_err listener_check(const es_listener_spec *spec)
+{
+    if (spec->max_connections < ES_INFINITY || spec->handshake_ms < ES_INFINITY ||
+        spec->linger_ms < ES_INFINITY || spec->drain_ms < ES_INFINITY || spec->message_limit < 0)
+        return es_fail(ES_EINVAL, "a limit or a time is negative");
+    return esi_connection_check(spec->server, spec->tls);
+}
+
+/* Replaces all pointers into the listener's module. */
+static void listener_describe(struct listener *l, const es_behaviour *behaviour)
+{
+    l->spec = behaviour->calls;
+    l->child =
+        (es_child_spec){.behaviour = l->spec->server, .restart = ES_TEMPORARY, .shutdown_ms = SHUTDOWN_MS};
+    l->supervisor->name = behaviour->name;
+    l->supervisor->spec =
+        (es_supervisor_spec){.strategy = ES_SIMPLE_ONE_FOR_ONE, .children = &l->child, .child_count = 1};
+    esi_sup_take_flags(l->supervisor);
+}
+
+static es_err listener_code_change(struct esi_gen *gen, es_term old, es_term extra)
+{
+    (void)gen, (void)old, (void)extra;
+    return ES_OK;
+}
+
+static es_err listener_prepare(struct esi_gen *gen, struct esi_move *move)
+{
+    const es_listener_spec *spec = ((const es_behaviour *)move->route->to->what)->calls;
+    if (!spec->tls != !(*listener_slot(gen))->spec->tls)
+        return es_fail(ES_EINVAL, "it cannot change to or from TLS");
+    return listener_check(spec);
+}
+
+static void listener_commit(struct esi_gen *gen, struct esi_move *move)
+{
+    struct listener *l = *listener_slot(gen);
+    gen->behaviour = move->route->to->what;
+    listener_describe(l, gen->behaviour);
+    esi_notifier_fire(l->notifier); /* its limit may be higher */
+}
+
+static struct esi_gen_kind listener_kind;
+
+__attribute__((constructor(150))) static void listener_register(void)
+{
+    listener_kind = esi_supervisor_kind;
+    listener_kind.handle = listener_handle;
+    listener_kind.terminate = listener_terminate;
+    listener_kind.code_change = listener_code_change;
+    listener_kind.prepare = listener_prepare;
+    listener_kind.commit = listener_commit;
+    esi_listeners_drain_hook = listeners_drain;
+}
+
+ES_NORETURN void esi_listener_main(const es_behaviour *listener, es_term args)
+{
+    struct esi_gen *gen = esi_gen_open(listener, &listener_kind);
+    struct listener *l = *listener_slot(gen) = es_alloc(sizeof *l);
+    es_err error = listener_check(gen->behaviour->calls);
+    if (error == ES_OK)
+        error = esi_listener_socket_open(gen->behaviour, &l->socket);
+    if (error == ES_OK)
+        error = es_join(all_listeners, es_self());
+    if (error == ES_ENOMEM)
+        es_exit(es_am_system_limit);
+    if (error != ES_OK) {
+        const es_term reason = es_keep(ES_TUPLE(listen_failed, es_last_detail()));
+        esi_gen_not_up(gen, ES_TUPLE(es_am_error, reason), reason);
+    }
+    es_trap_exit(true);
+    l->supervisor = esi_sup_open(gen, ESI_NO_PARTITION, args);
+    listener_describe(l, gen->behaviour);
+    l->notifier = esi_notifier_open(l->socket.fd, NULL);
+    esi_notifier_arm(l->notifier);
+    esi_notifier_watch(l->notifier, ESI_IN, true);
+    if (esi_successor_is_up)
+        listener_drain(l);
+    esi_gen_up(gen);
+}
+
+es_err esi_listener_address(es_term listener, es_address *out)
+{
+    char text[ESI_ADDRESS_TEXT] = "";
+    es_term answer = es_none();
+    es_bin bytes;
+    const es_err error = es_try_call(listener, get_address, ES_INFINITY, &answer);
+    if (error == ES_OK && es_get_bin(answer, &bytes) && bytes.size < sizeof text)
+        memcpy(text, bytes.data, bytes.size);
+    es_drop(answer);
+    return error == ES_OK ? es_address_parse(text, out) : error;
+}

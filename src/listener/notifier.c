@@ -1,0 +1,116 @@
+/* notifier.c - see notifier.h. The descriptor's lock guards `message`: events are delivered under it. */
+#include "listener/notifier.h"
+
+#include "platform/poller.h"
+#include "port/edge.h"
+#include "proc/mailbox/send.h"
+#include "proc/schedule/schedule.h"
+
+ES_ATOM(notification, "$socket_ready");
+
+struct esi_notifier {
+    struct esi_attachment attachment;
+    struct esi_descriptor *descriptor;
+    struct esi_fd_watch *watches[2];
+    struct esi_message *message; /* NULL: not armed */
+    uint64_t owner;
+    void *context;
+};
+
+static void notifier_ended(struct esi_process *self, struct esi_attachment *attachment, es_term reason)
+{
+    struct esi_notifier *n = ESI_CONTAINER_OF(attachment, struct esi_notifier, attachment);
+    (void)self, (void)reason;
+    for (int direction = ESI_IN; direction <= ESI_OUT; direction++)
+        if (n->watches[direction])
+            esi_fd_watch_end(n->watches[direction]);
+    if (n->message)
+        esi_message_free(n->message);
+    esi_attachment_free(n, sizeof *n);
+}
+
+static const struct esi_attachment_kind notifier_kind = {"notifier", ESI_ATTACHMENT_NOTIFIER, notifier_ended};
+
+struct esi_notifier *esi_notifier_open(int fd, void *context)
+{
+    struct esi_process *self = esi_enter();
+    struct esi_notifier *n = esi_attachment_new(sizeof *n);
+    if (!n)
+        esi_end_with(self, es_from_atom(es_am_system_limit));
+    *n = (struct esi_notifier){.descriptor = esi_descriptor_find(fd), .owner = self->id, .context = context};
+    esi_assert(n->descriptor);
+    esi_attachment_insert(self, &n->attachment, &notifier_kind, 0);
+    esi_leave();
+    return n;
+}
+
+void *esi_notifier_context(void)
+{
+    struct esi_process *self = esi_enter();
+    if (!self)
+        return NULL;
+    struct esi_attachment *found = esi_attachment_find(self, ESI_ATTACHMENT_NOTIFIER, 0);
+    esi_leave();
+    return found ? ESI_CONTAINER_OF(found, struct esi_notifier, attachment)->context : NULL;
+}
+
+/* Returns false, so that the watch goes on. */
+static bool notifier_ready(void *notifier)
+{
+    struct esi_notifier *n = notifier;
+    if (n->message)
+        esi_send_uncounted(n->owner, n->message);
+    n->message = NULL;
+    return false;
+}
+
+void esi_notifier_watch(struct esi_notifier *n, enum esi_direction direction, bool is_wanted)
+{
+    if (is_wanted == (n->watches[direction] != NULL))
+        return;
+    struct esi_process *self = esi_enter();
+    struct esi_fd_watch *watch = NULL;
+    if (!is_wanted)
+        esi_fd_watch_end(n->watches[direction]);
+    else if (esi_edge_watch(n->descriptor) != ES_OK ||
+             esi_fd_watch_begin(n->descriptor->fd, direction == ESI_IN ? ESI_POLL_IN : ESI_POLL_OUT,
+                                notifier_ready, n, &watch) != ES_OK)
+        esi_end_with(self, es_from_atom(es_am_system_limit));
+    n->watches[direction] = watch;
+    esi_leave();
+}
+
+void esi_notifier_arm(struct esi_notifier *n)
+{
+    struct esi_process *self = esi_enter();
+    pthread_mutex_lock(&n->descriptor->lock);
+    const bool is_armed = n->message || esi_message_copy(es_from_atom(notification), &n->message) == ES_OK;
+    pthread_mutex_unlock(&n->descriptor->lock);
+    if (!is_armed)
+        esi_end_with(self, es_from_atom(es_am_system_limit));
+    esi_leave();
+}
+
+bool esi_notifier_is_armed(struct esi_notifier *n)
+{
+    esi_enter();
+    pthread_mutex_lock(&n->descriptor->lock);
+    const bool is_armed = n->message != NULL;
+    pthread_mutex_unlock(&n->descriptor->lock);
+    esi_leave();
+    return is_armed;
+}
+
+void esi_notifier_fire(struct esi_notifier *n)
+{
+    esi_enter();
+    pthread_mutex_lock(&n->descriptor->lock);
+    notifier_ready(n);
+    pthread_mutex_unlock(&n->descriptor->lock);
+    esi_leave();
+}
+
+bool esi_is_notification(es_term message)
+{
+    return es_is(message, notification);
+}

@@ -1,0 +1,29 @@
+/* listener/notifier.h - turns the events of a descriptor into a message, so that a process can wait for them
+ * between two messages, without a stack.
+ *
+ * The process arms the notifier, and then tries its system calls. The next event sends the message and disarms
+ * it. Arming allocates the message, so an event needs no memory. All functions run in that process, outside the
+ * runtime; without memory it ends with system_limit. */
+#ifndef LISTENER_NOTIFIER_H
+#define LISTENER_NOTIFIER_H
+
+#include "port/descriptor.h"
+
+struct esi_notifier;
+
+/* Makes the caller's only notifier, which ends with the caller. It is not armed, and watches nothing. */
+struct esi_notifier *esi_notifier_open(int fd, void *context);
+
+/* Returns the `context` of the caller's notifier. NULL: it has none. Any thread. */
+void *esi_notifier_context(void);
+
+void esi_notifier_watch(struct esi_notifier *n, enum esi_direction direction, bool is_wanted);
+void esi_notifier_arm(struct esi_notifier *n);
+bool esi_notifier_is_armed(struct esi_notifier *n);
+
+/* Has the effect of an event. */
+void esi_notifier_fire(struct esi_notifier *n);
+
+bool esi_is_notification(es_term message);
+
+#endif

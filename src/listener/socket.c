@@ -1,0 +1,181 @@
+/* socket.c - see socket.h. */
+#include "listener/socket.h"
+
+#include <engset/release.h>
+#include <netinet/in.h>
+#include <stdio.h>
+#include "behaviour/say.h"
+#include "behaviour/why.h"
+#include "listener/tls_transport.h"
+#include "platform/platform.h"
+#include "port/address.h"
+#include "upgrade/restart/successor.h"
+
+ES_ATOMS(address, max_connections, certificate_file, key_file, ca_file);
+
+/* ---- the setting ---- */
+
+enum { TEXT_BYTES = 1024 };
+
+/* The description, with what the setting changes. */
+struct settings {
+    const char *address;
+    int64_t port; /* -1: that of `address` */
+    int64_t max_connections;
+    es_tls_options tls;
+    char texts[4][TEXT_BYTES];
+    size_t text_count;
+};
+
+/* Takes a binary, or a list of ASCII characters. */
+static bool settings_take_text(struct settings *s, es_term value, const char **out)
+{
+    char *text = s->texts[s->text_count++];
+    es_bin bytes;
+    es_term head;
+    int64_t code;
+    *out = text;
+    if (es_get_bin(value, &bytes))
+        return bytes.size < TEXT_BYTES && strlen(memcpy(text, bytes.data, bytes.size)) == bytes.size;
+    for (size_t i = 0; i < TEXT_BYTES - 1 && es_get_cons(value, &head, &value); i++) {
+        if (!es_get_int64(head, &code) || code < 1 || code > INT8_MAX)
+            return false;
+        text[i] = (char)code;
+    }
+    return es_is_nil(value);
+}
+
+static bool settings_take_address(struct settings *s, es_term value)
+{
+    return es_get_int64(value, &s->port) ? s->port >= 0 && s->port <= UINT16_MAX
+                                         : settings_take_text(s, value, &s->address);
+}
+
+static bool settings_take_map(struct settings *s, es_term map, bool is_encrypted)
+{
+    es_term value;
+    size_t taken = es_match(map, ES_MAP(address, &value)) && settings_take_address(s, value);
+    taken += es_match(map, ES_MAP(max_connections, &s->max_connections)) && s->max_connections > 0;
+    if (is_encrypted) {
+        taken += es_match(map, ES_MAP(certificate_file, &value)) &&
+                 settings_take_text(s, value, &s->tls.certificate_file);
+        taken += es_match(map, ES_MAP(key_file, &value)) && settings_take_text(s, value, &s->tls.key_file);
+        taken += es_match(map, ES_MAP(ca_file, &value)) && settings_take_text(s, value, &s->tls.ca_file);
+    }
+    return taken == (size_t)es_map_size(map);
+}
+
+static es_err settings_read(struct settings *s, const es_listener_spec *spec)
+{
+    const es_atom application = es_application_of(es_self());
+    es_atom key;
+    es_term value;
+    if (!application.w)
+        return es_last_error() == ES_ENOMEM ? ES_ENOMEM : ES_OK;
+    if (es_atom_make(spec->setting, strlen(spec->setting), &key) != ES_OK)
+        return es_fail(ES_EINVAL, "there is no atom for .setting");
+    es_err error = es_application_env(es_atom_text(application), key, &value);
+    if (error != ES_OK)
+        return error == ES_ENOTFOUND ? ES_OK : error;
+    if (es_is_map(value) ? !settings_take_map(s, value, spec->tls) : !settings_take_address(s, value))
+        error = esi_fail_why(
+            ES_EINVAL, value,
+            "the setting %s.%s must be a port, an address as text, or a map with address, max_connections%s",
+            es_atom_text(application), spec->setting,
+            spec->tls ? ", certificate_file, key_file, ca_file" : "");
+    es_drop(value);
+    return error;
+}
+
+/* NULL: the address has no port. */
+static in_port_t *address_port(es_address *at)
+{
+    void *storage = &at->storage;
+    return at->storage.ss_family == AF_INET    ? &((struct sockaddr_in *)storage)->sin_port
+           : at->storage.ss_family == AF_INET6 ? &((struct sockaddr_in6 *)storage)->sin6_port
+                                               : NULL;
+}
+
+static es_err settings_address(const struct settings *s, const char *key, es_address *out)
+{
+    if (!s->address && s->port < 0)
+        return es_fail(ES_EINVAL, "it needs .address, or the setting %s of its application",
+                       key ? key : "(.setting)");
+    const es_err error = es_address_parse(s->address ? s->address : "127.0.0.1:0", out);
+    if (error != ES_OK || s->port < 0)
+        return error;
+    in_port_t *port = address_port(out);
+    if (!port)
+        return es_fail(ES_EINVAL, "%s has no port: the setting %s must be a whole address", s->address, key);
+    *port = htons((uint16_t)s->port);
+    return ES_OK;
+}
+
+/* ---- the socket ---- */
+
+/* A hash (FNV-1a) of the address, so a successor with another address opens its own socket. Port 0 says
+ * nothing, so the listener's name counts then. A successor may be another version of this library. */
+static void socket_make_name(struct esi_listener_socket *socket, const char *listener)
+{
+    char where[ESI_ADDRESS_TEXT], text[TEXT_BYTES];
+    const in_port_t *port = address_port(&socket->address);
+    uint64_t hash = UINT64_C(0xcbf29ce484222325);
+    esi_address_text(&socket->address, where);
+    snprintf(text, sizeof text, "%s%s", where, port && !*port ? listener : "");
+    for (const char *at = text; *at; at++)
+        hash = (hash ^ (uint8_t)*at) * UINT64_C(0x100000001b3);
+    snprintf(socket->name, sizeof socket->name, ESI_LISTENER_FD_PREFIX "%016llx", (unsigned long long)hash);
+}
+
+/* Also a destructor. */
+static void socket_withdraw(void *resource)
+{
+    struct esi_listener_socket *socket = resource;
+    if (socket->name[0])
+        es_release_pass_fd(socket->name, -1);
+    socket->name[0] = '\0';
+}
+
+static es_err socket_listen(struct esi_listener_socket *socket, const es_behaviour *listener)
+{
+    const es_listener_spec *spec = listener->calls;
+    if (!esi_platform_is_sim())
+        socket_make_name(socket, listener->name);
+    socket->fd = (int)es_release_take_fd(socket->name);
+    if (socket->fd == ES_ENOTFOUND)
+        socket->fd = (int)es_listen(&socket->address, &spec->socket);
+    if (socket->fd < 0)
+        return (es_err)socket->fd;
+    if (es_own(socket, socket_withdraw) != ES_OK)
+        return ES_ENOMEM;
+    if (socket->name[0] && es_release_pass_fd(socket->name, socket->fd) != ES_OK && es_release_version().w)
+        ESI_SAY(ESI_LOG_WARNING,
+                "listener %s: a restart passes on too many descriptors to take its socket, too",
+                listener->name);
+    return es_local_address(socket->fd, &socket->address);
+}
+
+es_err esi_listener_socket_open(const es_behaviour *listener, struct esi_listener_socket *out)
+{
+    const es_listener_spec *spec = listener->calls;
+    struct settings s = {.address = spec->address, .port = -1};
+    if (spec->tls && esi_platform_is_sim())
+        return es_fail(ES_EINVAL, "a simulated world has no TLS: test the server with a listener without it");
+    if (spec->tls)
+        s.tls = spec->tls->options;
+    es_err error = spec->setting ? settings_read(&s, spec) : ES_OK;
+    if (error == ES_OK)
+        error = settings_address(&s, spec->setting, &out->address);
+    if (error != ES_OK)
+        return error;
+    out->max_connections = s.max_connections;
+    out->tls_context = spec->tls ? spec->tls->transport()->context(&s.tls) : 0;
+    return out->tls_context < 0 ? (es_err)out->tls_context : socket_listen(out, listener);
+}
+
+void esi_listener_socket_close(struct esi_listener_socket *socket)
+{
+    socket_withdraw(socket);
+    es_close(socket->fd);
+    socket->fd = -1;
+}

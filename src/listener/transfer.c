@@ -1,0 +1,233 @@
+/* transfer.c - see transfer.h. */
+#include "listener/transfer.h"
+
+#include <errno.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include "platform/os.h"
+#include "port/stream.h"
+#include "proc/schedule/schedule.h"
+
+ES_ATOMS(connection, closed, bad_packet, max_queued_bytes, connection_write);
+
+enum { READ_MIN = 2048, BATCH_BYTES = 64 << 10, BYTES_A_REDUCTION = 1024 };
+
+struct esi_connection *esi_connection_self(void)
+{
+    struct esi_connection *c = esi_notifier_context();
+    if (!c)
+        es_exit(ES_TUPLE(es_am_badarg, connection));
+    return c;
+}
+
+bool esi_connection_has_socket(const struct esi_connection *c)
+{
+    return c->descriptor->generation == c->generation && c->descriptor->owner == es_self().id;
+}
+
+static void transfer_lose(struct esi_connection *c)
+{
+    if (!c->failure.w)
+        c->failure = closed;
+    c->output.start = c->output.end;
+    c->plaintext.start = c->plaintext.end;
+}
+
+static void transfer_charge(struct esi_process *self, int64_t count)
+{
+    esi_charge(self, 1 + (int)(count / BYTES_A_REDUCTION));
+}
+
+/* ---- input ---- */
+
+static int64_t socket_read(void *context, void *buffer, size_t size)
+{
+    const struct esi_connection *c = context;
+    if (!esi_connection_has_socket(c))
+        return ES_ECLOSED;
+    struct esi_process *self = esi_enter();
+    const int64_t count = esi_stream_try_read(self, c->descriptor, buffer, size);
+    transfer_charge(self, count);
+    esi_leave();
+    return count;
+}
+
+bool esi_connection_may_read(const struct esi_connection *c)
+{
+    return !esi_stream_is_drained(c->descriptor) || (c->tls && c->options.transport->has_input(c->tls));
+}
+
+void esi_connection_read(struct esi_connection *c)
+{
+    uint8_t *space = esi_buffer_reserve(&c->input, READ_MIN + c->read_bytes);
+    const size_t size = c->input.capacity - c->input.end;
+    const int64_t count = c->tls ? c->options.transport->decrypt(c->tls, space, size, socket_read, c)
+                                 : socket_read(c, space, size);
+    if (count > 0) {
+        c->input.end += (size_t)count;
+        c->read_bytes = (size_t)count == size || count > BATCH_BYTES ? BATCH_BYTES : (size_t)count;
+    } else if (count == 0) {
+        c->is_at_end = true;
+    } else if (count != ES_EEXIST) {
+        c->failure = closed;
+    }
+}
+
+/* ---- output ---- */
+
+/* Returns the number of bytes that the socket has taken, or -1. */
+static ssize_t socket_write(const struct esi_connection *c, es_bin bytes)
+{
+    if (!esi_connection_has_socket(c))
+        return -1;
+    struct esi_process *self = esi_enter();
+    ssize_t count;
+    do
+        count = esi_os_send(c->options.fd, bytes.data, bytes.size, MSG_DONTWAIT | MSG_NOSIGNAL);
+    while (count < 0 && *es_errno() == EINTR);
+    if (count < 0 && *es_errno() == EAGAIN)
+        count = 0;
+    transfer_charge(self, count);
+    esi_leave();
+    return count;
+}
+
+/* In batches, since nothing interrupts a step of OpenSSL. A read may have made output, too. */
+static void transfer_encrypt(struct esi_connection *c)
+{
+    do {
+        es_bin batch = esi_buffer_get(&c->plaintext);
+        batch.size = batch.size < BATCH_BYTES ? batch.size : BATCH_BYTES;
+        c->plaintext.start += batch.size;
+        if (c->options.transport->encrypt(c->tls, batch))
+            esi_buffer_append(&c->output, c->options.transport->take_output(c->tls));
+        else
+            transfer_lose(c);
+    } while (esi_buffer_size(&c->plaintext));
+    esi_buffer_trim(&c->plaintext);
+}
+
+void esi_connection_send(struct esi_connection *c)
+{
+    if (c->tls)
+        transfer_encrypt(c);
+    for (ssize_t count = 1; count > 0 && esi_buffer_size(&c->output);) {
+        count = socket_write(c, esi_buffer_get(&c->output));
+        if (count < 0)
+            transfer_lose(c);
+        else
+            c->output.start += (size_t)count;
+    }
+    esi_buffer_trim(&c->output);
+    c->is_blocked = esi_buffer_size(&c->output) > 0;
+    esi_notifier_watch(c->notifier, ESI_OUT, c->is_blocked);
+}
+
+/* A socket that is closed with unread input resets the connection, and drops what it has not sent. */
+bool esi_connection_finish(struct esi_connection *c)
+{
+    char byte;
+    if (c->failure.w == max_queued_bytes.w || !esi_connection_has_socket(c))
+        return true;
+    if (c->tls) {
+        transfer_encrypt(c);
+        c->options.transport->end(c->tls);
+    }
+    esi_connection_send(c);
+    return !c->is_blocked && (c->is_at_end || es_read(c->options.fd, &byte, 1, 0) <= 0);
+}
+
+/* Checks that `size` more bytes may be queued. */
+static es_err transfer_admit(struct esi_connection *c, size_t size)
+{
+    const size_t limit = c->options.max_queued_bytes, queued = esi_connection_queued(c);
+    if (queued + size > limit || (queued >= BATCH_BYTES && !c->is_blocked))
+        esi_connection_send(c);
+    if (c->failure.w)
+        return es_fail(ES_ECLOSED, "connection_write: the connection has failed: %s",
+                       es_atom_text(c->failure));
+    if (size <= limit && esi_connection_queued(c) <= limit - size)
+        return ES_OK;
+    c->failure = max_queued_bytes;
+    return es_fail(ES_EFULL, "connection_write: %zu bytes wait, and %zu more exceed .max_queued_bytes",
+                   esi_connection_queued(c), size);
+}
+
+/* The pieces count only when all are copied: a bad pointer leaves no part of them. */
+es_err es_connection_writev(const es_bin *pieces, size_t count)
+{
+    struct esi_connection *c = esi_connection_self();
+    struct esi_buffer *queue = c->tls ? &c->plaintext : &c->output;
+    size_t whole = c->header_bytes;
+    for (size_t i = 0; i < count; i++)
+        if (__builtin_add_overflow(whole, pieces[i].size, &whole))
+            whole = SIZE_MAX;
+    const size_t size = whole - c->header_bytes;
+    const es_err error = transfer_admit(c, whole);
+    if (error != ES_OK || whole == 0)
+        return error;
+    if (c->header_bytes && size >> 8 * c->header_bytes) {
+        c->failure = bad_packet;
+        return es_fail(ES_ERANGE, "connection_write: %zu bytes do not fit behind a length of %zu", size,
+                       c->header_bytes);
+    }
+    uint8_t *to = esi_buffer_reserve(queue, whole);
+    for (size_t i = c->header_bytes; i > 0; i--)
+        *to++ = (uint8_t)(size >> 8 * (i - 1));
+    for (size_t i = 0; i < count; i++)
+        if (pieces[i].size)
+            to = mempcpy(to, pieces[i].data, pieces[i].size);
+    queue->end += whole;
+    return ES_OK;
+}
+
+es_bin esi_piece_of_term(es_term term)
+{
+    es_bin bytes;
+    if (!es_get_bin(term, &bytes))
+        es_exit(ES_TUPLE(es_am_badarg, connection_write));
+    return bytes;
+}
+
+es_err es_connection_printf(const char *format, ...)
+{
+    char small[256], *large = NULL;
+    va_list arguments;
+    va_start(arguments, format);
+    const int length = vsnprintf(small, sizeof small, format, arguments);
+    va_end(arguments);
+    if (length < 0)
+        es_exit(ES_TUPLE(es_am_badarg, connection_write));
+    if ((size_t)length >= sizeof small) {
+        large = es_alloc((size_t)length + 1);
+        va_start(arguments, format);
+        vsnprintf(large, (size_t)length + 1, format, arguments);
+        va_end(arguments);
+    }
+    const es_err error = es_connection_write(es_bytes(large ? large : small, (size_t)length));
+    es_free(large);
+    return error;
+}
+
+int64_t es_connection_flush(void)
+{
+    struct esi_connection *c = esi_connection_self();
+    esi_connection_send(c);
+    const es_err error = c->failure.w ? transfer_admit(c, 0) : ES_OK;
+    return error == ES_OK ? (int64_t)esi_connection_queued(c) : error;
+}
+
+void es_connection_pause(bool is_paused)
+{
+    esi_connection_self()->is_paused = is_paused;
+}
+
+int es_connection_fd(void)
+{
+    return esi_connection_self()->options.fd;
+}
+
+es_tls *es_connection_tls(void)
+{
+    return esi_connection_self()->tls;
+}

@@ -1,0 +1,61 @@
+/* listener/transfer.h - a connection's data, and its reads and writes, none of which waits. All functions run in
+ * the connection's process, outside the runtime. */
+#ifndef LISTENER_TRANSFER_H
+#define LISTENER_TRANSFER_H
+
+#include <engset/listener.h>
+#include "listener/buffer.h"
+#include "listener/notifier.h"
+#include "listener/tls_transport.h"
+
+/* What a listener gives to a new connection. */
+struct esi_connection_options {
+    const es_behaviour *server;                /* NULL once it runs, so that no version is held */
+    const struct esi_tls_transport *transport; /* NULL: not encrypted */
+    int64_t tls_context, handshake_ms;
+    size_t max_packet_bytes, max_queued_bytes;
+    int fd;
+};
+
+struct esi_connection {
+    struct esi_connection_options options;
+    struct esi_descriptor *descriptor;
+    uint32_t generation; /* of the descriptor */
+    struct esi_notifier *notifier;
+    es_tls *tls;
+    struct esi_buffer input, output; /* `output` is for the socket, so encrypted with TLS */
+    struct esi_buffer plaintext;     /* with TLS: output that is not encrypted yet */
+    size_t read_bytes;               /* the next read has at least so much space */
+    size_t header_bytes;             /* of each packet that is written */
+    es_atom failure;                 /* the server stops with {shutdown, Failure}; w 0: none */
+    bool is_paused;
+    bool is_held_back; /* input may wait, for which no event comes */
+    bool is_at_end;    /* the client sends no more */
+    bool is_closed;    /* the server knows that */
+    bool is_blocked;   /* the socket has not taken all output */
+};
+
+/* The caller's connection. A process without one ends with {badarg, connection}. */
+struct esi_connection *esi_connection_self(void);
+
+static inline size_t esi_connection_queued(const struct esi_connection *c)
+{
+    return esi_buffer_size(&c->output) + esi_buffer_size(&c->plaintext);
+}
+
+/* False: the server has closed the descriptor, or given it away. */
+bool esi_connection_has_socket(const struct esi_connection *c);
+
+/* False: a read would find nothing, and an event announces the next input. */
+bool esi_connection_may_read(const struct esi_connection *c);
+
+/* Reads once, to `input`. May set `is_at_end` or `failure`. */
+void esi_connection_read(struct esi_connection *c);
+
+/* Sends what the socket takes, and watches it if output remains. May set `failure`. */
+void esi_connection_send(struct esi_connection *c);
+
+/* Ends the output, and sends it. False: closing the socket now would lose some of it. */
+bool esi_connection_finish(struct esi_connection *c);
+
+#endif

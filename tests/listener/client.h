@@ -1,0 +1,146 @@
+/* tests/listener/client.h - a server that obeys lines, and its client. */
+#ifndef TESTS_LISTENER_CLIENT_H
+#define TESTS_LISTENER_CLIENT_H
+
+#include <engset.h>
+#include "expect.h"
+
+ES_ATOMS(began, ended, ping, resume, flood, closed, bad_packet, max_packet_bytes, max_queued_bytes);
+
+enum { PATIENCE_MS = 60000, BIG = 1 << 20 };
+static char big[BIG];
+
+typedef struct {
+    es_pid test;
+    int packets;
+} session;
+
+static inline bool is(es_bin bytes, const char *text)
+{
+    return bytes.size == strlen(text) && memcmp(bytes.data, text, bytes.size) == 0;
+}
+
+static es_answer session_init(session *self, es_term args)
+{
+    if (es_get_pid(args, &self->test))
+        es_send(self->test, ES_TUPLE(began, es_self()));
+    return es_ok();
+}
+
+static es_answer session_packet(session *self, es_bin line)
+{
+    self->packets++;
+    if (is(line, "crash\n"))
+        es_exit(es_am_badarg);
+    if (is(line, "last\n")) {
+        for (int i = 0; i < 7; i++)
+            es_connection_write(es_bytes(big, BIG));
+        return es_stop(es_am_normal);
+    }
+    es_connection_write(is(line, "big\n") ? es_bytes(big, BIG) : line);
+    es_connection_pause(is(line, "pause\n"));
+    if (is(line, "leave\n"))
+        es_answer_now(es_ok());
+    if (is(line, "continue\n"))
+        es_answer_now(es_with_continue(es_ok(), 0));
+    if (is(line, "receive\n") && es_connection_flush() == 0) {
+        es_receive
+            es_case(ES_ANY) {
+            }
+    }
+    return es_with_timeout(es_ok(), is(line, "idle\n") ? 50 : ES_INFINITY);
+}
+
+static es_answer session_call(session *self, es_term request, es_from from)
+{
+    es_err error = ES_OK;
+    (void)from;
+    if (es_is(request, resume))
+        es_connection_pause(false);
+    if (es_is_bitstring(request))
+        es_connection_write("<", request, ES_T(">"));
+    while (es_is(request, flood) && error == ES_OK)
+        error = es_connection_write(es_bytes(big, BIG));
+    return es_reply(error == ES_OK ? self->packets : (int)error);
+}
+
+static es_answer session_continued(session *self, es_term what)
+{
+    (void)what;
+    es_connection_printf("%d\n", self->packets);
+    return es_ok();
+}
+
+static es_answer session_timeout(session *self)
+{
+    (void)self;
+    return es_stop(ES_TUPLE(es_am_shutdown, es_am_timeout));
+}
+
+static void session_terminate(session *self, es_term reason)
+{
+    if (es_match(reason, ES_TUPLE(es_am_shutdown, bad_packet)))
+        es_connection_write("what?");
+    if (!es_pid_is_none(self->test))
+        es_send(self->test, ES_TUPLE(ended, es_self(), reason));
+}
+
+#define SESSION_SERVER(name, ...)                                                                         \
+    ES_SERVER(name, session, .init = session_init, .packet = session_packet, .call = session_call,        \
+              .continued = session_continued, .timeout = session_timeout, .terminate = session_terminate, \
+              __VA_ARGS__)
+#define LOOPBACK .address = "127.0.0.1:0"
+
+static inline int64_t soon(void)
+{
+    return es_deadline_in_ms(PATIENCE_MS);
+}
+
+static inline int dial(es_pid listener)
+{
+    es_address at = {.length = 0};
+    EXPECT_INT(es_listener_address(listener, &at), ES_OK);
+    return es_connect(&at, soon());
+}
+
+static inline es_pid next_server(void)
+{
+    es_pid pid = ES_NO_PID;
+    EXPECT(got(ES_TUPLE(began, &pid)));
+    return pid;
+}
+
+static inline void say(int fd, const char *text)
+{
+    EXPECT(es_write(fd, text, strlen(text), soon()) > 0);
+}
+
+static inline bool hears(int fd, const char *text)
+{
+    char got[512] = "";
+    return es_read_exactly(fd, got, strlen(text), soon()) > 0 && strcmp(got, text) == 0;
+}
+
+static inline bool echoes(int fd, const char *text)
+{
+    say(fd, text);
+    return hears(fd, text);
+}
+
+/* Reads to the end, closes `fd`, and returns the number of bytes. */
+static inline int64_t rest_of(int fd)
+{
+    char bytes[8192];
+    int64_t total = 0, count;
+    while ((count = es_read(fd, bytes, sizeof bytes, soon())) > 0)
+        total += count;
+    es_close(fd);
+    return count == ES_ETIMEOUT ? count : total;
+}
+
+static inline bool ends_with(es_pid server, es_literal reason)
+{
+    return got(ES_TUPLE(ended, server, reason));
+}
+
+#endif

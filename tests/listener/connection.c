@@ -1,0 +1,195 @@
+/* connection.c - the input and output of a listener's servers. */
+#include "client.h"
+
+/* A packet is "SIZE:" and so many bytes. */
+static int64_t counted_frame(session *self, es_bin bytes)
+{
+    int64_t size = 0;
+    (void)self;
+    for (size_t i = 0; i < bytes.size; i++) {
+        if (bytes.data[i] == '!')
+            es_exit(es_am_badarg);
+        if (bytes.data[i] == ':')
+            return size + (int64_t)i + 1;
+        if (bytes.data[i] < '0' || bytes.data[i] > '9')
+            return -1;
+        size = 10 * size + bytes.data[i] - '0';
+    }
+    return 0;
+}
+
+static es_answer session_closed(session *self)
+{
+    es_connection_printf("%0300d", self->packets);
+    return es_ok();
+}
+
+SESSION_SERVER(line_server, .framing = ES_PACKET_LINE);
+SESSION_SERVER(counted_server, .frame = counted_frame);
+SESSION_SERVER(header_server, .framing = ES_PACKET_1);
+SESSION_SERVER(raw_server, .closed = session_closed);
+ES_LISTENER(lines, .server = &line_server, LOOPBACK, .max_packet_bytes = 16, .linger_ms = ES_INFINITY);
+ES_LISTENER(counted, .server = &counted_server, LOOPBACK, .max_packet_bytes = 9000);
+ES_LISTENER(headers, .server = &header_server, LOOPBACK);
+ES_LISTENER(raw, .server = &raw_server, LOOPBACK);
+ES_LISTENER(impatient, .server = &line_server, LOOPBACK, .linger_ms = 10, .max_connections = 1);
+
+static es_pid listener, server;
+
+static int connected(const es_behaviour *kind)
+{
+    listener = es_start(kind, es_self());
+    const int fd = dial(listener);
+    server = next_server();
+    return fd;
+}
+
+STORY(lines_are_answered_until_the_client_sends_no_more, "")
+{
+    const int fd = connected(&lines);
+    say(fd, "a\nb\nc");
+    EXPECT(hears(fd, "a\nb\n"));
+    EXPECT_INT(es_try_ask(server, "news", PATIENCE_MS, 2), ES_OK);
+    EXPECT(hears(fd, "<news>"));
+    es_shutdown(fd, SHUT_WR);
+    EXPECT(hears(fd, "c") && rest_of(fd) == 0 && ends_with(server, ES_T(es_am_normal)));
+}
+
+STORY(packets_are_the_same_however_the_stream_is_cut, "")
+{
+    enum { PACKETS = 600 };
+    const int fd = connected(&counted);
+    char *sent = es_alloc(BIG), *got = es_alloc(BIG);
+    size_t size = 0;
+    for (int i = 0; i < PACKETS; i++) {
+        const int length = 3 + (int)(es_random() % (i % 200 ? 9 : 8900));
+        size += (size_t)sprintf(sent + size, "%d:%*d", length, length, i);
+    }
+    for (size_t at = 0, part; at < size; at += part) {
+        part = 1 + es_random() % (es_random() % 4 || size - at < 5000 ? size - at < 9 ? 1 : 9 : 5000);
+        EXPECT(es_write(fd, sent + at, part, soon()) > 0);
+        es_yield();
+    }
+    EXPECT(es_read_exactly(fd, got, size, soon()) > 0 && memcmp(sent, got, size) == 0);
+    EXPECT_INT(es_try_ask(server, ping, PATIENCE_MS, (int)PACKETS), ES_OK);
+}
+
+STORY(bad_input_ends_its_connection_after_the_earlier_answers, "")
+{
+    int fd = connected(&counted);
+    say(fd, "1:a?");
+    EXPECT(hears(fd, "1:awhat?") && rest_of(fd) == 0 &&
+           ends_with(server, ES_TUPLE(es_am_shutdown, bad_packet)));
+    say(fd = dial(listener), "1:a!");
+    EXPECT(rest_of(fd) == 3 && ends_with(next_server(), ES_T(es_am_badarg)));
+    say(dial(listener), "8996:");
+    EXPECT(ends_with(next_server(), ES_TUPLE(es_am_shutdown, max_packet_bytes)));
+    for (int i = 0, zeros = dial(listener); i < 901; i++)
+        say(zeros, "0000000000");
+    EXPECT(ends_with(next_server(), ES_TUPLE(es_am_shutdown, max_packet_bytes)));
+    say(connected(&lines), "seventeen letters");
+    EXPECT(ends_with(server, ES_TUPLE(es_am_shutdown, max_packet_bytes)));
+}
+
+STORY(the_pieces_of_a_write_get_one_header, "")
+{
+    const int fd = connected(&headers);
+    EXPECT(echoes(fd, "\2hi"));
+    es_call(server, "x", PATIENCE_MS);
+    EXPECT(hears(fd, "\3<x>"));
+    EXPECT_INT(es_try_ask(server, flood, PATIENCE_MS, (int)ES_ERANGE), ES_OK);
+}
+
+STORY(a_server_may_write_after_the_end_of_its_input, "")
+{
+    char text[300];
+    const int fd = connected(&raw);
+    EXPECT(echoes(fd, "x"));
+    es_shutdown(fd, SHUT_WR);
+    EXPECT(es_read_exactly(fd, text, sizeof text, soon()) > 0 && text[299] == '1');
+    es_call(server, "late", PATIENCE_MS);
+    EXPECT(hears(fd, "<late>"));
+    es_close(fd);
+    while (es_try_ask(server, "lost", PATIENCE_MS, ES_ANY) == ES_OK)
+        es_sleep(1);
+    EXPECT(ends_with(server, ES_TUPLE(es_am_shutdown, closed)));
+}
+
+STORY(a_client_that_does_not_read_waits_and_its_server_does_not, "")
+{
+    const int fd = connected(&lines);
+    int packets = 0;
+    for (int i = 0; i < 24; i++)
+        say(fd, "big\n");
+    es_shutdown(fd, SHUT_WR);
+    while (es_try_ask(server, ping, PATIENCE_MS, &packets) == ES_OK && packets < 4)
+        es_sleep(1);
+    EXPECT(packets >= 4 && packets < 24);
+    EXPECT_INT(rest_of(fd), 24L * BIG);
+}
+
+STORY(output_beyond_the_limit_ends_the_connection, "")
+{
+    connected(&lines);
+    EXPECT_INT(es_try_ask(server, flood, PATIENCE_MS, (int)ES_EFULL), ES_OK);
+    EXPECT(ends_with(server, ES_TUPLE(es_am_shutdown, max_queued_bytes)));
+}
+
+STORY(the_last_output_arrives_after_the_server_has_ended, "")
+{
+    const int fd = connected(&lines);
+    say(fd, "last\n");
+    wait_for_end(server);
+    say(fd, "unread\n");
+    EXPECT_INT(rest_of(fd), 7L * BIG);
+}
+
+STORY(the_last_output_is_dropped_after_its_time, "")
+{
+    say(connected(&impatient), "last\n");
+    EXPECT(echoes(dial(listener), "next\n"));
+}
+
+STORY(a_paused_server_gets_no_packets, "")
+{
+    const int fd = connected(&lines);
+    say(fd, "pause\na\n");
+    EXPECT(hears(fd, "pause\n"));
+    EXPECT_INT(es_try_ask(server, resume, PATIENCE_MS, 1), ES_OK);
+    EXPECT(hears(fd, "a\n"));
+}
+
+STORY(a_callback_may_be_left_or_receive_any_message, "")
+{
+    const int fd = connected(&lines);
+    say(fd, "leave\ncontinue\na\nleave\n");
+    EXPECT(hears(fd, "leave\ncontinue\n2\na\nleave\n"));
+    EXPECT(echoes(fd, "receive\n") && echoes(fd, "b\n") && echoes(fd, "c\n"));
+}
+
+STORY(a_part_of_a_packet_does_not_end_the_idle_time, "")
+{
+    const int fd = connected(&lines);
+    EXPECT(echoes(fd, "idle\n"));
+    say(fd, "a");
+    EXPECT(ends_with(server, ES_TUPLE(es_am_shutdown, es_am_timeout)));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(lines_are_answered_until_the_client_sends_no_more),
+        cmocka_unit_test(packets_are_the_same_however_the_stream_is_cut),
+        cmocka_unit_test(bad_input_ends_its_connection_after_the_earlier_answers),
+        cmocka_unit_test(the_pieces_of_a_write_get_one_header),
+        cmocka_unit_test(a_server_may_write_after_the_end_of_its_input),
+        cmocka_unit_test(a_client_that_does_not_read_waits_and_its_server_does_not),
+        cmocka_unit_test(output_beyond_the_limit_ends_the_connection),
+        cmocka_unit_test(the_last_output_arrives_after_the_server_has_ended),
+        cmocka_unit_test(the_last_output_is_dropped_after_its_time),
+        cmocka_unit_test(a_paused_server_gets_no_packets),
+        cmocka_unit_test(a_callback_may_be_left_or_receive_any_message),
+        cmocka_unit_test(a_part_of_a_packet_does_not_end_the_idle_time),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,171 @@
+/* listener.c - a listener's address, limits and children, and its stop. */
+#include <sys/resource.h>
+#include <unistd.h>
+#include "client.h"
+
+ES_ATOMS(door, address, max_connections, key_file);
+
+static es_answer session_drain(session *self)
+{
+    (void)self;
+    es_connection_write("bye\n");
+    return es_ok();
+}
+
+/* Waits for a byte from the client, which decides what follows. */
+static es_answer manual_init(session *self, es_term args)
+{
+    char byte = 0;
+    session_init(self, args);
+    EXPECT_INT(es_active(es_connection_fd(), 0), ES_OK); /* only the owner may */
+    es_read(es_connection_fd(), &byte, 1, soon());
+    es_connection_write(es_bytes(&byte, 1));
+    return byte == 'y' ? es_ok() : es_ignore();
+}
+
+SESSION_SERVER(line_server, .framing = ES_PACKET_LINE, .drain = session_drain);
+ES_SERVER(manual_server, session, .init = manual_init);
+ES_SERVER(deaf_server, session, .framing = ES_PACKET_LINE);
+ES_LISTENER(lines, .server = &line_server, LOOPBACK, .setting = "door", .max_connections = 2, .drain_ms = 10);
+ES_LISTENER(patient, .server = &line_server, LOOPBACK, .drain_ms = ES_INFINITY);
+ES_LISTENER(small, .server = &line_server, LOOPBACK, .memory_limit_bytes = BIG / 2);
+ES_LISTENER(manual, .server = &manual_server, LOOPBACK);
+ES_LISTENER(deaf, .server = &deaf_server, LOOPBACK);
+ES_LISTENER(nowhere, .server = &line_server);
+ES_LISTENER(nested, .server = &lines, LOOPBACK);
+ES_SUPERVISOR(root, ES_CHILDREN({.id = "door", ES_START(lines, .name = "door")}));
+ES_APPLICATION(shop, .supervisor = &root);
+
+static int64_t connections(es_pid listener)
+{
+    es_child_counts counts = {0};
+    EXPECT_INT(es_count_children(listener, &counts), ES_OK);
+    return counts.active;
+}
+
+static bool names(es_term reason, const char *part)
+{
+    char text[600];
+    es_print(text, sizeof text, reason);
+    return strstr(text, part) != NULL;
+}
+
+STORY(init_owns_the_descriptor_and_delays_no_other_connection, "")
+{
+    const es_pid listener = es_start(&manual, es_self());
+    const int slow = dial(listener);
+    next_server();
+    EXPECT(echoes(dial(listener), "y"));
+    EXPECT(echoes(slow, "n") && rest_of(slow) == 0);
+    EXPECT_INT(es_terminate_child(listener, next_server()), ES_OK);
+}
+
+STORY(a_client_beyond_the_limit_waits_for_a_connection_to_end, "")
+{
+    es_pid listener = es_start(&lines, 0), pid;
+    const int first = dial(listener), second = dial(listener);
+    EXPECT(echoes(first, "1\n") && echoes(second, "2\n"));
+    const int third = dial(listener);
+    say(third, "3\n");
+    EXPECT(echoes(second, "2\n") && connections(listener) == 2);
+    say(first, "crash\n");
+    EXPECT(hears(third, "3\n") && echoes(second, "2\n"));
+    EXPECT(es_start_child(listener, 0, &pid, NULL) != ES_OK);
+}
+
+STORY(output_counts_for_the_memory_limit, "")
+{
+    const int fd = dial(es_start(&small, 0));
+    EXPECT(echoes(fd, "a\n"));
+    say(fd, "big\n");
+    EXPECT_INT(rest_of(fd), 0);
+}
+
+STORY(a_listener_that_stops_refuses_new_clients_and_serves_the_others, "")
+{
+    const es_pid listener = es_start(&patient, 0);
+    const int fd = dial(listener);
+    EXPECT(echoes(fd, "a\n"));
+    EXPECT_INT(es_stop_process(listener, es_am_shutdown, 1), ES_ETIMEOUT);
+    EXPECT(hears(fd, "bye\n") && dial(listener) == ES_EOS && echoes(fd, "b\n"));
+    say(fd, "last\n");
+    EXPECT_INT(rest_of(fd), 7L * BIG);
+    wait_for_end(listener);
+}
+
+STORY(connections_end_after_the_time_to_drain_or_with_a_killed_listener, "")
+{
+    const es_pid supervisor = es_start(&root, 0), first = es_whereis(door);
+    int fd = dial(first);
+    EXPECT(echoes(fd, "a\n"));
+    es_send_exit(first, es_am_kill);
+    EXPECT_INT(rest_of(fd), 0);
+    while (es_pid_is_none(es_whereis(door)))
+        es_sleep(1);
+    EXPECT(echoes(fd = dial(es_whereis(door)), "b\n"));
+    EXPECT(es_stop_process(supervisor, es_am_normal, PATIENCE_MS) == ES_OK && rest_of(fd) >= 0);
+}
+
+static es_term shop_start(es_literal setting)
+{
+    es_term reason = es_none();
+    EXPECT_INT(es_application_set_env("shop", door, setting), ES_OK);
+    return es_application_start("shop", ES_START_TEMPORARY, PATIENCE_MS, &reason) == ES_OK ? es_nil()
+                                                                                           : reason;
+}
+
+STORY(the_setting_gives_address_and_limit, "")
+{
+    char name[64], text[64];
+    es_address at;
+    snprintf(name, sizeof name, "unix:@engset-listener-%d", (int)getpid());
+    EXPECT(es_is_nil(shop_start(ES_MAP(address, es_bytes(name, strlen(name)), max_connections, 3))));
+    EXPECT(es_listener_address(door, &at) == ES_OK && es_address_print(&at, text, sizeof text) > 0);
+    EXPECT_TEXT(text, name);
+    for (int i = 0; i < 3; i++)
+        EXPECT(echoes(es_connect(&at, soon()), "a\n"));
+    EXPECT_INT(es_application_stop("shop", PATIENCE_MS), ES_OK);
+
+    EXPECT(es_listener_address(es_start(&lines, 0), &at) == ES_OK &&
+           es_address_print(&at, text, sizeof text) > 0);
+    EXPECT(names(shop_start(ES_T(strtol(strchr(text, ':') + 1, NULL, 10))), text));
+    EXPECT(names(shop_start(ES_T(65536)), "shop.door must be"));
+    EXPECT(names(shop_start(ES_MAP(key_file, "key.pem")), "shop.door must be"));
+}
+
+STORY(a_wrong_description_fails_the_start_with_its_cause, "")
+{
+    es_pid pid;
+    es_term reason;
+    EXPECT(es_try_start(NULL, &deaf, 0, &pid, &reason) == ES_ECLOSED && names(reason, "needs .packet"));
+    EXPECT(es_try_start(NULL, &nowhere, 0, &pid, &reason) == ES_ECLOSED && names(reason, "needs .address"));
+    EXPECT(es_try_start(NULL, &nested, 0, &pid, &reason) == ES_ECLOSED && names(reason, "ES_SERVER"));
+}
+
+REAL_STORY(a_listener_without_descriptors_closes_new_connections_and_goes_on, 1, "")
+{
+    struct rlimit before;
+    const es_pid listener = es_start(&lines, 0);
+    const int next = dup(STDERR_FILENO);
+    close(next);
+    getrlimit(RLIMIT_NOFILE, &before);
+    setrlimit(RLIMIT_NOFILE, &(struct rlimit){(rlim_t)next + 1, before.rlim_max});
+    EXPECT_INT(rest_of(dial(listener)), 0);
+    setrlimit(RLIMIT_NOFILE, &before);
+    EXPECT(echoes(dial(listener), "a\n"));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(init_owns_the_descriptor_and_delays_no_other_connection),
+        cmocka_unit_test(a_client_beyond_the_limit_waits_for_a_connection_to_end),
+        cmocka_unit_test(output_counts_for_the_memory_limit),
+        cmocka_unit_test(a_listener_that_stops_refuses_new_clients_and_serves_the_others),
+        cmocka_unit_test(connections_end_after_the_time_to_drain_or_with_a_killed_listener),
+        cmocka_unit_test(the_setting_gives_address_and_limit),
+        cmocka_unit_test(a_wrong_description_fails_the_start_with_its_cause),
+        cmocka_unit_test(a_listener_without_descriptors_closes_new_connections_and_goes_on),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
