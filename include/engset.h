@@ -18,6 +18,7 @@
 #include <engset/link.h>
 #include <engset/chan.h>
 #include <engset/par.h>
+#include <engset/table.h>
 #include <engset/contract.h>
 #include <engset/logger.h>
 #include <engset/port.h>

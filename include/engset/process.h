@@ -157,9 +157,10 @@ typedef struct es_info {
     int64_t messages;         /* messages that wait, including the inbox, as of its last run */
     int64_t messages_dropped; /* dropped because of its message limit */
     int64_t reductions;
-    int64_t memory_bytes; /* control block, memory of es_new() and the like, and messages */
+    int64_t memory_bytes; /* control block, memory of es_new() and the like, messages, and tables */
     int64_t links, monitors, monitored_by;
-    int64_t since_ns; /* es_now_ns() when it entered this state */
+    int64_t since_ns;    /* es_now_ns() when it entered this state */
+    int64_t table_bytes; /* the part of memory_bytes that is in the tables that it owns */
 } es_info;
 
 /* Writes the published snapshot of `pid` to `*out`, without a wait and without involving that process.

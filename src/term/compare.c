@@ -251,6 +251,9 @@ static enum rank rank_of(uint64_t word)
 
 enum { AS_NUMBERS, AS_KEYS };
 
+/* In place of an order. */
+enum { NO_MEMORY = INT32_MIN };
+
 /* Compares the parts of a fun that define its order: module, old index, old uniq, number of free variables,
  * then these. */
 static int order_fun_heads(const uint64_t *a, const uint64_t *b)
@@ -334,16 +337,10 @@ static int order_words(uint64_t a, uint64_t b, uint64_t as, struct esi_work *wor
     default:
         return order_u64(a, b);
     }
-    if (!pushed) {
-        esi_work_fini(work);
-        if (esi_work_no_memory != NULL)
-            esi_work_no_memory();
-        esi_panic(__FILE__, __LINE__, "no memory to compare two deep terms");
-    }
-    return 0;
+    return pushed ? 0 : NO_MEMORY;
 }
 
-static int compare_compare(uint64_t a, uint64_t b, uint64_t as)
+static int compare_walk(uint64_t a, uint64_t b, uint64_t as)
 {
     struct esi_work work;
     int order;
@@ -362,6 +359,23 @@ static int compare_compare(uint64_t a, uint64_t b, uint64_t as)
             work.count--;
     }
     esi_work_fini(&work);
+    return order;
+}
+
+static int compare_compare(uint64_t a, uint64_t b, uint64_t as)
+{
+    int order = compare_walk(a, b, as);
+    if (order != NO_MEMORY)
+        return order;
+    if (esi_work_no_memory != NULL)
+        esi_work_no_memory();
+    esi_panic(__FILE__, __LINE__, "no memory to compare two deep terms");
+}
+
+int esi_compare_try(es_term a, es_term b, bool as_keys, bool *has_failed)
+{
+    int order = compare_walk(a.w, b.w, as_keys ? AS_KEYS : AS_NUMBERS);
+    *has_failed |= order == NO_MEMORY;
     return order;
 }
 

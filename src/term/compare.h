@@ -10,6 +10,9 @@
  * are two keys. */
 int esi_compare_keys(es_term a, es_term b);
 
+/* As esi_compare_keys() or es_compare(), for a caller that must not end. Without memory it sets `*has_failed`. */
+int esi_compare_try(es_term a, es_term b, bool as_keys, bool *has_failed);
+
 /* Sets the name of this node, because pids are ordered by the names of their nodes. Any thread. Before the
  * call the name is nonode@nohost with creation 0. */
 void esi_node_set(es_atom name, uint32_t creation);

@@ -75,7 +75,7 @@ static enum esi_diagnosis diagnose_mailbox(const struct esi_suspect *suspect)
 static enum esi_diagnosis diagnose_memory(const struct esi_suspect *suspect, int64_t processes_gained)
 {
     const struct esi_series *memory = &suspect->memory;
-    if (esi_limit_is_near(memory->samples[LAST], memory->limit))
+    if (esi_limit_is_near(memory->samples[LAST] + suspect->table_bytes, memory->limit))
         return ESI_DIAGNOSIS_MEMORY_LIMIT;
     /* Messages count as memory, and a supervisor needs some for each child. */
     const bool is_explained = series_growth(&suspect->messages) > 0 || suspect->has_more_links;

@@ -37,6 +37,7 @@ struct esi_suspect {
     uint64_t id;
     uintptr_t function;
     struct esi_series messages, memory;
+    int64_t table_bytes; /* at the last sample. Not in `memory`: a table that fills is no leak */
     bool has_ended;
     bool has_run, has_waited;
     bool has_read; /* its oldest message has changed */

@@ -142,7 +142,7 @@ static void suspect_print(struct esi_finding *finding, const struct esi_suspect 
                           messages[LAST]);
         break;
     case ESI_DIAGNOSIS_MEMORY_LIMIT:
-        bytes_print(finding, " holds ", (double)memory[LAST]);
+        bytes_print(finding, " holds ", (double)(memory[LAST] + suspect->table_bytes));
         bytes_print(finding, " of memory, and its limit is ", (double)suspect->memory.limit);
         break;
     case ESI_DIAGNOSIS_MEMORY_GROWS:

@@ -11,6 +11,7 @@
 #include "inspect/proc_files.h"
 #include "inspect/process.h"
 #include "platform/thread_clock.h"
+#include "proc/node/hooks.h"
 #include "proc/fault/place.h"
 #include "proc/mailbox/deliver.h"
 #include "proc/node/outside.h"
@@ -157,12 +158,12 @@ static int64_t candidate_rank(const struct candidate *candidate)
         rank += ESI_SUSPECT_BYTES;
     if (now.messages >= ESI_SUSPECT_MESSAGES || esi_limit_is_near(now.messages, process_message_limit(p)))
         rank += now.messages * MESSAGE_WEIGHT_BYTES;
-    if (now.memory_bytes < ESI_SUSPECT_BYTES)
+    const int64_t total_bytes = now.memory_bytes + esi_owned_table_bytes(candidate->id);
+    if (total_bytes < ESI_SUSPECT_BYTES)
         return rank;
     if (now.memory_bytes > candidate->memory_bytes ||
-        (now.has_extra &&
-         esi_limit_is_near(now.memory_bytes, sleeper_read(candidate->id).memory_limit_bytes)))
-        rank += now.memory_bytes;
+        (now.has_extra && esi_limit_is_near(total_bytes, sleeper_read(candidate->id).memory_limit_bytes)))
+        rank += total_bytes;
     return rank;
 }
 
@@ -284,7 +285,8 @@ static void suspect_sample(struct esi_suspect *suspect, struct history *history,
     suspect->function = (uintptr_t)info.function;
     suspect->messages.samples[sample] = info.messages;
     suspect->messages.limit = process_message_limit(esi_process_slot(suspect->id));
-    suspect->memory.samples[sample] = info.memory_bytes;
+    suspect->memory.samples[sample] = info.memory_bytes - info.table_bytes;
+    suspect->table_bytes = info.table_bytes;
 }
 
 static bool sampler_sample(struct sampler *sampler)

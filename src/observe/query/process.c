@@ -17,6 +17,7 @@
 #include "proc/fault/place.h"
 #include "proc/mailbox/typed.h"
 #include "proc/process/own.h"
+#include "table/owner.h"
 #include "term/print.h"
 
 enum {
@@ -72,7 +73,7 @@ static void details_read_memory(struct details *details, const struct esi_held *
     struct esi_process *p = held->process;
     const struct esi_pending_count pending = esi_held_count_pending(held);
     details->info.messages = p->mailbox.count + pending.messages;
-    details->info.memory_bytes = p->memory_bytes + pending.bytes;
+    details->info.memory_bytes = p->memory_bytes + pending.bytes + details->info.table_bytes;
     details->message_bytes = pending.bytes - pending.binary_bytes;
     details->binary_bytes = pending.binary_bytes;
     details->term_bytes = p->extra ? p->extra->builder_bytes : 0;
@@ -267,13 +268,36 @@ static void details_put_lists(struct esi_query *query, const struct details *det
 static void details_put_memory(struct esi_query *query, const struct details *details)
 {
     const int64_t other_bytes = details->info.memory_bytes - details->message_bytes - details->term_bytes -
-                                details->allocated_bytes - details->binary_bytes;
+                                details->allocated_bytes - details->binary_bytes - details->info.table_bytes;
     esi_put_object(query, "memory");
     esi_put_int(query, "messages", details->message_bytes);
     esi_put_int(query, "terms", details->term_bytes);
     esi_put_int(query, "allocated", details->allocated_bytes);
     esi_put_int(query, "binaries", details->binary_bytes);
+    esi_put_int(query, "tables", details->info.table_bytes);
     esi_put_int(query, "other", other_bytes > 0 ? other_bytes : 0);
+    esi_put_end(query);
+}
+
+static void tables_put(struct esi_query *query, es_pid owner)
+{
+    static const char *const kinds[] = {"set", "ordered set", "bag"};
+    static const char *const accesses[] = {"protected", "public", "private"};
+    es_table_info tables[LISTED_MAX];
+    const size_t count = esi_tables_of(owner, tables, LISTED_MAX);
+    esi_put_int(query, "table_count", (int64_t)count);
+    esi_put_list(query, "tables");
+    for (size_t i = 0; i < count && i < LISTED_MAX; i++) {
+        char name[LINE_BYTES];
+        es_print(name, sizeof name, tables[i].table);
+        esi_put_object(query, NULL);
+        esi_put_text(query, "table", name);
+        esi_put_text(query, "kind", kinds[tables[i].kind]);
+        esi_put_text(query, "access", accesses[tables[i].access]);
+        esi_put_int(query, "size", tables[i].size);
+        esi_put_int(query, "memory_bytes", tables[i].memory_bytes);
+        esi_put_end(query);
+    }
     esi_put_end(query);
 }
 
@@ -301,6 +325,7 @@ static void details_put(struct esi_query *query, const struct details *details)
     esi_put_int(query, "monitored_by_count", info->monitored_by);
     details_put_lists(query, details);
     details_put_memory(query, details);
+    tables_put(query, info->pid);
 }
 
 void esi_answer_process(struct esi_query *query)

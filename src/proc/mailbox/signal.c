@@ -174,9 +174,7 @@ static inline void signal_deliver(struct esi_process *self, struct esi_message *
         esi_mailbox_add_priority(&self->mailbox, message);
     else
         esi_mailbox_append(&self->mailbox, message);
-    if (__builtin_expect(self->extra && self->extra->memory_limit_bytes &&
-                             self->memory_bytes > (int64_t)self->extra->memory_limit_bytes,
-                         0))
+    if (__builtin_expect(self->extra && self->extra->memory_limit_bytes, 0))
         esi_memory_check(self);
 }
 

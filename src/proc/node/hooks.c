@@ -17,6 +17,7 @@ void (*esi_wait_left_hook)(struct esi_process *self);
 enum esi_alias_answer (*esi_alias_admits_hook)(struct esi_process *self, uint64_t ref_id);
 void (*esi_timer_rings_hook)(struct esi_timer *timer);
 void (*esi_known_process_ends_hook)(struct esi_process *self);
+struct esi_table_hooks esi_table_hooks;
 struct esi_descriptor_hooks esi_descriptor_hooks;
 struct esi_behaviour_hooks esi_behaviour_hooks;
 struct esi_remote_hooks esi_remote_hooks;

@@ -60,6 +60,19 @@ extern void (*esi_timer_rings_hook)(struct esi_timer *timer);
  * attachments are not told yet. */
 extern void (*esi_known_process_ends_hook)(struct esi_process *self);
 
+/* The tables of engset/table.h. */
+struct esi_table_hooks {
+    void (*process_ends)(struct esi_process *self); /* called before esi_known_process_ends_hook */
+    int64_t (*owned_bytes)(uint64_t id);
+};
+extern struct esi_table_hooks esi_table_hooks;
+
+/* Returns the memory of the tables that the process `id` owns. Async-signal-safe. */
+static inline int64_t esi_owned_table_bytes(uint64_t id)
+{
+    return esi_table_hooks.owned_bytes ? esi_table_hooks.owned_bytes(id) : 0;
+}
+
 /* Descriptors that processes wait for. */
 struct esi_descriptor_hooks {
     /* The descriptor registered with `tag` is ready (ESI_POLL_*). Any worker thread; must be short. */

@@ -58,7 +58,9 @@ enum {
     /* A thread that is not a process waits for the end of this one. The key's id is the thread's
      * reference. */
     ESI_ATTACHMENT_WAITER,
-    ESI_ATTACHMENT_BRANCH, /* of es_par: its starter goes on after all else is done */
+    ESI_ATTACHMENT_TABLE_LOANS,   /* the values that it has looked up: table/read.c */
+    ESI_ATTACHMENT_TABLE_GARBAGE, /* entries that it has yet to free: table/owner.c */
+    ESI_ATTACHMENT_BRANCH,        /* of es_par: its starter goes on after all else is done */
 };
 
 /* Call all of these on behalf of `self`. esi_attachment_insert() returns false if the key exists. */

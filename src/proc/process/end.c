@@ -5,7 +5,7 @@
  *   2  its memory is freed
  *   3  the inbox closes: from here on a push fails, and the sender handles that; the crash report is
  *      written
- *   4  names and groups are free
+ *   4  its tables end or go to their heirs; names and groups are free
  *   5  links and monitors are told: a process that hears of the end finds all of the above done
  *   6  waiting messages are freed and waiting signals are answered, in steps, so that no other process is
  *      held up */
@@ -288,8 +288,11 @@ static void end_for_others(struct esi_process *self, bool may_yield, bool keeps_
     /* seq_cst: after the close; pairs with a thread that sets KNOWN and then checks whether the inbox is
      * closed. */
     uint32_t flags = atomic_load_explicit(&self->flags, memory_order_seq_cst);
-    if (flags & ESI_FLAG_KNOWN)
+    if (flags & ESI_FLAG_KNOWN) {
+        if (esi_table_hooks.process_ends)
+            esi_table_hooks.process_ends(self);
         esi_known_process_ends_hook(self);
+    }
     if (flags & ESI_FLAG_DECIDES)
         esi_report_undecided(self->id);
     if (self->serving.reference)

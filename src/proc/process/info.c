@@ -5,6 +5,7 @@
 #include "platform/clock.h"
 #include "proc/process/kin.h"
 #include "proc/process/label.h"
+#include "proc/node/hooks.h"
 #include "proc/node/node.h"
 #include "proc/node/outside.h"
 #include "proc/process/process.h"
@@ -74,6 +75,8 @@ static bool process_info(es_pid pid, es_info *out)
         return false;
     read_published(p, &info);
     info_read_plain(p, &info);
+    info.table_bytes = esi_owned_table_bytes(pid.id);
+    info.memory_bytes += info.table_bytes;
     esi_label_get(pid.id, info.label);
     /* The loads above come before the one below, which tells whose fields they were. */
     atomic_thread_fence(memory_order_acquire);

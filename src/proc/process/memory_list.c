@@ -1,16 +1,23 @@
 /* memory_list.c - the list of the blocks that a process owns, and its memory limit. */
 #include "proc/fault/error_trace.h"
+#include "proc/node/hooks.h"
 #include "proc/process/memory.h"
+
+static __attribute__((noinline)) void memory_check_limit(struct esi_process *self)
+{
+    const int64_t bytes = self->memory_bytes + esi_owned_table_bytes(self->id);
+    if (bytes <= (int64_t)self->extra->memory_limit_bytes || self->is_doomed || self->is_ending)
+        return;
+    self->is_faulted = true;
+    self->extra->over_limit_bytes = bytes;
+    esi_error_trace_note(self);
+    esi_process_doom(self, es_from_atom(es_am_killed));
+}
 
 void esi_memory_check(struct esi_process *self)
 {
-    size_t limit = self->extra ? self->extra->memory_limit_bytes : 0;
-    if (!limit || self->memory_bytes <= (int64_t)limit || self->is_doomed || self->is_ending)
-        return;
-    self->is_faulted = true;
-    self->extra->over_limit_bytes = self->memory_bytes;
-    esi_error_trace_note(self);
-    esi_process_doom(self, es_from_atom(es_am_killed));
+    if (self->extra && self->extra->memory_limit_bytes)
+        memory_check_limit(self);
 }
 
 void esi_memory_hang(struct esi_process *self, struct esi_message *block)

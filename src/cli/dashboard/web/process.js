@@ -38,6 +38,14 @@ const Relation = ([title, [pids, total]]) => html`
         ${pids && total > pids.length && `and ${format.count(total - pids.length)} more`}
     </li>`;
 
+function Tables({ tables, total }) {
+    const lines = tables.map(({ table, access, kind, size, memory_bytes: bytes }) =>
+        `${table}: ${access} ${kind}, size ${format.count(size)}, ${format.bytes(bytes)}`);
+    if (total > tables.length)
+        lines.push(`and ${format.count(total - tables.length)} more`);
+    return html`<${Lines} title="Tables" lines=${lines} />`;
+}
+
 function Details({ process, mayKill }) {
     const hidden = process.is_sensitive ? 'The process has marked itself sensitive.' : undefined;
     const relations = {
@@ -75,7 +83,8 @@ function Details({ process, mayKill }) {
             <${Card} title="Related processes"><ul class="list">${Object.entries(relations).map(Relation)}</ul><//>
             <${Lines} title="Descriptors" lines=${(process.descriptors || []).map(({ fd, description }) => `${fd}: ${description}`)} />
             <${Memory} memory=${process.memory || {}} />
-        </div>`;
+        </div>
+        ${process.table_count > 0 && html`<${Tables} tables=${process.tables} total=${process.table_count} />`}`;
 }
 
 export function Process({ node, args: { process = '' } }) {

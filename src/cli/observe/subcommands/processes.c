@@ -119,6 +119,22 @@ static const char *details_state_hint(const json_t *process)
     return "not shown: that needs .state = ES_STATE(TYPE), or format_status and a server that is not busy";
 }
 
+static void details_print_tables(FILE *out, const json_t *process)
+{
+    const json_t *table;
+    size_t i;
+    json_array_foreach(json_object_get(process, "tables"), i, table)
+        detail_print(out, i ? "" : "tables",
+                     esi_format("%s: %s %s, size %s, %s", esi_field_text(table, "table", ""),
+                                esi_field_text(table, "access", ""), esi_field_text(table, "kind", ""),
+                                esi_format_count(esi_field_int(table, "size")).text,
+                                esi_format_bytes(esi_field_int(table, "memory_bytes")).text)
+                         .text);
+    const long long omitted = esi_field_int(process, "table_count") - (long long)i;
+    if (omitted > 0)
+        detail_print(out, "", esi_format("and %s more", esi_format_count(omitted).text).text);
+}
+
 void esi_show_process(FILE *out, const json_t *process)
 {
     const long long state_ms = esi_field_int(process, "state_ms");
@@ -143,6 +159,7 @@ void esi_show_process(FILE *out, const json_t *process)
     detail_print(out, "mailbox", esi_format_noun(esi_field_int(process, "messages"), "message").text);
     details_print_list(out, process, "", "first_messages", "messages", SIZE_MAX);
     details_print_resources(out, process);
+    details_print_tables(out, process);
     detail_print(out, "parent", esi_field_text(process, "parent", NULL));
     details_print_list(out, process, "links", "links", "link_count", PEERS_MAX);
     details_print_list(out, process, "monitors", "monitors", "monitor_count", PEERS_MAX);

@@ -1,0 +1,29 @@
+/* entry.c - see entry.h. */
+#include "table/entry.h"
+
+#include "proc/mailbox/block.h"
+
+struct esi_entry *esi_entry_new(size_t prefix_bytes, es_term key, size_t key_words, es_term value,
+                                size_t value_words)
+{
+    size_t bytes = prefix_bytes + sizeof(struct esi_entry) + (key_words + value_words) * sizeof(uint64_t);
+    char *block = esi_block_alloc_here(bytes);
+    if (!block)
+        return NULL;
+    struct esi_entry *entry = (void *)(block + prefix_bytes);
+    *entry =
+        (struct esi_entry){.prefix_bytes = (uint8_t)prefix_bytes, .block_bytes = bytes & UINT64_MAX >> 8};
+    entry->key = key_words ? esi_term_copy(key, entry->words, &entry->offheap) : key;
+    entry->value = value_words ? esi_term_copy(value, entry->words + key_words, &entry->offheap) : value;
+    if (!es_is_none(entry->key) && !es_is_none(entry->value))
+        return entry;
+    esi_entry_free(entry);
+    return NULL;
+}
+
+void esi_entry_free(struct esi_entry *entry)
+{
+    if (entry->offheap)
+        esi_offheap_release(entry->offheap);
+    esi_block_free_here((char *)entry - entry->prefix_bytes, entry->block_bytes);
+}

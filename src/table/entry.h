@@ -1,0 +1,49 @@
+/* table/entry.h - a stored key with its value, and the key that a call searches. In the runtime. */
+#ifndef TABLE_ENTRY_H
+#define TABLE_ENTRY_H
+
+#include <engset/match.h>
+#include "term/compare.h"
+#include "term/copy.h"
+
+struct esi_entry {
+    es_term key, value;
+    struct esi_offheap *offheap;
+    uint64_t prefix_bytes : 8; /* of its block, in front of this struct: for the nodes of trees */
+    uint64_t block_bytes : 56;
+    uint64_t words[];
+};
+
+/* Copies both terms, which need `key_words` and `value_words`. NULL: no memory. */
+struct esi_entry *esi_entry_new(size_t prefix_bytes, es_term key, size_t key_words, es_term value,
+                                size_t value_words);
+void esi_entry_free(struct esi_entry *entry);
+
+/* The memory that counts for `entry`, which may be NULL. */
+static inline int64_t esi_entry_bytes(const struct esi_entry *entry)
+{
+    if (!entry)
+        return 0;
+    return (int64_t)((size_t)entry->block_bytes +
+                     (entry->offheap ? esi_offheap_bytes(entry->offheap, NULL) : 0));
+}
+
+struct esi_search {
+    es_term key;
+    /* In a set: the key if it is one word, else its digest with ESI_TAG_HEADER. `hash` is made from it and `seed`. */
+    uint64_t word, hash, seed[2];
+    bool has_failed; /* a comparison had no memory: what was found means nothing */
+};
+
+/* Compares as es_compare() or, if `is_exact`, as esi_compare_keys(). It never ends the caller, which holds a lock. */
+ESI_INLINE int esi_search_compare(struct esi_search *search, es_term a, es_term b, bool is_exact)
+{
+    if (esi_tag(a.w) == ESI_TAG_INT && esi_tag(b.w) == ESI_TAG_INT)
+        return ((int64_t)a.w > (int64_t)b.w) - ((int64_t)a.w < (int64_t)b.w);
+    es_bin x, y;
+    if (es_get_bin(a, &x) && es_get_bin(b, &y) && x.size == y.size && x.size)
+        return memcmp(x.data, y.data, x.size);
+    return esi_compare_try(a, b, is_exact, &search->has_failed);
+}
+
+#endif

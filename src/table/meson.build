@@ -1,0 +1,13 @@
+module_sources = files(
+  'avl.c',
+  'catalog.c',
+  'entry.c',
+  'hash.c',
+  'operation.c',
+  'owner.c',
+  'read.c',
+  'scan.c',
+  'shard.c',
+  'tree.c',
+  'write.c',
+)

@@ -1,0 +1,30 @@
+/* operation.c - ends the caller of a table's function. See operation.h. */
+#include "table/operation.h"
+
+/* The caller may be in the runtime already. relaxed: this thread's own. */
+static struct esi_process *operation_enter(const char *function)
+{
+    struct esi_worker *worker = esi_worker_now();
+    struct esi_process *self = worker && atomic_load_explicit(&worker->in_runtime, memory_order_relaxed)
+                                   ? atomic_load_explicit(&worker->current, memory_order_relaxed)
+                                   : esi_enter();
+    if (!self)
+        esi_needs_process(function);
+    return self;
+}
+
+void esi_table_refuse(const char *function, es_table handle, const char *cause)
+{
+    char name[64] = "that is given";
+    if (esi_term_is_word(handle))
+        es_print(name, sizeof name, handle);
+    struct esi_process *self = operation_enter(function);
+    esi_fail(self, ES_EINVAL, "the table %s %s", name, cause);
+    esi_explain_end(self);
+    esi_badarg(self, function + strlen("es_"));
+}
+
+void esi_table_no_memory(const char *function)
+{
+    esi_end_with(operation_enter(function), es_from_atom(es_am_system_limit));
+}

@@ -1,0 +1,320 @@
+/* read.c - copies entries out of a table, and matches the copies outside the runtime.
+ *
+ * An iteration keeps only its last key, and searches the next entry from there. The table so knows nothing of it. */
+#include "proc/mailbox/block.h"
+#include "table/write.h"
+
+/* ---- the copies into which the variables of patterns point ---- */
+
+struct loans {
+    struct esi_attachment attachment;
+    struct esi_message *newest;
+    struct esi_message
+        *former; /* of the call before, which the arguments of the newest call may point into */
+};
+
+static void loans_ended(struct esi_process *self, struct esi_attachment *attachment, es_term reason)
+{
+    (void)reason;
+    struct loans *loans = (struct loans *)attachment;
+    if (self->state == ES_STATE_STRANDED) /* its code still runs */
+        return;
+    if (loans->newest)
+        esi_message_free(loans->newest);
+    if (loans->former)
+        esi_message_free(loans->former);
+    esi_attachment_free(loans, sizeof *loans);
+}
+
+static struct loans *loans_get(struct esi_process *self)
+{
+    static const struct esi_attachment_kind kind = {"table_loans", ESI_ATTACHMENT_TABLE_LOANS, loans_ended};
+    struct loans *loans = (struct loans *)esi_attachment_find(self, kind.order, 0);
+    if (!loans && (loans = esi_attachment_new(sizeof *loans)))
+        esi_attachment_insert(self, &loans->attachment, &kind, 0);
+    return loans;
+}
+
+/* ---- one step ---- */
+
+struct reader {
+    struct esi_table_op op;
+    bool keeps;        /* the caller owns each copy until es_drop(); otherwise it is lent */
+    bool takes;        /* the caller needs the right to write */
+    bool has_loan;     /* of this call */
+    uint64_t sequence; /* the position within the key: tree.h */
+};
+
+ESI_INLINE void reader_begin(struct reader *reader, const char *function, es_table table)
+{
+    esi_table_op_begin(&reader->op, function, table);
+    reader->keeps = reader->takes = reader->has_loan = false;
+    reader->sequence = ESI_BEFORE_KEY;
+}
+
+ESI_INLINE void reader_set_key(struct reader *reader, es_term key)
+{
+    esi_table_op_set_key(&reader->op, key);
+    esi_table_op_require_memory(&reader->op);
+}
+
+/* ES_ANY: no key. */
+static void reader_set_position(struct reader *reader, es_term key, uint64_t sequence)
+{
+    if (key.w != ESI_ANY_WORD)
+        reader_set_key(reader, key);
+    reader->sequence = sequence;
+}
+
+static void reader_require_order(const struct reader *reader)
+{
+    if (reader->op.kind != ES_TABLE_ORDERED_SET)
+        esi_table_refuse(reader->op.function, reader->op.handle, "has no order. See ES_TABLE_ORDERED_SET");
+}
+
+static void reader_lend(struct reader *reader, struct esi_message *copy)
+{
+    struct loans *loans = loans_get(reader->op.self);
+    if (!loans) {
+        esi_message_free(copy);
+        esi_table_no_memory(reader->op.function);
+    }
+    struct esi_message *expired = reader->has_loan ? loans->newest : loans->former;
+    if (!reader->has_loan)
+        loans->former = loans->newest;
+    loans->newest = copy;
+    reader->has_loan = true;
+    if (expired)
+        esi_message_end_here(expired);
+}
+
+static es_term reader_copy_and_unlock(struct reader *reader, es_term found)
+{
+    struct esi_process *self = reader->op.self;
+    struct esi_message *copy;
+    const es_err error = esi_message_copy_here(found, &copy);
+    esi_shard_read_unlock(reader->op.scheduler);
+    if (error != ES_OK)
+        esi_table_no_memory(reader->op.function);
+    if (reader->keeps) {
+        esi_memory_hang(self, copy);
+        esi_keep_finish(self, copy->term);
+    } else {
+        reader_lend(reader, copy);
+    }
+    return copy->term;
+}
+
+/* Releases the lock and leaves the runtime. Returns a copy of `found`, which may be es_none(). */
+ESI_INLINE es_term reader_finish(struct reader *reader, es_term found)
+{
+    if (esi_term_is_word(found) || es_is_none(found))
+        esi_shard_read_unlock(reader->op.scheduler);
+    else
+        found = reader_copy_and_unlock(reader, found);
+    esi_table_op_require_memory(&reader->op);
+    esi_table_op_leave(&reader->op);
+    return found;
+}
+
+/* Returns the key's next value, or es_none(). */
+static es_term reader_next_value(struct reader *reader)
+{
+    struct esi_table_op *op = &reader->op;
+    if (reader->sequence == ESI_AFTER_KEY)
+        return es_none();
+    esi_table_op_enter(op);
+    esi_table_op_read_lock(op, reader->takes);
+    if (op->kind != ES_TABLE_BAG) {
+        const es_term *value = esi_table_op_find(op);
+        reader->sequence = ESI_AFTER_KEY;
+        return reader_finish(reader, value ? *value : es_none());
+    }
+    const struct esi_entry *entry =
+        esi_tree_seek(&op->shard->contents.tree, &op->search, reader->sequence, true);
+    if (!entry || esi_search_compare(&op->search, entry->key, op->search.key, true) != 0)
+        return reader_finish(reader, es_none());
+    reader->sequence = esi_tree_sequence(entry);
+    return reader_finish(reader, entry->value);
+}
+
+/* Goes on through the shards, and holds the lock of the last. */
+static struct esi_hash_slot *set_next(struct esi_table_op *op)
+{
+    for (;;) {
+        struct esi_hash_slot *slot = esi_hash_next(&op->shard->contents.set, &op->search);
+        if (slot || op->shard == &op->table->shards[ESI_SHARDS - 1])
+            return slot;
+        esi_shard_read_unlock(op->scheduler);
+        op->shard++;
+        op->search.key = es_none();
+        op->search.hash = 0;
+        esi_table_op_read_lock(op, false);
+    }
+}
+
+/* Returns the next {Key, Value}, or es_none(). */
+static es_term reader_next_entry(struct reader *reader, bool is_forward, bool wants_value)
+{
+    struct esi_table_op *op = &reader->op;
+    es_term key = es_none(), value = es_none();
+    esi_table_op_enter(op);
+    esi_table_op_read_lock(op, false);
+    if (op->kind == ES_TABLE_SET) {
+        struct esi_hash_slot *slot = set_next(op);
+        if (slot) {
+            key = esi_hash_slot_key(slot);
+            value = *esi_hash_slot_value(slot);
+        }
+    } else {
+        const struct esi_entry *entry =
+            esi_tree_seek(&op->shard->contents.tree, &op->search, reader->sequence, is_forward);
+        if (entry) {
+            key = entry->key;
+            value = entry->value;
+            reader->sequence = is_forward ? esi_tree_sequence(entry) : ESI_BEFORE_KEY;
+        }
+    }
+    return reader_finish(reader,
+                         es_is_none(key) ? key : es_lend(ES_TUPLE(key, wants_value ? value : es_nil())));
+}
+
+ESI_INLINE bool value_matches(es_term value, es_term pattern)
+{
+    return es_match(value, pattern);
+}
+
+static bool entry_matches(es_term entry, es_term key_pattern, es_term value_pattern)
+{
+    return value_matches(es_tuple_get(entry, 0), key_pattern) &&
+           value_matches(es_tuple_get(entry, 1), value_pattern);
+}
+
+static es_term reader_next_match(struct reader *reader, es_term pattern)
+{
+    es_term value;
+    do
+        value = reader_next_value(reader);
+    while (!es_is_none(value) && !value_matches(value, pattern));
+    return value;
+}
+
+/* ---- the public functions ---- */
+
+bool esi_table_lookup(es_table table, es_term key, es_term pattern)
+{
+    struct reader reader;
+    reader_begin(&reader, "es_table_lookup", table);
+    reader_set_key(&reader, key);
+    if (reader.op.kind == ES_TABLE_BAG && pattern.w != ESI_ANY_WORD)
+        return !es_is_none(reader_next_match(&reader, pattern));
+    esi_table_op_enter(&reader.op);
+    esi_table_op_read_lock(&reader.op, false);
+    const es_term *stored = esi_table_op_find(&reader.op);
+    const es_term value = reader_finish(&reader, stored && pattern.w != ESI_ANY_WORD ? *stored : es_nil());
+    return stored && value_matches(value, pattern);
+}
+
+es_term esi_table_get(es_table table, es_term key)
+{
+    struct reader reader;
+    reader_begin(&reader, "es_table_get", table);
+    reader_set_key(&reader, key);
+    reader.keeps = true;
+    return reader_next_value(&reader);
+}
+
+bool esi_table_take_matching(es_table table, es_term key, es_term pattern)
+{
+    struct reader reader;
+    reader_begin(&reader, "es_table_take", table);
+    reader_set_key(&reader, key);
+    reader.takes = true;
+    for (es_term value; !es_is_none(value = reader_next_match(&reader, pattern));
+         reader.sequence = ESI_BEFORE_KEY)
+        if (esi_table_remove(&reader.op, value))
+            return true;
+    return false;
+}
+
+bool esi_table_neighbour(es_table table, es_term key, bool is_forward, es_term key_pattern,
+                         es_term value_pattern)
+{
+    struct reader reader;
+    reader_begin(&reader, is_forward ? "es_table_next" : "es_table_previous", table);
+    if (!is_forward)
+        reader_require_order(&reader);
+    reader_set_position(&reader, key, is_forward ? ESI_AFTER_KEY : ESI_BEFORE_KEY);
+    for (es_term entry;
+         !es_is_none(entry = reader_next_entry(&reader, is_forward, value_pattern.w != ESI_ANY_WORD));) {
+        if (entry_matches(entry, key_pattern, value_pattern))
+            return true;
+        reader_set_position(&reader, es_tuple_get(entry, 0), reader.sequence);
+    }
+    return false;
+}
+
+/* The bounds are copied: the loop's body may end their loan. */
+static es_term bound_keep(struct reader *reader, es_term bound)
+{
+    if (bound.w == ESI_ANY_WORD)
+        return bound;
+    esi_table_op_measure(&reader->op, bound);
+    esi_table_op_require_memory(&reader->op);
+    return es_keep(bound);
+}
+
+static void cursor_start(struct esi_table_cursor *cursor, struct reader *reader)
+{
+    if (cursor->loop == ESI_TABLE_RANGE)
+        reader_require_order(reader);
+    cursor->from = bound_keep(reader, cursor->from);
+    cursor->to = bound_keep(reader, cursor->to);
+    cursor->id = reader->op.id;
+}
+
+/* cursor->entry becomes the next {Key, Value}, in es_table_values() the next value. False: the loop ends. */
+static bool cursor_step(struct esi_table_cursor *cursor, struct reader *reader, bool wants_value)
+{
+    const es_term last = cursor->entry;
+    if (cursor->loop == ESI_TABLE_VALUES) {
+        reader_set_key(reader, cursor->from);
+        reader->sequence = cursor->sequence;
+        cursor->entry = reader_next_value(reader);
+    } else {
+        reader_set_position(reader, es_is_none(last) ? cursor->from : es_tuple_get(last, 0),
+                            cursor->sequence);
+        cursor->entry = reader_next_entry(reader, true, wants_value);
+    }
+    cursor->sequence = reader->sequence;
+    es_drop(last);
+    return !es_is_none(cursor->entry) &&
+           (cursor->to.w == ESI_ANY_WORD || es_compare(es_tuple_get(cursor->entry, 0), cursor->to) < 0);
+}
+
+bool esi_table_cursor_next(struct esi_table_cursor *cursor, es_term key_pattern, es_term value_pattern)
+{
+    static const char *const functions[] = {[ESI_TABLE_EACH] = "es_table_each",
+                                            [ESI_TABLE_RANGE] = "es_table_range",
+                                            [ESI_TABLE_VALUES] = "es_table_values"};
+    struct reader reader;
+    reader_begin(&reader, functions[cursor->loop], cursor->table);
+    reader.keeps = true;
+    if (!cursor->id)
+        cursor_start(cursor, &reader);
+    if (cursor->id != reader.op.id)
+        esi_table_refuse(reader.op.function, cursor->table,
+                         "has ended during the loop, and another has its name");
+    while (cursor_step(cursor, &reader, value_pattern.w != ESI_ANY_WORD))
+        if (cursor->loop == ESI_TABLE_VALUES ? value_matches(cursor->entry, value_pattern)
+                                             : entry_matches(cursor->entry, key_pattern, value_pattern))
+            return true;
+    return false;
+}
+
+void esi_table_cursor_fini(struct esi_table_cursor *cursor)
+{
+    es_drop(cursor->entry);
+    es_drop(cursor->to);
+    es_drop(cursor->from);
+}

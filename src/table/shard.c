@@ -1,0 +1,36 @@
+/* shard.c - see shard.h. */
+#include "table/shard.h"
+
+#include <sched.h>
+#include "platform/platform.h"
+
+enum { SPINS_BEFORE_YIELD = 200 };
+
+struct esi_shard_announcement esi_shard_announcements[ESI_SCHEDULERS_MAX];
+
+void esi_shard_admit_reader(struct esi_shard *shard, int scheduler)
+{
+    esi_shard_read_unlock(scheduler); /* the holder of the lock may wait for that */
+    esi_spin_lock(&shard->lock);
+    /* relaxed: the next writer takes the lock first. release: as in esi_shard_read_unlock(), for a writer of the
+     * shard that this scheduler read before. */
+    const uint64_t readers = atomic_load_explicit(&shard->readers, memory_order_relaxed);
+    atomic_store_explicit(&shard->readers, readers | UINT64_C(1) << scheduler, memory_order_relaxed);
+    atomic_store_explicit(&esi_shard_announcements[scheduler].shard, shard, memory_order_release);
+    esi_spin_unlock(&shard->lock);
+}
+
+void esi_shard_await_readers(struct esi_shard *shard)
+{
+    for (uint64_t readers = atomic_exchange_explicit(&shard->readers, 0, memory_order_seq_cst); readers;
+         readers &= readers - 1) {
+        struct esi_shard_announcement *announcement = &esi_shard_announcements[__builtin_ctzll(readers)];
+        for (unsigned spins = 0; atomic_load_explicit(&announcement->shard, memory_order_seq_cst) == shard;
+             spins++) {
+            if (spins < SPINS_BEFORE_YIELD)
+                esi_platform_relax();
+            else
+                sched_yield();
+        }
+    }
+}

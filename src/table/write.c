@@ -1,0 +1,252 @@
+/* write.c - inserts, changes and removes entries. */
+#include "table/write.h"
+
+#include "term/build.h"
+
+enum condition { ALWAYS, IF_MISSING, IF_EXPECTED };
+
+static const uint8_t prefix_bytes[] = {[ES_TABLE_SET] = 0,
+                                       [ES_TABLE_ORDERED_SET] = sizeof(struct esi_avl_node),
+                                       [ES_TABLE_BAG] = sizeof(struct esi_bag_prefix)};
+
+/* ---- with the lock held ---- */
+
+static es_err condition_check(struct esi_table_op *op, enum condition condition, es_term expected)
+{
+    const es_term *value = esi_table_op_find(op);
+    if (condition == IF_MISSING)
+        return value ? ES_EEXIST : ES_OK;
+    return value && esi_search_compare(&op->search, *value, expected, true) == 0 ? ES_OK : ES_ENOTFOUND;
+}
+
+/* Stores `entry`, or `value` if that is NULL. Returns the entry that is left over, as esi_tree_put(). */
+ESI_INLINE struct esi_entry *set_put(struct esi_table_op *op, struct esi_entry *entry, es_term value)
+{
+    struct esi_shard_contents *contents = &op->shard->contents;
+    struct esi_hash_slot *slot = esi_hash_find(&contents->set, &op->search);
+    if (op->search.has_failed)
+        return entry;
+    if (!slot) {
+        slot = esi_hash_add(&contents->set, &op->search, &contents->bytes);
+        op->search.has_failed = !slot;
+        if (!slot)
+            return entry;
+        contents->size++;
+    }
+    struct esi_entry *old = esi_hash_slot_entry(slot);
+    if (entry)
+        slot->entry = entry;
+    else
+        slot->value = value;
+    return old;
+}
+
+static struct esi_entry *tree_put(struct esi_table_op *op, struct esi_entry *entry)
+{
+    struct esi_entry *old = esi_tree_put(&op->shard->contents.tree, &op->search, entry);
+    op->shard->contents.size += !old;
+    return old;
+}
+
+ESI_INLINE struct esi_entry *contents_put(struct esi_table_op *op, struct esi_entry *entry, es_term value)
+{
+    struct esi_entry *left_over = op->kind == ES_TABLE_SET ? set_put(op, entry, value) : tree_put(op, entry);
+    if (left_over != entry)
+        op->shard->contents.bytes += esi_entry_bytes(entry) - esi_entry_bytes(left_over);
+    return left_over;
+}
+
+/* A big integer needs a new entry. That keeps the stored key, which in an ordered set may be 1.0 for 1. */
+static es_err counter_set(struct esi_table_op *op, es_term *counter, int64_t sum)
+{
+    if (esi_fits_small(sum)) {
+        counter->w = esi_word_of_small(sum);
+        return ES_OK;
+    }
+    const es_term key =
+        op->kind == ES_TABLE_SET ? op->search.key : ESI_CONTAINER_OF(counter, struct esi_entry, value)->key;
+    size_t key_words;
+    if (esi_term_measure(key, &key_words) != ES_OK)
+        return ES_ENOMEM;
+    struct esi_entry *entry =
+        esi_entry_new(prefix_bytes[op->kind], key, key_words, es_lend(sum), ESI_INTEGER_WORDS);
+    if (!entry)
+        return ES_ENOMEM;
+    struct esi_entry *left_over = contents_put(op, entry, es_none());
+    if (left_over)
+        esi_entry_free(left_over);
+    return op->search.has_failed ? ES_ENOMEM : ES_OK;
+}
+
+static void contents_drop(struct esi_shard_contents *contents, struct esi_entry *entry)
+{
+    contents->size--;
+    contents->bytes -= esi_entry_bytes(entry);
+    if (entry)
+        esi_entry_free(entry);
+}
+
+static bool value_is_wanted(struct esi_table_op *op, es_term stored, es_term wanted)
+{
+    return (es_is_none(wanted) || esi_search_compare(&op->search, stored, wanted, true) == 0) &&
+           !op->search.has_failed;
+}
+
+static bool set_remove(struct esi_table_op *op, es_term value)
+{
+    struct esi_shard_contents *contents = &op->shard->contents;
+    struct esi_hash_slot *slot = esi_hash_find(&contents->set, &op->search);
+    if (!slot || !value_is_wanted(op, *esi_hash_slot_value(slot), value))
+        return false;
+    contents_drop(contents, esi_hash_slot_entry(slot));
+    esi_hash_remove(&contents->set, &op->search, slot, &contents->bytes);
+    return true;
+}
+
+static bool tree_remove(struct esi_table_op *op, es_term value)
+{
+    struct esi_shard_contents *contents = &op->shard->contents;
+    struct esi_entry *entry = esi_tree_find(&contents->tree, &op->search, value);
+    if (!entry)
+        return false;
+    const struct esi_entry *end = op->kind == ES_TABLE_BAG && es_is_none(value)
+                                      ? esi_tree_seek(&contents->tree, &op->search, ESI_AFTER_KEY, true)
+                                      : esi_tree_next(entry);
+    if (!value_is_wanted(op, entry->value, value))
+        return false;
+    for (struct esi_entry *next; entry != end; entry = next) {
+        next = esi_tree_next(entry);
+        esi_tree_remove(&contents->tree, entry);
+        contents_drop(contents, entry);
+    }
+    return true;
+}
+
+/* ---- outside the runtime ---- */
+
+ESI_INLINE es_err write_put(struct esi_table_op *op, es_term value, enum condition condition,
+                            es_term expected)
+{
+    const size_t value_words = esi_table_op_measure(op, value);
+    if (op->search.has_failed)
+        return ES_ENOMEM;
+    esi_table_op_enter(op);
+    struct esi_entry *entry = NULL;
+    if (op->kind != ES_TABLE_SET || op->key_words || value_words) {
+        entry = esi_entry_new(prefix_bytes[op->kind], op->search.key, op->key_words, value, value_words);
+        if (!entry) {
+            esi_table_op_leave(op);
+            return ES_ENOMEM;
+        }
+    }
+    struct esi_entry *left_over = entry;
+    esi_table_op_lock(op, entry);
+    const es_err error = condition == ALWAYS ? ES_OK : condition_check(op, condition, expected);
+    if (error == ES_OK)
+        left_over = contents_put(op, entry, value);
+    esi_table_op_unlock(op);
+    if (left_over)
+        esi_entry_free(left_over);
+    esi_table_op_leave(op);
+    return op->search.has_failed ? ES_ENOMEM : error;
+}
+
+/* `expected` es_none(): the key must be missing. */
+static es_err write_put_if(struct esi_table_op *op, es_term expected, es_term value)
+{
+    return write_put(op, value, es_is_none(expected) ? IF_MISSING : IF_EXPECTED, expected);
+}
+
+static void write_begin(struct esi_table_op *op, const char *function, es_table table, es_term key)
+{
+    esi_table_op_begin(op, function, table);
+    esi_table_op_set_key(op, key);
+}
+
+static void write_refuse_bag(const struct esi_table_op *op)
+{
+    if (op->kind == ES_TABLE_BAG)
+        esi_table_refuse(op->function, op->handle,
+                         "is a bag, and this function needs one value for each key");
+}
+
+es_err esi_table_insert(es_table table, es_term key, es_term value)
+{
+    struct esi_table_op op;
+    esi_table_op_begin(&op, "es_table_insert", table);
+    esi_table_op_set_key(&op, key);
+    return write_put(&op, value, ALWAYS, es_none());
+}
+
+es_err esi_table_insert_new(es_table table, es_term key, es_term value)
+{
+    struct esi_table_op op;
+    write_begin(&op, "es_table_insert_new", table, key);
+    return write_put_if(&op, es_none(), value);
+}
+
+es_err esi_table_replace(es_table table, es_term key, es_term expected, es_term value)
+{
+    struct esi_table_op op;
+    write_begin(&op, "es_table_replace", table, key);
+    write_refuse_bag(&op);
+    esi_table_op_measure(&op, expected);
+    return write_put_if(&op, expected, value);
+}
+
+/* The entry of a new key is made without the lock: ES_EEXIST if another process was faster. */
+static es_err write_increment(struct esi_table_op *op, int64_t amount, int64_t *sum)
+{
+    int64_t before = 0;
+    es_err error = ES_OK;
+    esi_table_op_enter(op);
+    esi_table_op_lock(op, NULL);
+    es_term *value = esi_table_op_find(op);
+    if (op->search.has_failed)
+        error = ES_ENOMEM;
+    else if (value && !es_is_integer(*value))
+        error = ES_EINVAL;
+    else if ((value && !es_get_int64(*value, &before)) || __builtin_add_overflow(before, amount, sum))
+        error = ES_ERANGE;
+    else if (value)
+        error = counter_set(op, value, *sum);
+    esi_table_op_unlock(op);
+    esi_table_op_leave(op);
+    return error != ES_OK || value ? error : write_put_if(op, es_none(), es_lend(*sum));
+}
+
+es_err esi_table_increment(es_table table, es_term key, int64_t amount, int64_t *out)
+{
+    struct esi_table_op op;
+    write_begin(&op, "es_table_increment", table, key);
+    write_refuse_bag(&op);
+    if (op.search.has_failed)
+        return ES_ENOMEM;
+    int64_t sum = 0;
+    es_err error;
+    do
+        error = write_increment(&op, amount, &sum);
+    while (error == ES_EEXIST);
+    if (error == ES_OK && out)
+        *out = sum;
+    return error;
+}
+
+bool esi_table_remove(struct esi_table_op *op, es_term value)
+{
+    esi_table_op_enter(op);
+    esi_table_op_lock(op, NULL);
+    const bool was_there = op->kind == ES_TABLE_SET ? set_remove(op, value) : tree_remove(op, value);
+    esi_table_op_unlock(op);
+    esi_table_op_require_memory(op);
+    esi_table_op_leave(op);
+    return was_there;
+}
+
+bool esi_table_delete(es_table table, es_term key)
+{
+    struct esi_table_op op;
+    write_begin(&op, "es_table_delete", table, key);
+    esi_table_op_require_memory(&op);
+    return esi_table_remove(&op, es_none());
+}

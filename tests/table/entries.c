@@ -1,0 +1,184 @@
+/* entries.c - what the comparison with ETS leaves out: literals, patterns, loops beside changes, and growth. */
+#include "support.h"
+#include "table/catalog.h"
+
+STORY(a_literal_and_its_copy_are_one_key, "")
+{
+    static const char long_text[100] = "long";
+    const es_term keys = es_lend(ES_TUPLE("", "abc", "nine bytes", es_bytes(long_text, 100),
+                                          ES_MAP(2, "b", 1, "a"), ES_LIST(1.5, INT64_MAX), es_make_ref()));
+    const es_term copies = es_keep(keys);
+    es_table table = new_table(.kind = ES_TABLE_SET);
+    for (size_t i = 0; i < es_tuple_size(keys); i++)
+        put(table, es_tuple_get(keys, i), i);
+    for (size_t i = 0; i < es_tuple_size(keys); i++)
+        EXPECT(es_table_lookup(table, es_tuple_get(copies, i), i));
+}
+
+STORY(patterns_choose_among_entries_and_take_leaves_the_others, "")
+{
+    es_table table = new_table(.kind = ES_TABLE_BAG);
+    int n = 0, sum = 0;
+    for (int i = 1; i <= 6; i++)
+        put(table, "key", ES_TUPLE(i % 3, i));
+    EXPECT(es_table_lookup(table, "key", ES_TUPLE(0, &n)) && n == 3);
+    EXPECT(!es_table_take(table, "key", ES_TUPLE(7, ES_ANY)));
+    EXPECT(es_table_take(table, "key", ES_TUPLE(0, &n)) && n == 3);
+    EXPECT(es_table_next(table, ES_ANY, "key", ES_TUPLE(0, &n)) && n == 6);
+    es_table_values(table, "key", ES_TUPLE(2, &n))
+        sum += n;
+    EXPECT_INT(sum, 2 + 5);
+    EXPECT_INT(es_table_size(table), 5);
+    EXPECT_TERM(es_table_get(table, "key"), "{1,1}");
+    EXPECT(es_is_none(es_table_get(table, "other")));
+}
+
+STORY(a_lent_term_outlives_its_entry_and_may_be_the_next_argument, "")
+{
+    es_table table = new_table(.kind = ES_TABLE_BAG);
+    es_term lent = es_none();
+    put(table, 1, "target");
+    EXPECT(es_table_take(table, 1, &lent));
+    for (int i = 0; i < 5; i++)
+        put(table, "target", ES_TUPLE(i));
+    put(table, lent, lent);
+    EXPECT(es_table_take(table, lent, lent));
+    EXPECT(!es_table_lookup(table, "target", "target"));
+}
+
+STORY(a_loop_that_is_left_early_keeps_no_memory, "")
+{
+    es_table table = new_table(.kind = ES_TABLE_ORDERED_SET);
+    put(table, "b", "value");
+    const int64_t before = info_of(es_self()).memory_bytes;
+    int64_t inside = 0;
+    es_table_range(table, "a", "z", ES_ANY, ES_ANY) {
+        inside = info_of(es_self()).memory_bytes;
+        break;
+    }
+    EXPECT(inside > before);
+    EXPECT_INT(info_of(es_self()).memory_bytes, before);
+}
+
+SHORT_STORY(a_loop_visits_each_lasting_entry_once_while_the_table_grows_and_shrinks)
+{
+    enum { LASTING = 1000, PASSING = 15000 };
+    for (es_table_kind kind = ES_TABLE_SET; kind <= ES_TABLE_BAG; kind++) {
+        es_table table = new_table(.kind = kind);
+        const int64_t empty_bytes = described(table).memory_bytes;
+        int key, visits = 0;
+        bool is_seen[LASTING] = {0};
+        for (int i = 0; i < LASTING; i++)
+            put(table, i, go);
+        es_table_each(table, &key, go) {
+            EXPECT(!is_seen[key]);
+            is_seen[key] = true;
+            if (key % 2)
+                EXPECT(es_table_delete(table, key));
+            visits++;
+            for (int i = 0; visits == 300 && i < PASSING; i++)
+                put(table, i / 16.0 + 0.01, i);
+            for (int i = 0; visits == 700 && i < PASSING; i++)
+                EXPECT(es_table_take(table, i / 16.0 + 0.01, i));
+        }
+        EXPECT_INT(visits, LASTING);
+        for (es_term at = es_lend(ES_ANY); es_table_next(table, at, &at, ES_ANY);)
+            es_table_delete(table, at);
+        EXPECT_INT(es_table_size(table), 0);
+        EXPECT_INT(described(table).memory_bytes, empty_bytes);
+    }
+}
+
+static const struct esi_shard *shards_of(es_table table)
+{
+    uint64_t id;
+    return esi_catalog_find(table, &id)->shards;
+}
+
+/* Keys that crowd one shard of a table are what an outsider would compute if it knew the hash. */
+SHORT_STORY(keys_that_collide_in_one_table_spread_in_another)
+{
+    enum { KEYS = 200 };
+    for (int is_boxed = 0; is_boxed < 2; is_boxed++) {
+        es_table known = new_table(.kind = ES_TABLE_SET), other = new_table(.kind = ES_TABLE_SET);
+        for (int64_t i = 0, found = 0; found < KEYS; i++) {
+            const es_term key = is_boxed ? es_lend(es_bytes(&i, sizeof i)) : es_lend(i << 40);
+            put(known, key, 0);
+            if (shards_of(known)[0].contents.size > found)
+                put(other, key, found++);
+        }
+        for (int i = 0; i < ESI_SHARDS; i++)
+            EXPECT(shards_of(other)[i].contents.size < KEYS / 8);
+    }
+}
+
+SHORT_STORY(a_set_grows_in_small_steps)
+{
+    es_table table = new_table(.kind = ES_TABLE_SET);
+    int64_t before = info_of(es_self()).table_bytes;
+    for (int i = 0; i < 100000; i++) {
+        put(table, i, i);
+        const int64_t now = info_of(es_self()).table_bytes;
+        EXPECT(now - before < 8192);
+        before = now;
+    }
+    EXPECT(before > 100000 * 16 && before < 100000 * 48);
+}
+
+static int balanced_height(const struct esi_avl_node *node)
+{
+    if (!node)
+        return 0;
+    const int lesser = balanced_height(node->child[0]), greater = balanced_height(node->child[1]);
+    EXPECT(abs(lesser - greater) <= 1);
+    return 1 + (lesser > greater ? lesser : greater);
+}
+
+SHORT_STORY(a_tree_stays_balanced)
+{
+    es_table table = new_table(.kind = ES_TABLE_ORDERED_SET);
+    for (int i = 0; i < 2000; i++) {
+        put(table, i % 300, 0);
+        es_table_delete(table, i * i % 307);
+        balanced_height(shards_of(table)->contents.tree.by_key);
+    }
+}
+
+static uint64_t order_digest;
+
+static void digests_the_order(void)
+{
+    es_table table = new_table(.kind = ES_TABLE_SET);
+    uint64_t key;
+    for (int i = 0; i < 50; i++)
+        put(table, i, i);
+    order_digest = table.w;
+    es_table_each(table, &key, ES_ANY)
+        order_digest = order_digest * 53 + key;
+}
+
+CASE(the_seed_of_a_world_decides_the_order_of_a_set, 1, "")
+{
+    story_trace(digests_the_order, 1);
+    const uint64_t first = order_digest;
+    story_trace(digests_the_order, 2);
+    assert_int_not_equal(order_digest, first);
+    story_trace(digests_the_order, 1);
+    assert_int_equal(order_digest, first);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_literal_and_its_copy_are_one_key),
+        cmocka_unit_test(patterns_choose_among_entries_and_take_leaves_the_others),
+        cmocka_unit_test(a_lent_term_outlives_its_entry_and_may_be_the_next_argument),
+        cmocka_unit_test(a_loop_that_is_left_early_keeps_no_memory),
+        cmocka_unit_test(a_loop_visits_each_lasting_entry_once_while_the_table_grows_and_shrinks),
+        cmocka_unit_test(keys_that_collide_in_one_table_spread_in_another),
+        cmocka_unit_test(a_set_grows_in_small_steps),
+        cmocka_unit_test(a_tree_stays_balanced),
+        cmocka_unit_test(the_seed_of_a_world_decides_the_order_of_a_set),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,233 @@
+/* owners.c - who may use a table, where it goes when its owner ends, and for whom its memory counts. */
+#include "support.h"
+#include <sys/mman.h>
+#include "term/copy.h"
+
+ES_ATOMS(stock, table_transfer, ready, store);
+
+#define STOCK es_from_atom(stock)
+
+static void owns(const es_table_options *options)
+{
+    put(table_with(options), 1, "one");
+    es_send(info_of(es_self()).parent, ready);
+    waits();
+}
+
+#define start_owner(...) owner_with(0, &(es_table_options){.name = stock, __VA_ARGS__})
+
+static es_pid owner_with(size_t limit_bytes, es_table_options *options)
+{
+    es_pid owner = es_spawn_opt(&(es_spawn_options){.memory_limit_bytes = limit_bytes}, owns, options);
+    EXPECT(got(ready));
+    return owner;
+}
+
+enum use { LOOKUP, INSERT, TAKE, CLEAR, FREE, GIVE, RANGE, INCREMENT, PATTERN };
+
+static void uses(es_term how)
+{
+    switch (esi_small(how.w)) {
+    case LOOKUP:
+        es_exit(es_table_lookup(stock, 1, "one"));
+    case INSERT:
+        es_exit(es_table_insert(stock, 2, "two"));
+    case TAKE:
+        es_exit(es_table_take(stock, 3, ES_ANY));
+    case CLEAR:
+        es_table_clear(stock);
+        break;
+    case FREE:
+        es_table_free(stock);
+        break;
+    case GIVE:
+        es_exit(es_table_give_away(stock, es_self()));
+    case RANGE:
+        es_table_range(stock, 1, 2, ES_ANY, ES_ANY)
+            break;
+        break;
+    case INCREMENT:
+        es_exit(es_table_increment(stock, 5, 1, NULL));
+    default:
+        es_exit(es_table_insert(stock, 1, ES_LIST(1, ES_ANY)));
+    }
+}
+
+STORY(access_and_kind_decide_what_another_process_may_do, "")
+{
+    es_pid owner = start_owner(.access = ES_TABLE_PRIVATE);
+    EXPECT_END("{badarg,table_lookup}", uses, LOOKUP);
+    EXPECT_INT(es_table_size(stock), 1);
+    kill_and_wait(owner);
+
+    owner = start_owner();
+    EXPECT_END("true", uses, LOOKUP);
+    EXPECT_END("{badarg,table_insert}", uses, INSERT);
+    EXPECT_END("{badarg,table_take}", uses, TAKE);
+    EXPECT_END("{badarg,table_clear}", uses, CLEAR);
+    EXPECT_END("{badarg,table_free}", uses, FREE);
+    kill_and_wait(owner);
+    EXPECT_END("{badarg,table_lookup}", uses, LOOKUP);
+
+    owner = start_owner(.access = ES_TABLE_PUBLIC, .kind = ES_TABLE_BAG);
+    EXPECT_END("0", uses, INSERT);
+    EXPECT_END("{badarg,table_give_away}", uses, GIVE);
+    EXPECT_END("{badarg,table_range}", uses, RANGE);
+    EXPECT_END("{badarg,table_increment}", uses, INCREMENT);
+    EXPECT_END("{badarg,table_insert}", uses, PATTERN);
+    EXPECT_END("normal", uses, FREE);
+    EXPECT_INT(info_of(owner).table_bytes, 0);
+}
+
+STORY(wrong_options_are_refused_and_an_id_is_not_used_again, "")
+{
+    es_table table = new_table(.kind = ES_TABLE_SET);
+    es_table_free(table);
+    EXPECT(!es_equal(new_table(.kind = ES_TABLE_SET), table) && es_is_none(described(table).table));
+    new_table(.name = stock);
+    EXPECT_INT(es_table_new(&(es_table_options){.name = stock}, NULL), ES_ETAKEN);
+    EXPECT_IN(es_last_detail(), "the table stock exists");
+    EXPECT_INT(es_table_new(NULL, NULL), ES_EINVAL);
+    EXPECT_INT(es_table_new(&(es_table_options){.survives_restart = true}, &table), ES_EINVAL);
+    EXPECT_INT(es_table_new(&(es_table_options){.kind = (es_table_kind)3}, &table), ES_EINVAL);
+}
+
+STORY(the_heir_gets_the_table_before_it_hears_of_the_end_and_stays_the_heir, "")
+{
+    es_pid owner = start_owner(.heir = es_self(), .access = ES_TABLE_PRIVATE);
+    for (int i = 0; i < 2; i++) {
+        es_monitor(owner);
+        es_send_exit(owner, es_am_kill);
+        EXPECT_NEXT(ES_TUPLE(table_transfer, stock, owner));
+        EXPECT(got_down(ES_ANY, owner, es_am_killed));
+        EXPECT(es_table_lookup(stock, 1, "one") && info_of(es_self()).table_bytes > 0);
+        EXPECT_INT(es_table_give_away(stock, owner), ES_ENOPROC);
+        EXPECT_INT(es_table_give_away(stock, es_self()), ES_EINVAL);
+        if (i == 1)
+            EXPECT_INT(es_table_set_heir(stock, owner), ES_OK);
+        owner = es_spawn(waits);
+        EXPECT_INT(es_table_give_away(stock, owner), ES_OK);
+        EXPECT_INT(info_of(es_self()).table_bytes, 0);
+    }
+    kill_and_wait(owner); /* its heir has ended */
+    EXPECT(es_is_none(described(STOCK).table));
+}
+
+static es_pid tester;
+
+static es_answer store_init(int64_t *starts, es_term args)
+{
+    (void)args;
+    new_table(.name = stock, .survives_restart = true);
+    EXPECT_INT(es_table_increment(stock, "starts", 1, starts), ES_OK);
+    es_send(tester, ES_TUPLE(ready, *starts));
+    return es_ok();
+}
+ES_SERVER(store_server, int64_t, .init = store_init);
+ES_SUPERVISOR(root, .intensity = 10, .period_s = 5,
+              ES_CHILDREN({.id = "store", ES_START(store_server, .name = "store")}));
+
+STORY(a_table_survives_the_restart_of_its_server_and_ends_with_the_supervisor, "")
+{
+    tester = es_self();
+    es_trap_exit(true);
+    es_start_link(&root, 0);
+    for (int starts = 1; EXPECT(got(ES_TUPLE(ready, starts))) && starts < 4; starts++) {
+        EXPECT(es_pid_equal(described(STOCK).owner, es_whereis(store)));
+        kill_and_wait(es_whereis(store));
+        EXPECT(es_table_lookup(stock, "starts", ES_ANY));
+    }
+    const es_pid supervisor = described(STOCK).heir;
+    es_send_exit(supervisor, es_am_shutdown);
+    EXPECT(got_exit(supervisor, es_am_shutdown));
+    EXPECT(es_is_none(described(STOCK).table));
+}
+
+STORY(the_owner_is_killed_when_another_process_fills_its_table_above_the_limit, "")
+{
+    static const char block[100000];
+    es_pid owner =
+        owner_with(1000000, &(es_table_options){.name = stock, .access = ES_TABLE_PUBLIC, .heir = es_self()});
+    es_ref monitor = es_monitor(owner);
+    for (int i = 0; i < 30; i++)
+        put(stock, i % 9, es_bytes(block, sizeof block));
+    EXPECT(es_is_alive(owner) && info_of(owner).memory_bytes > 900000);
+    put(stock, 9, es_bytes(block, sizeof block));
+    EXPECT_DOWN(monitor, "killed");
+    EXPECT(info_of(es_self()).table_bytes > 1000000);
+    es_table_clear(stock);
+    EXPECT_INT(info_of(es_self()).table_bytes, described(STOCK).memory_bytes);
+    EXPECT(described(STOCK).memory_bytes < 10000);
+}
+
+static void inserts_bytes(void *address)
+{
+    put(stock, 1, ES_TUPLE(es_bytes(address, 100)));
+}
+
+static void looks_bytes_up(void *address)
+{
+    es_table_lookup(stock, es_bytes(address, 3), ES_ANY);
+}
+
+static void takes_into(void *address)
+{
+    es_table_take(stock, 1, (es_term *)address);
+}
+
+REAL_STORY(an_invalid_pointer_ends_only_the_caller, 1, "")
+{
+    void *unreadable = mmap(NULL, 1, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    void (*callers[])(void *) = {inserts_bytes, looks_bytes_up, takes_into};
+    start_owner(.access = ES_TABLE_PUBLIC);
+    for (int i = 0; i < 3; i++) {
+        es_ref monitor;
+        es_spawn_monitor(&monitor, callers[i], unreadable);
+        EXPECT(got_down(monitor, ES_ANY, ES_TUPLE(es_am_signal, ES_ANY, ES_ANY)));
+    }
+    EXPECT(es_table_take(stock, 1, "one"));
+    munmap(unreadable, 1);
+}
+
+/* Each entry has a binary of its own, so their number shows how far the freeing is. */
+static void watches_a_large_table_end(void)
+{
+    enum { ENTRIES = 60000 };
+    static const char text[ESI_BIN_INLINE_MAX + 1];
+    for (es_table_kind kind = ES_TABLE_SET; kind <= ES_TABLE_BAG; kind++) {
+        const es_pid owner = start_owner(.access = ES_TABLE_PUBLIC, .kind = kind);
+        const int64_t before = esi_shared_live();
+        for (int i = 0; i < ENTRIES; i++)
+            put(stock, i, es_bytes(text, sizeof text));
+        const es_pid freeing = kind == ES_TABLE_ORDERED_SET ? es_spawn(uses, FREE) : owner;
+        while (kind == ES_TABLE_ORDERED_SET && described(STOCK).size)
+            es_yield();
+        kill_and_wait(freeing);
+        int turns = 0;
+        for (; esi_shared_live() > before; turns++)
+            es_yield();
+        EXPECT(turns >= 2);
+    }
+}
+
+CASE(other_processes_run_while_a_large_table_is_freed, 1, "")
+{
+    story_begin(watches_a_large_table_end);
+    story_check(es_run(story_first, NULL, &(es_options){.schedulers = 1}), "real node", 0);
+}
+
+int main(void)
+{
+    setenv("ES_LOG_LEVEL", "error", 0);
+    setenv("ES_REPORTS", "0", 0);
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(access_and_kind_decide_what_another_process_may_do),
+        cmocka_unit_test(wrong_options_are_refused_and_an_id_is_not_used_again),
+        cmocka_unit_test(the_heir_gets_the_table_before_it_hears_of_the_end_and_stays_the_heir),
+        cmocka_unit_test(a_table_survives_the_restart_of_its_server_and_ends_with_the_supervisor),
+        cmocka_unit_test(the_owner_is_killed_when_another_process_fills_its_table_above_the_limit),
+        cmocka_unit_test(an_invalid_pointer_ends_only_the_caller),
+        cmocka_unit_test(other_processes_run_while_a_large_table_is_freed),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
