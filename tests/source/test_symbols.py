@@ -61,7 +61,7 @@ def main() -> None:
     source_tree.have('cc', 'nm', 'objdump')
     version = json.loads((build / 'meson-info/intro-projectinfo.json').read_text())['version']
     installed = [pathlib.Path(file) for file in json.loads((build / 'meson-info/intro-installed.json').read_text())]
-    shared = sorted({file.with_name(file.name.split('.')[0] + '.so') for file in installed if re.search(r'\.so\.\d+\.\d', file.name)})
+    shared = sorted({file.with_name(file.name.split('.')[0] + '.so') for file in installed if re.search(r'\.so\.\d+\.[\d.]+$', file.name)})
     archives = [file for file in installed if file.suffix == '.a']
     assert shared and archives
     coming = 'ENGSET_' + version.rpartition('.')[0]
