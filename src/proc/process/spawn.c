@@ -1,6 +1,7 @@
 /* spawn.c - creates a process: fills in its control block, connects it with its spawner, and makes it
  * runnable. The process gets a stack when it first runs. */
 #include <stdlib.h>
+#include <stdio.h>
 #include <string.h>
 #include "base/log.h"
 #include "base/probe.h"
@@ -389,7 +390,8 @@ void esi_spawn_log_failure(const char *file, int line)
     static struct esi_log_limit limits[64]; /* by line, so that one call site seldom hides another */
     struct esi_log_limit *limit = &limits[(unsigned)line % (sizeof limits / sizeof *limits)];
     const es_err error = es_last_error();
-    const char *detail = es_last_detail();
+    char detail[ESI_DETAIL_BYTES]; /* a copy: no address of a thread's own is kept over esi_enter() */
+    snprintf(detail, sizeof detail, "%s", es_last_detail());
     uint64_t suppressed = 0;
     if (error == ES_EIGNORE || (error == ES_ECLOSED && esi_node.state != ESI_NODE_DOWN))
         return;
