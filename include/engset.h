@@ -34,6 +34,7 @@
 #include <engset/pool.h>
 #include <engset/statem.h>
 #include <engset/supervisor.h>
+#include <engset/registry.h>
 #include <engset/application.h>
 #include <engset/listener.h>
 #include <engset/code.h>

@@ -126,6 +126,9 @@ typedef struct es_child_spec {
     int64_t message_limit;
     es_limit_policy message_limit_policy;
     size_t memory_limit_bytes;
+    /* For a behaviour: its name in a registry (engset/registry.h), as the text of {Registry, Key}. Not for
+     * ES_SIMPLE_ONE_FOR_ONE, see es_find_or_start_child(). */
+    const char *via;
 } es_child_spec;
 
 /* The flags of a supervisor, and its children. */

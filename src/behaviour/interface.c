@@ -5,6 +5,8 @@
 #include <engset/link.h>
 #include "behaviour/why.h"
 #include "contract/runtime/wire.h"
+#include "proc/mailbox/send.h"
+#include "proc/node/hooks.h"
 #include "proc/mailbox/message.h"
 
 /* ---- reading ---- */
@@ -102,10 +104,9 @@ static es_err cast_copy(es_term to, es_atom name, const void *object)
 es_err esi_interface_give(es_term to, es_atom name, void *object)
 {
     es_pid pid;
-    es_atom local;
     es_err error = ES_OK;
-    if (es_get_atom(to, &local))
-        pid = es_whereis(local);
+    if (es_is_atom(to) || esi_is_via(to))
+        pid = esi_receiver_pid(to);
     else if (!es_get_pid(to, &pid) || pid.node != 0) {
         error = cast_copy(to, name, object);
         pid = ES_NO_PID;

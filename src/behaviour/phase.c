@@ -4,6 +4,7 @@
 #include <string.h>
 #include "behaviour/answer.h"
 #include "behaviour/part.h"
+#include "link/registry.h"
 #include "proc/call/call.h"
 #include "proc/process/end.h"
 #include "proc/process/table.h"
@@ -123,6 +124,7 @@ void esi_gen_ready(struct esi_gen *gen)
     gen->phase = ESI_GEN_UP;
     self->has_terminate_hook = true;
     esi_reserve_leave(self);
+    esi_registry_ready(self);
     if (esi_answer_birth(self, es_from_atom(es_am_ok)) != ES_OK)
         esi_end_with(self, es_from_atom(es_am_system_limit));
     esi_leave();

@@ -33,6 +33,10 @@ es_request esi_send_request(es_term to, es_term request)
 {
     if (es_pid_is_none(es_self()))
         return (es_request){0};
+    if (esi_is_via(to)) { /* once, so that the monitor and the request go to the same process */
+        const uint64_t id = esi_receiver_pid(to).id;
+        to = id ? esi_from_local_pid(id) : es_from_atom(es_am_undefined); /* no process has that name */
+    }
     es_ref ref = request_watch(to);
     es_literal message = ES_TUPLE(es_am_gen_call, ES_TUPLE(es_self(), ES_CONS(es_am_alias, ref)), request);
     es_err error = esi_is_remote(to) && esi_remote_hooks.send_request

@@ -7,9 +7,11 @@
 
 #include <engset/link.h>
 #include <engset/receive.h>
+#include <engset/registry.h>
 #include "behaviour/retry.h"
 #include "behaviour/why.h"
 #include "link/monitor.h"
+#include "link/registry.h"
 #include "platform/clock.h"
 #include "proc/call/call.h"
 #include "proc/mailbox/message.h"
@@ -102,9 +104,9 @@ static es_err starter_ends(const char *name)
 
 /* `name` stands for the new process in es_last_detail(). If no process was spawned, `*out` stays ES_NO_PID,
  * and the error text of the spawn stays. ES_EDEADLK: the caller is told to end; a process in `*out` is not
- * ready. */
-static es_err start_start(const char *name, const es_spawn_options *options, void (*function)(es_term),
-                          es_term args, es_pid *out, es_term *answer)
+ * ready. `via` is its name in a registry, or es_none(); ES_EEXIST: that name is taken. */
+static es_err start_start(const char *name, es_term via, const es_spawn_options *options,
+                          void (*function)(es_term), es_term args, es_pid *out, es_term *answer)
 {
     struct esi_process *self = esi_enter();
     if (!self)
@@ -114,14 +116,23 @@ static es_err start_start(const char *name, const es_spawn_options *options, voi
         return starter_ends(name);
     }
     struct esi_call call = {.reference = esi_reference_any()};
-    es_pid pid = esi_spawn_serving(self, options, function, args, call.reference);
+    struct esi_registry_entry *entry = NULL;
+    es_err error = es_is_none(via) ? ES_OK : esi_registry_reserve(self, via, &entry);
+    if (error != ES_OK) {
+        esi_leave();
+        return es_fail(error, "start: %s: its name in the registry: %s", name, es_strerror(error));
+    }
+    es_pid pid = esi_spawn_serving(self, options, function, args, call.reference,
+                                   entry ? esi_registry_pass : NULL, entry);
     if (es_pid_is_none(pid)) {
+        if (entry)
+            esi_registry_cancel(entry);
         esi_leave();
         return es_last_error();
     }
     call.server = pid.id;
     self->call = &call;
-    es_err error = esi_call_await_unless(self, &call, deadline_of(options), start_is_told);
+    error = esi_call_await_unless(self, &call, deadline_of(options), start_is_told);
     *answer = call.answer;
     *out = pid;
     esi_leave();
@@ -152,7 +163,7 @@ es_err esi_start_function(const es_spawn_options *options, void (*function)(es_t
 {
     es_pid pid = ES_NO_PID;
     const char *name = options && options->name ? options->name : "the function";
-    es_err error = start_start(name, options, function, args, &pid, answer);
+    es_err error = start_start(name, es_none(), options, function, args, &pid, answer);
     if (error == ES_EDEADLK)
         return cut_short(pid, answer);
     if (error == ES_ECLOSED && !es_pid_is_none(pid)) {
@@ -169,6 +180,8 @@ void esi_init_ack(es_term answer)
     if (!self)
         return;
     esi_reserve_leave(self);
+    if (es_is(answer, es_am_ok))
+        esi_registry_ready(self);
     if (esi_answer_birth(self, answer) != ES_OK)
         esi_end_with(self, es_from_atom(es_am_system_limit));
     esi_leave();
@@ -205,14 +218,14 @@ static es_err name_is_taken(const es_spawn_options *options, const es_behaviour 
 }
 
 /* As esi_start(), but returns ES_EDEADLK as start_start() does. */
-static es_err start_behaviour(const es_spawn_options *options, const es_behaviour *behaviour, es_term args,
-                              es_pid *out, es_term *why)
+static es_err start_behaviour(es_term via, const es_spawn_options *options, const es_behaviour *behaviour,
+                              es_term args, es_pid *out, es_term *why)
 {
     es_term answer = es_none();
     es_pid pid = ES_NO_PID;
     if (why)
         *why = es_none();
-    es_err error = start_start(behaviour->name, options, behaviour->main, args, &pid, &answer);
+    es_err error = start_start(behaviour->name, via, options, behaviour->main, args, &pid, &answer);
     if (error == ES_OK) {
         error = told(behaviour, answer, why);
         if (error != ES_OK)
@@ -237,11 +250,11 @@ static es_err start_behaviour(const es_spawn_options *options, const es_behaviou
     return error;
 }
 
-es_err esi_start(const es_spawn_options *options, const es_behaviour *behaviour, es_term args, es_pid *out,
-                 es_term *why)
+static es_err start_named(es_term via, const es_spawn_options *options, const es_behaviour *behaviour,
+                          es_term args, es_pid *out, es_term *why)
 {
     es_pid pid = ES_NO_PID;
-    es_err error = start_behaviour(options, behaviour, args, &pid, why);
+    es_err error = start_behaviour(via, options, behaviour, args, &pid, why);
     if (error == ES_EDEADLK) {
         error = cut_short(pid, why);
         if (!es_pid_is_none(pid) && options && options->monitor)
@@ -252,10 +265,57 @@ es_err esi_start(const es_spawn_options *options, const es_behaviour *behaviour,
     return error;
 }
 
-es_err esi_start_child_of_mine(const es_spawn_options *options, const es_behaviour *behaviour, es_term args,
-                               es_pid *out, es_term *why)
+es_err esi_start(const es_spawn_options *options, const es_behaviour *behaviour, es_term args, es_pid *out,
+                 es_term *why)
 {
-    es_err error = start_behaviour(options, behaviour, args, out, why);
+    return start_named(es_none(), options, behaviour, args, out, why);
+}
+
+/* ES_EEXIST: the process in `*out` has the name, and is ready. */
+static es_err start_unless_found(es_term name, const es_spawn_options *options, const es_behaviour *behaviour,
+                                 es_term args, es_pid *out, es_term *why)
+{
+    const int64_t timeout_ms =
+        options && options->start_timeout_ms > 0 ? options->start_timeout_ms : ES_INFINITY;
+    if (why)
+        *why = es_none();
+    for (;;) {
+        es_err error = esi_registry_await(name, timeout_ms, out);
+        if (error != ES_ENAME)
+            return error == ES_OK ? ES_EEXIST : error;
+        error = start_named(name, options, behaviour, args, out, why);
+        if (error != ES_EEXIST)
+            return error;
+    }
+}
+
+es_err esi_find_or_start(es_term name, const es_spawn_options *options, const es_behaviour *behaviour,
+                         es_term args, es_pid *out, es_term *why)
+{
+    es_err error = start_unless_found(name, options, behaviour, args, out, why);
+    return error == ES_EEXIST ? ES_OK : error;
+}
+
+es_err esi_start_via(es_term name, const es_spawn_options *options, const es_behaviour *behaviour,
+                     es_term args, es_pid *out, es_term *why)
+{
+    char text[96];
+    es_pid pid = ES_NO_PID;
+    es_err error = start_unless_found(name, options, behaviour, args, &pid, why);
+    if (error == ES_OK)
+        *out = pid;
+    if (error != ES_EEXIST)
+        return error;
+    if (why)
+        *why = esi_keep_reason(es_lend(ES_TUPLE(es_am_already_started, pid)));
+    es_print(text, sizeof text, name);
+    return es_fail(ES_ETAKEN, "start: %s: another process has the name %s", behaviour->name, text);
+}
+
+es_err esi_start_child_of_mine(es_term via, const es_spawn_options *options, const es_behaviour *behaviour,
+                               es_term args, es_pid *out, es_term *why)
+{
+    es_err error = start_behaviour(via, options, behaviour, args, out, why);
     if (error != ES_EDEADLK)
         return error;
     return es_pid_is_none(*out) ? cut_short(*out, why) : ES_OK;

@@ -6,6 +6,7 @@
 #include <engset/receive.h>
 #include "behaviour/why.h"
 #include "link/monitor.h"
+#include "proc/mailbox/send.h"
 #include "proc/call/call.h"
 
 ES_ATOMS(replace_state_with, no_debug, statistics);
@@ -154,10 +155,9 @@ static es_err sys_ask_to_end(es_pid pid, es_ref monitor, es_term reason)
 es_err esi_stop_process(es_term to, es_term reason, int64_t timeout_ms)
 {
     es_pid pid;
-    es_atom name;
     if (es_pid_is_none(es_self()))
         return es_fail(ES_ENOPROC, "stop: only a process may wait for another to end");
-    if (!es_get_pid(to, &pid) && !(es_get_atom(to, &name) && !es_pid_is_none(pid = es_whereis(name))))
+    if (!es_get_pid(to, &pid) && es_pid_is_none(pid = esi_receiver_pid(to)))
         return es_fail(ES_ECLOSED, "stop: no process has that name");
     es_ref monitor;
     es_err error = esi_monitor_try(pid, &monitor);

@@ -6,6 +6,7 @@
 #include "link/link.h"
 #include "link/monitor.h"
 #include "link/name.h"
+#include "link/registry.h"
 #include "link/timer.h"
 #include "proc/node/hooks.h"
 
@@ -24,6 +25,7 @@ static void link_register_forget(struct esi_process *self)
 {
     esi_name_forget(self);
     esi_groups_forget(self);
+    esi_registry_forget(self);
     esi_timers_forget(self);
 }
 
@@ -38,6 +40,7 @@ __attribute__((constructor(150))) static void link_register(void)
 {
     esi_name_hooks.find = esi_name_find;
     esi_name_hooks.give = esi_name_give;
+    esi_name_hooks.find_via = esi_registry_find;
     esi_link_hooks.spawn_link = esi_link_spawn;
     esi_link_hooks.spawn_monitor = esi_monitor_spawn;
     esi_link_hooks.watcher = esi_monitor_watcher;

@@ -6,6 +6,7 @@ module_sources = files(
   'link_register.c',
   'monitor.c',
   'name.c',
+  'registry.c',
   'timer.c',
   'timer_book.c',
 )

@@ -1,8 +1,11 @@
 /* ask.c - the requests that other processes send to a supervisor. */
 #include <engset/link.h>
 #include <engset/match.h>
+#include <engset/registry.h>
 #include <engset/supervisor.h>
+#include "link/registry.h"
 #include "proc/call/call.h"
+#include "proc/mailbox/send.h"
 #include "proc/process/memory.h"
 #include "proc/schedule/enter.h"
 #include "proc/schedule/schedule.h"
@@ -13,18 +16,12 @@ ES_ATOMS(process_limit);
 /* True: `supervisor` waits until the calling process is ready, and cannot answer before. */
 static bool waits_for_us(es_term supervisor)
 {
-    es_pid pid;
-    es_atom name;
     struct esi_process *self = esi_enter();
     if (!self)
         return false;
     uint64_t starter = self->is_born_serving ? self->serving.caller : 0;
     esi_leave();
-    if (es_get_atom(supervisor, &name))
-        pid = es_whereis(name);
-    else if (!es_get_pid(supervisor, &pid))
-        return false;
-    return starter && pid.id == starter;
+    return starter && esi_receiver_pid(supervisor).id == starter;
 }
 
 static es_err ask_ask(es_term supervisor, es_literal request, es_term *answer)
@@ -85,6 +82,25 @@ es_err esi_start_child(es_term supervisor, es_term args, es_pid *out, es_term *w
     es_term answer = es_none();
     es_err error = ask_ask(supervisor, ES_TUPLE(es_am_start_child, args), &answer);
     return started(error, answer, false, out, why);
+}
+
+es_err esi_find_or_start_child(es_term supervisor, es_term name, es_term args, es_pid *out, es_term *why)
+{
+    es_pid unwanted;
+    if (why)
+        *why = es_none();
+    for (;;) {
+        es_term answer = es_none();
+        es_err error = esi_registry_await(name, ES_INFINITY, out ? out : &unwanted);
+        if (error != ES_ENAME)
+            return error;
+        error = ask_ask(supervisor, ES_TUPLE(es_am_start_child, name, args), &answer);
+        if (error == ES_OK && es_is(answer, es_am_badarg))
+            return es_fail(ES_EINVAL, "find_or_start_child: the supervisor must be ES_SIMPLE_ONE_FOR_ONE, "
+                                      "and its child a behaviour");
+        if (error != ES_OK || !es_is(answer, es_am_already_registered))
+            return started(error, answer, false, out, why);
+    }
 }
 
 es_err esi_add_child(es_term supervisor, const es_child_spec *spec, es_pid *out, es_term *why)

@@ -97,6 +97,8 @@ static bool is_started_again(struct esi_gen *gen, struct esi_supervisor *s, stru
     if (!child->waits_for_room)
         esi_child_count_restart(&s->children, child, s->restart_ns);
     es_err error = esi_sup_start(s, child, ESI_START_URGENT, could_not, &why);
+    if (error == ES_EEXIST && child->has_via) /* es_find_or_start_child() has replaced it */
+        error = ES_EIGNORE;
     if (error == ES_EIGNORE && (child->spec->restart == ES_TEMPORARY || esi_sup_is_simple(s)))
         esi_child_list_remove(&s->children, child);
     if (error == ES_OK || error == ES_EIGNORE) {

@@ -9,6 +9,7 @@
 #include "behaviour/start.h"
 #include "link/timer.h"
 #include "proc/call/timeout.h"
+#include "proc/mailbox/send.h"
 #include "proc/process/memory.h"
 #include "proc/process/table.h"
 #include "proc/schedule/schedule.h"
@@ -68,23 +69,41 @@ void esi_child_forget_timer(struct esi_child *child)
     esi_child_note_timer(child, (es_ref){0});
 }
 
-static es_err child_start_behaviour(const struct esi_child *child, es_pid *out, es_term *why)
+static es_err child_start_named(const struct esi_child *child, es_term via, es_term args, es_pid *out,
+                                es_term *why)
 {
     const es_child_spec *spec = child->spec;
-    es_term args = child->args;
     es_spawn_options options = {.name = child->is_proxied ? NULL : spec->name,
                                 .link = true,
                                 .start_timeout_ms = spec->start_timeout_ms};
     if (!spec->isolated || esi_node.is_sim) {
         esi_spec_copy_limits(spec, &options);
-        return esi_start_child_of_mine(&options, spec->behaviour, args, out, why);
+        return esi_start_child_of_mine(via, &options, spec->behaviour, args, out, why);
     }
     const es_isolation *limits = &spec->isolation;
     es_literal about =
         ES_TUPLE((uint64_t)(uintptr_t)spec->behaviour, spec->name ? spec->name : "", limits->memory_bytes,
                  limits->cpu_s, limits->confined, es_self(), args,
                  ES_TUPLE(spec->message_limit, (int)spec->message_limit_policy, spec->memory_limit_bytes));
-    return esi_start_child_of_mine(&options, esi_isolated_hooks.outside, es_lend(about), out, why);
+    return esi_start_child_of_mine(via, &options, esi_isolated_hooks.outside, es_lend(about), out, why);
+}
+
+/* ES_EEXIST: another process has the child's name in a registry. */
+static es_err child_start_behaviour(const struct esi_child *child, es_pid *out, es_term *why)
+{
+    es_term via;
+    if (child->has_via)
+        return child_start_named(child, es_tuple_get(child->args, 0), es_tuple_get(child->args, 1), out, why);
+    if (!child->spec->via)
+        return child_start_named(child, es_none(), child->args, out, why);
+    es_err error = esi_spec_via(child->spec, &via);
+    if (error != ES_OK)
+        return error;
+    error = child_start_named(child, via, child->args, out, why);
+    if (error == ES_EEXIST)
+        *why = esi_keep_reason(es_lend(ES_TUPLE(es_am_already_started, esi_receiver_pid(via))));
+    es_drop(via);
+    return error;
 }
 
 /* True: `pid` is a process of this node and not yet a child. Each pid leads to one child. */
@@ -207,7 +226,7 @@ es_err esi_sup_start(struct esi_supervisor *s, struct esi_child *child, enum esi
         return error;
     }
     esi_sup_undecided();
-    if (error == ES_EIGNORE) {
+    if (error == ES_EIGNORE || (error == ES_EEXIST && child->has_via)) {
         esi_child_go(&s->children, child, ESI_CHILD_DOWN, ES_NO_PID);
     } else if (error == ES_ENOMEM) {
         *why = es_from_atom(es_am_system_limit);

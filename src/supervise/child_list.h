@@ -42,6 +42,7 @@ struct esi_child {
     /* Its last start found no place or no memory. The next try does not count as another restart. */
     bool waits_for_room : 1;
     bool is_proxied : 1; /* a proxy has its name: proxied.h */
+    bool has_via : 1;    /* from es_find_or_start_child(): `args` is {Name, Args} */
 };
 _Static_assert(sizeof(struct esi_child) <= 128, "a million of them are to be small");
 

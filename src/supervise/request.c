@@ -47,8 +47,8 @@ static void not_restarted(struct esi_gen *gen, struct esi_supervisor *s, struct 
     es_drop(why);
 }
 
-/* Starts a child of a simple_one_for_one supervisor. It has no id. */
-static void start_one_more(struct esi_gen *gen, struct esi_supervisor *s, es_term extra)
+/* Starts a child of a simple_one_for_one supervisor. It has no id. With `has_via`, `extra` is {Name, Args}. */
+static void start_one_more(struct esi_gen *gen, struct esi_supervisor *s, es_term extra, bool has_via)
 {
     es_term why = es_none(), args = es_none();
     struct esi_child *child = NULL;
@@ -59,9 +59,13 @@ static void start_one_more(struct esi_gen *gen, struct esi_supervisor *s, es_ter
         ANSWER_ERROR(es_am_system_limit);
         return;
     }
+    child->has_via = has_via;
     es_err error = esi_sup_start(s, child, ESI_START_NEW, not_added, &why);
     if (error == ES_OK) {
         answer_started(gen, child, why);
+    } else if (error == ES_EEXIST && has_via) {
+        esi_child_list_remove(&s->children, child);
+        ANSWER(es_am_already_registered);
     } else if (error == ES_EIGNORE) {
         esi_child_list_remove(&s->children, child);
         ANSWER(ES_TUPLE(es_am_ok, es_am_undefined));
@@ -199,6 +203,7 @@ static es_term shown_id(const struct esi_child *child)
 static void tell_child_spec(struct esi_gen *gen, const struct esi_child *child)
 {
     const es_child_spec *spec = child->spec;
+    const es_term args = child->has_via ? es_tuple_get(child->args, 1) : child->args;
     int64_t ms = esi_shutdown_ms_of(spec);
     es_term shutdown = ms == ES_BRUTAL_KILL ? es_from_atom(es_am_brutal_kill)
                        : ms == ES_INFINITY  ? es_from_atom(es_am_infinity)
@@ -206,7 +211,7 @@ static void tell_child_spec(struct esi_gen *gen, const struct esi_child *child)
     es_atom module = request_module_of(child),
             type = spec->type == ES_CHILD_SUPERVISOR ? es_am_supervisor : es_am_worker;
     ANSWER(ES_TUPLE(es_am_ok, ES_MAP(es_am_id, shown_id(child), es_am_start,
-                                     ES_TUPLE(module, es_am_start_link, ES_LIST(child->args)), es_am_restart,
+                                     ES_TUPLE(module, es_am_start_link, ES_LIST(args)), es_am_restart,
                                      restart_word(spec->restart), significant, spec->significant,
                                      es_am_shutdown, shutdown, es_am_type, type, modules, ES_LIST(module))));
 }
@@ -314,7 +319,7 @@ void esi_sup_call(struct esi_gen *gen, es_term request, es_from from)
 {
     struct esi_supervisor *s = esi_sup_of(gen);
     struct esi_child *child;
-    es_term x;
+    es_term x, via;
     es_bin spec;
     gen->at = ESI_AT_CALL;
     gen->from = from;
@@ -324,7 +329,12 @@ void esi_sup_call(struct esi_gen *gen, es_term request, es_from from)
     } else if (es_match(request, ES_TUPLE(es_am_start_child, &spec)) && esi_is_packed_spec(spec)) {
         add_child(gen, s, spec);
     } else if (esi_sup_is_simple(s) && es_match(request, ES_TUPLE(es_am_start_child, &x))) {
-        start_one_more(gen, s, x);
+        start_one_more(gen, s, x, false);
+    } else if (es_match(request, ES_TUPLE(es_am_start_child, &via, &x)) && esi_is_via(via)) {
+        if (esi_sup_is_simple(s) && !s->spec.children->start)
+            start_one_more(gen, s, es_lend(ES_TUPLE(via, x)), true);
+        else
+            ANSWER(es_am_badarg);
     } else if (es_match(request, ES_TUPLE(es_am_start_child, &x)) && !es_is_none(id_in_erlang_spec(x))) {
         refuse_erlang_spec(gen, s, id_in_erlang_spec(x));
     } else if (es_match(request, ES_TUPLE(es_am_start_child, &x)) && !es_get_bin(x, &spec)) {

@@ -2,6 +2,7 @@
 #include "supervise/spec.h"
 
 #include <engset/match.h>
+#include <engset/registry.h>
 #include <pthread.h>
 #include <string.h>
 #include "base/alloc.h"
@@ -12,7 +13,7 @@
 #include "behaviour/isolated.h"
 #include "proc/process/memory.h"
 
-ES_ATOMS(supervisor_data, start_spec, duplicate_child_name, bad_start_spec);
+ES_ATOMS(supervisor_data, start_spec, duplicate_child_name, bad_start_spec, invalid_via);
 ES_ATOMS(invalid_intensity, invalid_period, invalid_partitions, invalid_strategy, invalid_auto_shutdown,
          missing_id, missing_start, invalid_restart_type, invalid_shutdown, invalid_child_type,
          bad_combination, invalid_isolated, never, significant, auto_shutdown, invalid_backoff,
@@ -65,6 +66,34 @@ static bool makes_sense(const es_backoff *b)
            b->jitter <= 1;
 }
 
+es_err esi_spec_via(const es_child_spec *child, es_term *out)
+{
+    es_term pair, key;
+    es_atom registry;
+    es_err error = es_parse_term(child->via, &pair);
+    if (error != ES_OK)
+        return error;
+    error = es_match(pair, ES_TUPLE(&registry, &key)) ? esi_keep_try(ES_VIA(registry, key), out) : ES_ESYNTAX;
+    es_drop(pair);
+    return error;
+}
+
+static es_term spec_via_fault(const es_supervisor_spec *spec, const es_child_spec *child)
+{
+    es_term via = es_none();
+    if (spec->strategy == ES_SIMPLE_ONE_FOR_ONE)
+        return spec_kept(
+            ES_TUPLE(invalid_via, "each child needs its own name: use es_find_or_start_child()"));
+    if (child->start)
+        return spec_kept(ES_TUPLE(invalid_via, "a start function gives the name itself: use es_start_via()"));
+    es_err error = esi_spec_via(child, &via);
+    es_drop(via);
+    return error == ES_OK ? es_none()
+           : error == ES_ENOMEM
+               ? es_from_atom(es_am_system_limit)
+               : spec_kept(ES_TUPLE(invalid_via, "expected {Registry, Key}, with an atom as Registry"));
+}
+
 es_term esi_child_fault(const es_supervisor_spec *spec, const es_child_spec *child)
 {
     if (!child->id && spec->strategy != ES_SIMPLE_ONE_FOR_ONE)
@@ -102,14 +131,14 @@ es_term esi_child_fault(const es_supervisor_spec *spec, const es_child_spec *chi
             ES_TUPLE(invalid_isolated, "an isolated child cannot be in a module: move it to the program"));
     if (child->isolated && esi_isolated_why_not())
         return spec_kept(ES_TUPLE(invalid_isolated, esi_isolated_why_not()));
-    return es_none();
+    return child->via ? spec_via_fault(spec, child) : es_none();
 }
 
 bool esi_is_child_fault(es_term reason)
 {
     const es_atom tags[] = {invalid_restart_type, invalid_shutdown, invalid_child_type, invalid_backoff,
                             invalid_heartbeat,    bad_combination,  bad_start_spec,     invalid_isolated,
-                            duplicate_child_name, invalid_limit};
+                            duplicate_child_name, invalid_limit,    invalid_via};
     es_atom tag;
     if (es_is(reason, missing_id) || es_is(reason, missing_start))
         return true;
@@ -149,7 +178,7 @@ static struct esi_list all_issued = {&all_issued, &all_issued};
 
 static const char **strings_of(es_child_spec *spec, size_t number)
 {
-    const char **all[] = {&spec->id, &spec->name, &spec->args};
+    const char **all[] = {&spec->id, &spec->name, &spec->args, &spec->via};
     return number < sizeof all / sizeof all[0] ? all[number] : NULL;
 }
 

@@ -22,6 +22,9 @@ static inline void esi_spec_copy_limits(const es_child_spec *child, es_spawn_opt
 es_term esi_flags_fault(const es_supervisor_spec *spec);
 es_term esi_child_fault(const es_supervisor_spec *spec, const es_child_spec *child);
 
+/* Writes .via as the term of ES_VIA() to `*out`, which the caller owns. ES_ESYNTAX, ES_ENOMEM. */
+ES_CHECKED es_err esi_spec_via(const es_child_spec *child, es_term *out);
+
 /* True: `reason` is one of these faults of a child. */
 bool esi_is_child_fault(es_term reason);
 

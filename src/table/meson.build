@@ -6,7 +6,6 @@ module_sources = files(
   'operation.c',
   'owner.c',
   'read.c',
-  'scan.c',
   'shard.c',
   'tree.c',
   'write.c',

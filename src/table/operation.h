@@ -12,7 +12,7 @@
 #include "proc/schedule/enter.h"
 #include "proc/schedule/schedule.h"
 #include "table/catalog.h"
-#include "table/scan.h"
+#include "term/scan.h"
 
 /* A shard changes by that much before its owner's count does, which all writers share. */
 enum { ESI_SHARD_UNCOUNTED_BYTES = 1024 };

@@ -13,6 +13,7 @@ module_sources = files(
   'match.c',
   'parse.c',
   'print.c',
+  'scan.c',
   'shared.c',
   'spare.c',
   'stale.c',

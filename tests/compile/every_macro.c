@@ -188,6 +188,20 @@ static void acknowledges(es_term args)
     es_init_ack(args);
 }
 
+void registries(es_pid *pid, es_term *out, es_err *errors)
+{
+    errors[0] = es_registry_register(ok, 1);
+    errors[1] = es_registry_join(ok, 1, 2);
+    errors[2] = es_registry_members(ok, 1, out);
+    errors[3] = es_start_via(ES_VIA(ok, 1), NULL, &framer, ES_NIL, pid, out);
+    errors[4] = es_find_or_start(ES_VIA(ok, 1), NULL, &framer, ES_NIL, pid, out);
+    errors[5] = es_find_or_start_child(ok, ES_VIA(ok, 1), ES_NIL, pid, out);
+    *pid = es_registry_whereis(ok, 1);
+    es_registry_send(ok, 1, 2);
+    es_registry_leave(ok, 1);
+    es_registry_unregister(ok, 1);
+}
+
 void starts(es_pid *pid, es_ref *ref, es_term *out)
 {
     es_start(&framer, ES_NIL);

@@ -23,6 +23,11 @@
 
 void (*esi_timeout_hook)(uint64_t server, bool is_call);
 
+static __attribute__((noinline, cold)) uint64_t call_resolve_via(es_term to)
+{
+    return esi_is_via(to) ? esi_id_by_via(to) : 0;
+}
+
 /* The id of the process that `to` names, or 0. */
 static uint64_t call_resolve(es_term to)
 {
@@ -33,7 +38,7 @@ static uint64_t call_resolve(es_term to)
     if (es_get_atom(to, &name) ||
         (es_tuple_size(to) == 2 && !esi_is_remote(to) && es_get_atom(es_tuple_get(to, 0), &name)))
         return esi_id_by_name(name);
-    return 0;
+    return call_resolve_via(to);
 }
 
 /* `is_vain` may be NULL. Otherwise it is called before each wait, so also after a signal that was not the

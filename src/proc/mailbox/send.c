@@ -334,6 +334,33 @@ es_err esi_send_priority(es_ref to, es_term message)
     return done(self, send_ref(self, to, message, true));
 }
 
+es_pid esi_receiver_pid(es_term to)
+{
+    es_pid pid = ES_NO_PID;
+    es_atom name;
+    if (es_get_pid(to, &pid))
+        return pid;
+    if (es_get_atom(to, &name)) {
+        pid.id = esi_id_by_name(name);
+    } else if (esi_is_via(to)) {
+        struct esi_process *self = esi_enter();
+        pid.id = esi_id_by_via(to);
+        if (self)
+            esi_leave();
+    }
+    return pid;
+}
+
+static __attribute__((noinline)) es_err send_via(es_term to, es_term message)
+{
+    char name[96];
+    const es_pid pid = esi_receiver_pid(to);
+    if (!es_pid_is_none(pid))
+        return esi_send_pid(pid, message);
+    es_print(name, sizeof name, to);
+    return es_fail(ES_ENAME, "send: no process is registered as %s", name);
+}
+
 es_err esi_send_term(es_term to, es_term message)
 {
     es_pid pid;
@@ -348,6 +375,8 @@ es_err esi_send_term(es_term to, es_term message)
     es_name at;
     if (es_match(to, ES_TUPLE(&at.name, &at.node)))
         return esi_send_at(at, message);
+    if (esi_is_via(to))
+        return send_via(to, message);
     struct esi_process *self = esi_enter_here();
     if (self)
         esi_badarg(self, "send");

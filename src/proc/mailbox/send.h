@@ -26,6 +26,10 @@ void esi_send_uncounted(uint64_t to, struct esi_message *message);
 /* Is `to` a process of another node: a pid, or {Name, Node}? Any thread. */
 bool esi_is_remote(es_term to);
 
+/* Returns the process that `to` means, if that is a pid, a local name or ES_VIA(); otherwise ES_NO_PID. Any
+ * thread, outside the runtime. */
+es_pid esi_receiver_pid(es_term to);
+
 /* Sends `block` to the alias `alias` of the local process `to`. The block's first word is free for this
  * function. `has_priority`: see es_send_priority(). In the runtime, any thread. */
 void esi_send_to_alias(uint64_t to, uint64_t alias, struct esi_message *block, bool has_priority);

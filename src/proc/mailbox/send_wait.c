@@ -132,16 +132,20 @@ static es_err send_wait(struct esi_process *self, uint64_t to, es_term term, int
     return error == ES_OK ? send_counted(p, to, term, is_limited) : error;
 }
 
-/* `to` is a pid, a name or {Name, Node} of this node. */
+/* `to` is a pid, a name, ES_VIA() or {Name, Node} of this node. */
 static es_err send_wait_to(struct esi_process *self, es_term to, es_term term, int64_t timeout_ms)
 {
     es_pid pid;
     es_atom name, node;
     if (es_get_pid(to, &pid))
         return send_wait(self, pid.id, term, timeout_ms);
-    if (!es_get_atom(to, &name) && !es_match(to, ES_TUPLE(&name, &node)))
+    uint64_t id;
+    if (es_get_atom(to, &name) || es_match(to, ES_TUPLE(&name, &node)))
+        id = esi_id_by_name(name);
+    else if (esi_is_via(to))
+        id = esi_id_by_via(to);
+    else
         return ES_EINVAL;
-    uint64_t id = esi_id_by_name(name);
     return id ? send_wait(self, id, term, timeout_ms) : ES_ENAME;
 }
 

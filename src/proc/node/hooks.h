@@ -21,6 +21,7 @@ struct esi_timer;
 struct esi_name_hooks {
     uint64_t (*find)(es_atom name);                       /* the pid's id; 0: no such name. Any thread */
     es_err (*give)(es_atom name, struct esi_process *to); /* `to` is not started yet */
+    uint64_t (*find_via)(es_term name);                   /* as `find`, for ES_VIA(). In the runtime */
 };
 extern struct esi_name_hooks esi_name_hooks;
 
@@ -28,6 +29,18 @@ extern struct esi_name_hooks esi_name_hooks;
 static inline uint64_t esi_id_by_name(es_atom name)
 {
     return esi_name_hooks.find ? esi_name_hooks.find(name) : 0;
+}
+
+/* Is this a name in a registry, ES_VIA()? */
+static inline bool esi_is_via(es_term to)
+{
+    return es_tuple_size(to) == 3 && es_is(es_tuple_get(to, 0), es_am_via) && es_is_atom(es_tuple_get(to, 1));
+}
+
+/* Returns the id of the process with such a name, or 0. Any thread, in the runtime. */
+static inline uint64_t esi_id_by_via(es_term name)
+{
+    return esi_name_hooks.find_via ? esi_name_hooks.find_via(name) : 0;
 }
 
 /* Links and monitors that a process gets when it is spawned, and what a crash report tells of them. */

@@ -379,10 +379,11 @@ es_pid esi_spawn_branch(struct esi_process *self, void (*function)(void), esi_ar
 
 /* Spawns a process that from its beginning serves a call of `self` (proc/call/call.h) under `reference`. Its
  * es_init_ack() is the answer; if it ends without one, the answer is its exit reason. ES_NO_PID with
- * es_last_error() on failure. Invalid options end the caller with {badarg, start}. The process itself, in
- * the runtime. */
+ * es_last_error() on failure. Invalid options end the caller with {badarg, start}. `prepare` (may be NULL) is
+ * the last step before the process runs. The process itself, in the runtime. */
 es_pid esi_spawn_serving(struct esi_process *self, const es_spawn_options *options, void (*function)(es_term),
-                         es_term args, uint64_t reference);
+                         es_term args, uint64_t reference,
+                         es_err (*prepare)(struct esi_process *child, void *context), void *context);
 
 /* As es_spawn_opt(), for a process that runs the program's code or stands for such a process. */
 #define esi_spawn_unmarked(options, ...) ESI_SPAWN_AS(ESI_UNMARKED, (options), __VA_ARGS__)

@@ -362,11 +362,12 @@ es_pid esi_spawn_branch(struct esi_process *self, void (*function)(void), esi_ar
 }
 
 es_pid esi_spawn_serving(struct esi_process *self, const es_spawn_options *options, void (*function)(es_term),
-                         es_term args, uint64_t reference)
+                         es_term args, uint64_t reference,
+                         es_err (*prepare)(struct esi_process *child, void *context), void *context)
 {
     if (options && !are_valid(options, true))
         esi_badarg(self, "start");
-    struct born_with with = {.serving = reference};
+    struct born_with with = {.serving = reference, .prepare = prepare, .context = context};
     const esi_argument argument = {2, args.w};
     return spawn(self, options, (void (*)(void))function, marks(self) ? esi_marked(argument) : argument,
                  &with);

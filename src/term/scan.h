@@ -1,4 +1,4 @@
-/* table/scan.h - checks, measures and hashes a term of the program in one pass.
+/* term/scan.h - checks, measures and hashes a term of the program in one pass.
  *
  * It reads all memory to which the term points. Called outside the runtime, it so turns an invalid pointer into a
  * fault of the calling process, before that holds a lock. */

@@ -2,7 +2,7 @@
  *
  * Its input is the term in prefix order, with a length before all contents. No such input is the beginning of
  * another, so SipHash's padding is left out. */
-#include "table/scan.h"
+#include "term/scan.h"
 
 #include <engset/match.h>
 #include <math.h>

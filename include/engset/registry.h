@@ -1,0 +1,119 @@
+/* engset/registry.h - any term as the name of a process, or of a group of processes, on this node.
+ *
+ *     es_find_or_start_child(room_sup, ES_VIA(rooms, "lobby"), args, &pid, NULL);
+ *     es_cast(ES_VIA(rooms, "lobby"), ES_TUPLE(say, text));
+ *
+ *     es_registry_join(topics, "weather", ES_TUPLE(qos, 1));
+ *     es_registry_send(topics, "weather", ES_TUPLE(news, text));
+ *
+ * A registry is an atom that keeps one set of keys apart from others. It is no process and needs no start.
+ * Keys are compared as by es_equal(). A name and a group with the same key do not affect each other. The
+ * entries of a process end with it, before its links and monitors are told. An isolated child has registries
+ * of its own. Names for a whole cluster are in engset/global.h.
+ *
+ * Each function may fail with ES_ENOMEM, and with ES_EINVAL for a term that is a pattern. Source: Elixir's
+ * Registry. */
+#ifndef ENGSET_REGISTRY_H
+#define ENGSET_REGISTRY_H
+
+#include <engset/behaviour.h>
+
+ES_BEGIN_DECLS
+
+/* ------------------------ names */
+
+ES_API ES_CHECKED es_err esi_registry_register(es_atom registry, es_term key);
+ES_API es_err esi_registry_unregister(es_atom registry, es_term key);
+ES_API es_pid esi_registry_whereis(es_atom registry, es_term key);
+
+#ifndef __cplusplus
+/* The name `key` in `registry`, as the term {via, Registry, Key}, which is valid to the end of the block. It
+ * stands for a local name in es_send(), es_call(), es_cast() and the other requests to behaviours and
+ * supervisors. A monitor or a timer needs the pid. */
+#define ES_VIA(registry, key) es_lend(ES_TUPLE(es_am_via, registry, key))
+
+/* Gives the calling process the name `key`. A process may have many names. ES_ETAKEN: this or another process
+ * has the name. Process only (elsewhere ES_ENOPROC). */
+#define es_registry_register(registry, key) esi_registry_register((registry), esi_lend(ES_T(key)))
+
+/* Frees a name of the calling process. ES_ENOTFOUND: it does not have that name. Process only (elsewhere
+ * ES_ENOPROC). */
+#define es_registry_unregister(registry, key) esi_registry_unregister((registry), esi_lend(ES_T(key)))
+
+/* Returns the process with the name `key`. Otherwise returns ES_NO_PID, and es_last_error() is ES_ENAME if no
+ * process has the name. Sends no message. Any thread. */
+#define es_registry_whereis(registry, key) esi_registry_whereis((registry), esi_lend(ES_T(key)))
+#endif
+
+/* ------------------------ starting a behaviour under a name */
+
+ES_API ES_CHECKED es_err esi_start_via(es_term name, const es_spawn_options *options,
+                                       const es_behaviour *behaviour, es_term args, es_pid *out,
+                                       es_term *why);
+ES_API ES_CHECKED es_err esi_find_or_start(es_term name, const es_spawn_options *options,
+                                           const es_behaviour *behaviour, es_term args, es_pid *out,
+                                           es_term *why);
+ES_API ES_CHECKED es_err esi_find_or_start_child(es_term supervisor, es_term name, es_term args, es_pid *out,
+                                                 es_term *why);
+
+#ifndef __cplusplus
+/* Writes the process that has `name`, an ES_VIA(), to `*out`. If there is none, starts one as es_try_start()
+ * does, with its errors. The new process has the name before its init runs.
+ *
+ * Of many callers one starts the process, and the others wait until its init has succeeded. If that start
+ * fails, the next caller tries its own. `options` (may be NULL) apply to a new process only: a process that
+ * is found is neither linked nor monitored. But .start_timeout_ms also limits each wait for another caller's
+ * start (ES_ETIMEOUT). A caller that has no memory to wait may end with system_limit. Process only (elsewhere
+ * ES_ENOPROC). */
+#define es_find_or_start(name, options, behaviour, args, out, why) \
+    esi_find_or_start((name), (options), (behaviour), esi_lend(ES_T(args)), (out), (why))
+
+/* As es_find_or_start(), but a process that is found is the error ES_ETAKEN, and `*why` is {already_started,
+ * Pid}. For a child of a supervisor see es_child_spec.via. */
+#define es_start_via(name, options, behaviour, args, out, why) \
+    esi_start_via((name), (options), (behaviour), esi_lend(ES_T(args)), (out), (why))
+
+/* As es_find_or_start(), but starts the process as es_start_child() does, with its errors. The supervisor is
+ * asked only if no process has the name. ES_EINVAL: it is not ES_SIMPLE_ONE_FOR_ONE, or has a start function
+ * in place of a behaviour.
+ *
+ * A restarted child has the name again. If the name has gone to another process before the restart, the
+ * supervisor removes the child. Process only (elsewhere ES_ENOPROC). */
+#define es_find_or_start_child(supervisor, name, args, out, why) \
+    esi_find_or_start_child(esi_lend(ES_T(supervisor)), (name), esi_lend(ES_T(args)), (out), (why))
+#endif
+
+/* ------------------------ groups */
+
+ES_API ES_CHECKED es_err esi_registry_join(es_atom registry, es_term key, es_term value);
+ES_API es_err esi_registry_leave(es_atom registry, es_term key);
+ES_API ES_CHECKED es_err esi_registry_members(es_atom registry, es_term key, es_term *out);
+ES_API int64_t esi_registry_send(es_atom registry, es_term key, es_term message);
+
+#ifndef __cplusplus
+/* Makes the calling process a member of the group `key`, with a copy of `value`. ES_EEXIST: it is a member
+ * already, and now has the new value. Process only (elsewhere ES_ENOPROC). */
+#define es_registry_join(registry, key, value) \
+    esi_registry_join((registry), esi_lend(ES_T(key)), esi_lend(ES_T(value)))
+
+/* Removes the calling process from a group. ES_ENOTFOUND: it is no member. Process only (elsewhere
+ * ES_ENOPROC). */
+#define es_registry_leave(registry, key) esi_registry_leave((registry), esi_lend(ES_T(key)))
+
+/* Writes the list [{Pid, Value}] of a group's members to `*out`, in the order in which they joined. The caller
+ * owns it until es_drop(). Any thread. */
+#define es_registry_members(registry, key, out) esi_registry_members((registry), esi_lend(ES_T(key)), (out))
+
+/* Sends `x` to each member of a group, as es_send() does, and returns their number. A process that joins
+ * during the call gets nothing. After an error, which is negative, some members may have the message. Any
+ * thread. */
+#define es_registry_send(registry, key, x) \
+    esi_registry_send((registry), esi_lend(ES_T(key)), esi_lend(ES_T(x)))
+#endif
+
+/* Writes the list of the names and groups that `pid` has in `registry` to `*out`. The caller owns it until
+ * es_drop(). Any thread. */
+ES_API ES_CHECKED es_err es_registry_keys(es_atom registry, es_pid pid, es_term *out);
+
+ES_END_DECLS
+#endif
