@@ -7,6 +7,7 @@ models = {
   'remote_link': ['BUG=1', 'BUG=2', 'BUG=3', 'BUG=4'],
   'hand_over': ['BUG=1', 'BUG=2', 'BUG=3'],
   'inbox': ['BUG=1', 'BUG=2', 'BUG=3'],
+  'lease': ['BUG=1', 'BUG=2', 'BUG=3', 'BUG=4', 'BUG=5', 'BUG=6', 'BUG=7'],
   'link': ['BUG=1', 'BUG=2', 'BUG=3', 'BUG=4', 'BUG=5', 'BUG=6', 'BUG=7'],
   'monitor_flush': ['BUG=1', 'BUG=2', 'BUG=3', 'BUG=4', 'BUG=5', 'BUG=6'],
   'origin': ['BUG=1', 'BUG=2', 'BUG=3', 'BUG=4'],
