@@ -41,6 +41,7 @@
 #include <engset/release.h>
 #include <engset/cluster.h>
 #include <engset/global.h>
+#include <engset/service.h>
 #include <engset/sys.h>
 #include <engset/task.h>
 #include <engset/simulate.h>

@@ -17,7 +17,7 @@
 #include "term/parse.h"
 
 ES_ATOMS(already_loaded, env, set_env, runs, stop_all, start_up, of, not_running, give_up, node_ends,
-         start_failed, renew);
+         start_failed, master_of, renew);
 
 /* ------------------------------------------------------------ requests to the controller */
 
@@ -133,6 +133,13 @@ es_atom es_application_of(es_pid pid)
         return (es_atom){0};
     (void)es_get_atom(answer, &name);
     return name;
+}
+
+es_pid esi_application_master_of(es_atom name)
+{
+    es_pid master = ES_NO_PID;
+    ESI_RETRY(es_try_ask(esi_application_controller(), ES_TUPLE(master_of, name), ES_INFINITY, &master));
+    return master;
 }
 
 void esi_applications_renew(void)

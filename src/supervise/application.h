@@ -33,6 +33,9 @@ const char *esi_program_failure(void);
 /* Returns the controller's pid, and starts the controller if there is none. */
 es_pid esi_application_controller(void);
 
+/* Returns the master of an application that starts, runs or stops; otherwise ES_NO_PID. */
+es_pid esi_application_master_of(es_atom name);
+
 /* The time limit for an orderly stop of all applications: ES_STOP_MS, or 30 s. */
 int64_t esi_application_stop_ms(void);
 

@@ -36,7 +36,7 @@
 #include "supervise/application.h"
 
 ES_ATOMS(ended, already_loaded, env, set_env, runs, stop_all, start_up, of, not_running,
-         application_controller, give_up, node_ends, start_failed, top_is_up, go_on, renew);
+         application_controller, give_up, node_ends, start_failed, top_is_up, go_on, master_of, renew);
 
 enum app_state {
     APP_LOADED,
@@ -554,9 +554,19 @@ static void controller_terminate(controller *c, es_term reason)
             controller_end_one(app);
 }
 
+static es_answer controller_master_of(const struct app *app)
+{
+    return app && app->state != APP_LOADED ? REPLY(app->master) : REPLY(es_am_undefined);
+}
+
 static es_answer of_pid(controller *c, es_pid leader)
 {
     const struct app *app = app_of_master(c, leader);
+    es_info info;
+    /* The copy of a service has a group leader of its own, which has the label of its application's. */
+    if (!app && es_process_info(leader, &info) &&
+        strncmp(info.label, "application ", strlen("application ")) == 0)
+        app = app_of_master(c, info.group_leader);
     return REPLY(app ? es_from_atom(app->name) : es_from_atom(es_am_undefined));
 }
 
@@ -600,6 +610,8 @@ static es_answer controller_call(controller *c, es_term request, es_from from)
         return give_up_start(app_named(c, name));
     if (es_match(request, ES_TUPLE(runs, &name)))
         return REPLY(is_running(c, name));
+    if (es_match(request, ES_TUPLE(master_of, &name)))
+        return controller_master_of(app_named(c, name));
     if (es_match(request, ES_TUPLE(of, &pid)))
         return of_pid(c, pid);
     if (es_match(request, ES_TUPLE(env, &name, &key)))

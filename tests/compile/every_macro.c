@@ -5,7 +5,8 @@
 #include <engset/interface.h>
 
 ES_ATOMS(get, put);
-ES_ATOMS(ok); ES_ATOMS(later); /* two in one line */
+ES_ATOMS(ok);
+ES_ATOMS(later); /* two in one line */
 ES_ATOM(node_down, "node.down");
 
 typedef struct {
@@ -71,19 +72,28 @@ void receives(es_pid pid)
     int n = 0;
     es_term from;
     es_receive {
-        es_case(ES_TUPLE(put, &n)) es_send(pid, n);
-        es_case_when(&n, n > 0) es_send(pid, n);
-        es_case_call(from, get) es_reply_to(from, n);
-        es_case_struct(frame, got) es_move(pid, got);
-        es_after(10) return;
+        es_case(ES_TUPLE(put, &n))
+            es_send(pid, n);
+        es_case_when(&n, n > 0)
+            es_send(pid, n);
+        es_case_call(from, get)
+            es_reply_to(from, n);
+        es_case_struct(frame, got)
+            es_move(pid, got);
+        es_after(10)
+            return;
     }
 }
 
-#define BLOCK(...) do { __VA_ARGS__ } while (0)
+#define BLOCK(...)  \
+    do {            \
+        __VA_ARGS__ \
+    } while (0)
 
 __typeof__(es_new(frame)) memory(es_pid pid, es_term message)
 {
-    es_defer(es_free, es_new(frame)); es_defer(es_free, es_alloc(1)); /* two in one line */
+    es_defer(es_free, es_new(frame));
+    es_defer(es_free, es_alloc(1));           /* two in one line */
     BLOCK(es_defer(es_free, es_new(frame));); /* in the argument of another macro */
     for (frame *made = es_new(frame); made; made = NULL)
         es_give(pid, made);
@@ -128,7 +138,8 @@ void channels(es_barrier barrier, es_term *reason)
     es_chan_out(int) out = es_out(numbers);
     es_chan_share(out);
     es_chan_close_after_senders(out);
-    es_par es_branch(reads, es_in(numbers));
+    es_par
+        es_branch(reads, es_in(numbers));
     es_try_par(reason) es_branch(idles);
     es_par_barrier(barrier) es_branch(counts, 1);
     es_chan_send(out, 1);
@@ -147,7 +158,8 @@ int alternatives(es_chan(int) numbers, int fd, void *endpoint)
         es_alt_writable(fd) return 3;
         es_alt_after(10) break;
     }
-    es_pri_alt {
+    es_pri_alt
+    {
         es_alt_recv_if(fd > 0, numbers, &n) return 4;
         es_alt_send_if(fd > 1, numbers, &n) return 5;
         es_alt_talk(endpoint) return 6;
@@ -166,11 +178,16 @@ static es_answer on_call(frame *self, es_term request, es_from from)
 {
     (void)from;
     switch (self->length) {
-    case 0: return es_reply(ok);
-    case 1: return es_stop(ok);
-    case 2: return es_stop_reply(ok, ok);
-    case 3: return es_with_continue(es_noreply(), later);
-    default: return es_unknown(request);
+    case 0:
+        return es_reply(ok);
+    case 1:
+        return es_stop(ok);
+    case 2:
+        return es_stop_reply(ok, ok);
+    case 3:
+        return es_with_continue(es_noreply(), later);
+    default:
+        return es_unknown(request);
     }
 }
 ES_SERVER(framer, frame, .call = on_call, .state = ES_STATE(frame));
@@ -181,7 +198,8 @@ static es_err copies(frame *to, const frame *from, es_term extra)
     *to = *from;
     return ES_OK;
 }
-ES_CONVERT(framer, "1", frame, copies); ES_CONVERT_BACK(framer, "1", frame, copies); /* two in one line */
+ES_CONVERT(framer, "1", frame, copies);
+ES_CONVERT_BACK(framer, "1", frame, copies); /* two in one line */
 
 static void acknowledges(es_term args)
 {
@@ -271,6 +289,7 @@ static es_term echoes(es_term args)
 }
 
 ES_POOL(framers, .worker = &framer);
+ES_SERVICE(framing, ES_START(framer), .nodes = ES_NODES("a@b"));
 
 void tasks(es_pid *worker, es_term *out)
 {
@@ -280,6 +299,7 @@ void tasks(es_pid *worker, es_term *out)
     es_pool_call(put, get, 10, out);
     es_pool_take(put, 10, worker);
     es_pool_give(put, *worker);
+    es_service_hand_over("framing", ok);
 }
 
 /* ------------------------ supervisors, applications, clusters */
@@ -304,7 +324,8 @@ static es_err prepares(void)
 }
 ES_APPLICATION(frames, .supervisor = &root, .needs = ES_NEEDS("other"), ES_PHASES({"prepare", prepares}));
 
-ES_EXPORT(frames, echo, 1, echoes); ES_EXPORT(frames, echo, 2, echoes); /* two in one line */
+ES_EXPORT(frames, echo, 1, echoes);
+ES_EXPORT(frames, echo, 2, echoes); /* two in one line */
 
 void clusters(es_atom node, es_pid pid, es_term *out)
 {
@@ -330,7 +351,10 @@ ES_MAIN(args)
 
 ES_CONVERT_FIELDS(framer, "2");
 
-typedef struct { es_chan_in(int) in; es_chan_out(int) outs[2]; } stage;
+typedef struct {
+    es_chan_in(int) in;
+    es_chan_out(int) outs[2];
+} stage;
 void runs_stage(stage *self);
 
 void starts_stage(stage *s)

@@ -8,6 +8,7 @@ sweep_names += 'registry'
 if openssl.found()
   sweep_names += 'tls'
 endif
+sweep_names += 'service'
 foreach name : sweep_names
   program = executable('test_sweep_' + name, name + '.c',
     include_directories: [source_include, test_support_include],

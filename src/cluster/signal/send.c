@@ -1,5 +1,7 @@
 /* send.c - implements esi_remote_hooks: each signal for another node becomes a message to its connection
  * process (conn/writer.h). */
+#include "cluster/signal/send.h"
+
 #include <engset/call.h>
 #include <engset/link.h>
 #include <engset/match.h>
@@ -150,6 +152,12 @@ static es_err remote_send(es_term to, es_term message, int64_t timeout_ms)
 {
     es_atom node = node_of(to);
     return node.w ? remote_send_over(remote_connection(node), to, message, timeout_ms) : ES_EINVAL;
+}
+
+es_err esi_remote_send_exempt(es_name to, es_term message)
+{
+    es_literal control = ES_TUPLE(ESI_CONTROL_REG_SEND, es_self(), nothing, to.name);
+    return remote_message(remote_connection(to.node), control, message, 0, true);
 }
 
 static es_err remote_send_priority(es_ref to, es_term message)

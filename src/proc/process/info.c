@@ -115,6 +115,7 @@ bool esi_kin_next(uint64_t *index, struct esi_kin *out)
         if (!out->pid.id || !is_open(p, out->pid.id))
             continue;
         read_kin(p, out);
+        out->is_marked = (SHOWN(origin) & ESI_ORIGIN_MARKED) != 0;
         out->heeds_parent = (SHOWN(flags) & ESI_FLAG_HEEDS_PARENT) != 0;
         /* As in process_info(). */
         atomic_thread_fence(memory_order_acquire);

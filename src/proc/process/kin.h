@@ -9,6 +9,7 @@ struct esi_kin {
     es_pid pid;
     uint64_t leader, parent; /* pid ids; parent 0: a thread that is not a process started it */
     bool heeds_parent;       /* it ends when its parent ends (behaviour/gen.h) */
+    bool is_marked;          /* the library has started it for its own work */
 };
 
 /* Reads the next process at or behind place `*index` of the table, and moves `*index` behind it. False:

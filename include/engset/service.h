@@ -1,0 +1,108 @@
+/* engset/service.h - a child or an application that runs on one node of several, and survives that node.
+ *
+ *     ES_SERVICE(shop, ES_START(store_server, .name = "store"), .lease_ms = 2000,
+ *                .nodes = ES_NODES("a@host1", "b@host2", "c@host3"));
+ *     ES_SUPERVISOR(root, ES_CHILDREN({.id = "shop", ES_START(shop)}));       // on each node, without .name
+ *
+ *     es_pid store = es_service_whereis("shop");
+ *
+ * The service's process runs on each listed node, and votes. One node, the *holder*, has a lease that a
+ * majority renews, and runs the *copy*: the child or application, with all processes that it spawns. Without
+ * a renewal the holder stops its copy after 3/4 of the lease, and kills it at the end. A successor waits for
+ * 1.5 leases, and so does a node before its first vote. When a node that stands earlier in the list is back,
+ * the service moves there, and the copy can hand over its state.
+ *
+ * If the copy ends by itself or cannot start, the service's process gives up the lease and ends with that
+ * reason. To restart a server in place, make a supervisor the copy. A node that was paused may run its copy
+ * for a moment beside the successor's: see es_service_number() and docs/how-to/failover.md.
+ *
+ * Source: OTP's distributed applications; leases (Gray and Cheriton, 1989). C only. */
+#ifndef ENGSET_SERVICE_H
+#define ENGSET_SERVICE_H
+
+#include <engset/supervisor.h>
+
+ES_BEGIN_DECLS
+
+/* Describes a service. A field that is 0 has its default. If a field or a setting is invalid, the start fails
+ * with {bad_service, Text}. */
+typedef struct es_service_spec {
+    const es_behaviour *behaviour; /* the copy: a server, a supervisor or another behaviour */
+    const char *name;              /* the local name under which it is registered */
+    const char *args;              /* a term as text, for its init; NULL: [] */
+    /* Instead of these three: the name of an application. Those that it needs must run already. */
+    const char *application;
+    /* The local name of the process that clients call. It gets the service's name, an atom, as its global
+     * name. NULL: the process of .behaviour, or the group leader of .application. */
+    const char *published;
+    /* ES_NODES(): at most 15, the preferred one first. All must have the same list and the same .lease_ms.
+     * Without nodes the copy runs here, from the start of the service on, without lease and global name. */
+    const char *const *nodes;
+    int64_t lease_ms; /* 100 to 3,600,000; 0: 5,000 */
+    /* A folder of this node alone, in which it stores the file SERVICE.number. The numbers then rise whatever
+     * the wall clocks say. NULL: they rise across restarts if those clocks agree within a lease. */
+    const char *number_folder;
+    /* The name of an application whose settings `nodes` (a list of atoms), `lease_ms` and `number_folder` (a
+     * binary) replace these fields, if they are set. All three are read when the service's process starts. */
+    const char *settings;
+    int64_t shutdown_ms;  /* how long the copy has to stop, while the lease lasts; 0: 4,000 */
+    int64_t hand_over_ms; /* how long its state may take to reach the successor; 0: 5,000 */
+} es_service_spec;
+
+/* The function that a service's process runs. Process only. */
+ES_API ES_NORETURN void esi_service_main(const es_behaviour *service, es_term args);
+
+/* ------------------------ for clients */
+
+/* Return the published process, and its node. A listed node knows them from the holder; any other node looks
+ * up the global name. ES_NO_PID, or an atom with w 0: this node knows of no copy that runs. Process only. */
+ES_API es_pid es_service_whereis(const char *service);
+ES_API es_atom es_service_node(const char *service);
+
+/* ------------------------ for the copy */
+
+/* These functions call the service's process of this node. Process only.
+ *   ES_ECLOSED  there is none, or this node does not hold the lease
+ *   ES_ENOMEM */
+
+/* Returns the fencing number of the copy that runs here. It is positive, and greater than that of each
+ * earlier copy. Send it with each write to a shared resource, which refuses a lower one than it has seen. */
+ES_API int64_t es_service_number(const char *service);
+
+/* Returns whether the copy is being stopped because a preferred node takes the service back. */
+ES_API bool es_service_is_moving(const char *service);
+
+ES_API es_err esi_service_hand_over(const char *service, es_term state);
+#ifndef __cplusplus
+/* Leaves the term `state` for the next copy. Call it in terminate of a server that traps exits, or in
+ * prep_stop. ES_ECLOSED also if the service is not moving. ES_EEXIST: this copy has left a state already. */
+#define es_service_hand_over(service, state) esi_service_hand_over((service), esi_lend(ES_T(state)))
+#endif
+
+/* Writes the state that the copy directly before this one has left to `*out`; the caller owns it until
+ * es_drop(). ES_ENOTFOUND: there is none, as after the loss of a node, or it was taken already. */
+ES_API ES_CHECKED es_err es_service_take_state(const char *service, es_term *out);
+
+ES_END_DECLS
+
+#ifndef __cplusplus
+#include <engset/strict.h>
+
+/* For .nodes: the names of the nodes, as strings. */
+#define ES_NODES(...) ((const char *const[]){__VA_ARGS__, NULL})
+
+/* Defines `const es_behaviour service`. The other arguments are the fields of es_service_spec. Write it at
+ * file scope. */
+#define ES_SERVICE(service, ...)                                                 \
+    static const es_service_spec service##_spec = {__VA_ARGS__};                 \
+    static void service##_main(es_term args);                                    \
+    const es_behaviour service = {#service, service##_main, 0, &service##_spec}; \
+    ESI_PART_OF(service, ESI_PART_POOL)                                          \
+    ESI_CLOSES(service)                                                          \
+    static void service##_main(es_term args)                                     \
+    {                                                                            \
+        esi_service_main(&service, args);                                        \
+    }                                                                            \
+    _Static_assert(1, "")
+#endif
+#endif

@@ -1,0 +1,146 @@
+/* config.c - reads and checks the specification and the settings of a service. */
+#include "cluster/service/config.h"
+
+#include <engset/application.h>
+#include <engset/build.h>
+#include <engset/link.h>
+#include <stdio.h>
+#include <string.h>
+#include "behaviour/why.h"
+#include "cluster/conn/handshake.h"
+#include "cluster/service/lease.h"
+#include "supervise/application.h"
+
+ES_ATOMS(nodes, lease_ms, number_folder);
+
+enum { LEASE_MIN_MS = 100, LEASE_DEFAULT_MS = 5000 };
+
+#define PROCESS_NAME "service/%.200s"
+
+es_atom esi_service_atom(const char *text)
+{
+    es_atom atom = es_am_undefined;
+    if (text && es_atom_make(text, strlen(text), &atom) != ES_OK)
+        es_exit(es_am_system_limit);
+    return atom;
+}
+
+es_pid esi_service_process(const char *name)
+{
+    char text[ESI_SERVICE_NAME_BYTES];
+    es_atom atom;
+    snprintf(text, sizeof text, PROCESS_NAME, name);
+    return es_atom_find(text, strlen(text), &atom) == ES_OK ? es_whereis(atom) : ES_NO_PID;
+}
+
+int esi_service_node_index(const struct esi_service_config *config, es_atom node)
+{
+    for (size_t i = 0; i < es_tuple_size(config->nodes); i++)
+        if (es_is(es_tuple_get(config->nodes, i), node))
+            return (int)i;
+    return ESI_LEASE_NO_NODE;
+}
+
+es_err esi_service_spec_check(const es_service_spec *spec)
+{
+    es_term args = es_none();
+    if (!spec->behaviour == !spec->application)
+        return es_fail(ES_EINVAL, "it needs either ES_START() or .application");
+    if (spec->application && (spec->name || spec->args))
+        return es_fail(ES_EINVAL, ".name and .args are for ES_START(), not for .application");
+    if (spec->application && !esi_application_find(spec->application))
+        return es_fail(ES_EINVAL, ".application: the program has no application %s", spec->application);
+    if (spec->shutdown_ms < 0 || spec->shutdown_ms > ESI_SERVICE_LEASE_MAX_MS || spec->hand_over_ms < 0 ||
+        spec->hand_over_ms > ESI_SERVICE_LEASE_MAX_MS)
+        return es_fail(ES_EINVAL, ".shutdown_ms and .hand_over_ms must be from 0 to %d",
+                       ESI_SERVICE_LEASE_MAX_MS);
+    const es_err error = spec->args ? es_parse_term(spec->args, &args) : ES_OK;
+    es_drop(args);
+    return error == ES_OK || error == ES_ENOMEM ? error
+                                                : es_fail(error, ".args is not a term: %s", spec->args);
+}
+
+/* Returns es_none() if it is not set. A failure must not pass for that: the service would run without votes. */
+static es_term config_setting(const es_service_spec *spec, es_atom key)
+{
+    es_term value = es_none();
+    const es_err error = spec->settings ? es_application_env(spec->settings, key, &value) : ES_ENOTFOUND;
+    if (error != ES_OK && error != ES_ENOTFOUND)
+        es_exit(es_am_system_limit);
+    return value;
+}
+
+static es_err config_read_nodes(const es_service_spec *spec, struct esi_service_config *config)
+{
+    const es_term setting = config_setting(spec, nodes);
+    if (!es_is_none(setting) && es_list_length(setting) < 0)
+        return esi_fail_why(ES_EINVAL, setting, "nodes must be a list such as ['a@host1', 'b@host2']");
+    es_builder *b = es_builder_new();
+    es_build_tuple(b);
+    for (es_term rest = setting, node; es_get_cons(rest, &node, &rest);)
+        es_build(b, node);
+    for (const char *const *node = spec->nodes; es_is_none(setting) && node && *node; node++)
+        es_build(b, esi_service_atom(*node));
+    es_build_end(b);
+    config->nodes = es_builder_finish(b);
+    es_drop(setting);
+    if (es_tuple_size(config->nodes) > ESI_LEASE_NODES_MAX)
+        return es_fail(ES_EINVAL, "it may have at most %d nodes", ESI_LEASE_NODES_MAX);
+    for (size_t i = 0; i < es_tuple_size(config->nodes); i++) {
+        const es_term entry = es_tuple_get(config->nodes, i);
+        es_atom node;
+        if (!es_get_atom(entry, &node) || !esi_node_name_is_valid(es_atom_text(node), es_atom_length(node)))
+            return esi_fail_why(ES_EINVAL, entry, "a node must be an atom of the form 'name@host'");
+        if (esi_service_node_index(config, node) != (int)i)
+            return es_fail(ES_EINVAL, "the node %s is listed twice", es_atom_text(node));
+    }
+    return ES_OK;
+}
+
+static es_err config_read_lease(const es_service_spec *spec, struct esi_service_config *config)
+{
+    const es_term setting = config_setting(spec, lease_ms);
+    config->lease_ms = spec->lease_ms ? spec->lease_ms : LEASE_DEFAULT_MS;
+    const bool is_integer = es_is_none(setting) || es_get_int64(setting, &config->lease_ms);
+    es_drop(setting);
+    if (!is_integer || config->lease_ms < LEASE_MIN_MS || config->lease_ms > ESI_SERVICE_LEASE_MAX_MS)
+        return es_fail(ES_EINVAL, "lease_ms must be an integer from %d to %d", LEASE_MIN_MS,
+                       ESI_SERVICE_LEASE_MAX_MS);
+    return ES_OK;
+}
+
+static es_err config_read_folder(const es_service_spec *spec, struct esi_service_config *config)
+{
+    es_term setting = config_setting(spec, number_folder);
+    es_bin folder;
+    if (es_is_none(setting) && !spec->number_folder)
+        return ES_OK;
+    if (es_is_none(setting))
+        setting = es_keep(spec->number_folder);
+    if (!es_get_bin(setting, &folder) || !folder.size || memchr(folder.data, 0, folder.size))
+        return esi_fail_why(ES_EINVAL, setting, "number_folder must be a path such as <<\"/var/lib/shop\">>");
+    const size_t size = folder.size + es_atom_length(config->name) + sizeof "/.number";
+    config->number_file = es_alloc(size);
+    snprintf(config->number_file, size, "%.*s/%s.number", (int)folder.size, (const char *)folder.data,
+             es_atom_text(config->name));
+    es_drop(setting);
+    return ES_OK;
+}
+
+es_err esi_service_config_read(const char *name, const es_service_spec *spec, struct esi_service_config *out)
+{
+    char text[ESI_SERVICE_NAME_BYTES];
+    *out = (struct esi_service_config){.name = esi_service_atom(name)};
+    snprintf(text, sizeof text, PROCESS_NAME, name);
+    out->process = esi_service_atom(text);
+    snprintf(text, sizeof text, PROCESS_NAME "/guard", name);
+    out->guard = esi_service_atom(text);
+    es_err error = spec->settings ? es_application_load(spec->settings) : ES_OK;
+    if (error == ES_OK || error == ES_EEXIST)
+        error = esi_service_spec_check(spec);
+    if (error == ES_OK)
+        error = config_read_nodes(spec, out);
+    if (error == ES_OK)
+        error = config_read_lease(spec, out);
+    return error == ES_OK ? config_read_folder(spec, out) : error;
+}

@@ -1,0 +1,246 @@
+/* lease.c - plays the decisions of a service on nodes whose clocks drift, over a network that loses, delays and
+ * repeats messages. */
+#include "cluster/service/lease.h"
+#include "base/random.h"
+#include "case.h"
+#include "rounds.h"
+
+#define MS INT64_C(1000000)
+enum { NODES_MAX = 5, LEASE_MS = 2000, STEP_MS = 20, MESSAGES_MAX = 4096 };
+
+struct node {
+    struct esi_lease lease;
+    int64_t rate_percent, offset_ns, next_ns;
+    int64_t stop_ms; /* when its copy has stopped; 0: it was not asked to */
+    bool runs, is_cut_from[NODES_MAX];
+};
+
+struct message {
+    int from, to;
+    int64_t at_ms, state; /* a state, or else a status */
+    struct esi_lease_status status;
+};
+
+static struct world {
+    struct esi_random random;
+    uint64_t seed;
+    int count, message_count;
+    int64_t now_ms, latest, incarnations, starts, inherited;
+    bool has_faults, has_files;
+    struct node nodes[NODES_MAX];
+    struct message messages[MESSAGES_MAX];
+} w;
+
+#define CHECK(condition)                                                                           \
+    do {                                                                                           \
+        if (!(condition))                                                                          \
+            fail_msg("seed %llu, at %lld ms: %s", (unsigned long long)w.seed, (long long)w.now_ms, \
+                     #condition);                                                                  \
+    } while (0)
+
+static int below(int limit)
+{
+    return (int)esi_random_below(&w.random, (uint64_t)limit);
+}
+
+static bool faults(int one_in)
+{
+    return w.has_faults && below(one_in) == 0;
+}
+
+static int64_t clock_of(const struct node *n)
+{
+    return n->offset_ns + w.now_ms * MS / 100 * n->rate_percent;
+}
+
+static void boot(int i)
+{
+    struct node *n = &w.nodes[i];
+    n->lease = (struct esi_lease){.count = w.count,
+                                  .self = i,
+                                  .lease_ns = LEASE_MS * MS,
+                                  .hand_over_ns = 1000 * MS,
+                                  .incarnation = ++w.incarnations,
+                                  .highest = w.has_files ? n->lease.highest : 0};
+    n->rate_percent = 90 + 10 * below(3);
+    n->offset_ns = (1 + below(100000)) * MS;
+    n->next_ns = n->stop_ms = 0;
+    n->runs = false;
+    esi_lease_init(&n->lease, false, clock_of(n));
+}
+
+static void post(struct message m)
+{
+    if (w.nodes[m.to].is_cut_from[m.from] || faults(20))
+        return;
+    do {
+        m.at_ms = w.now_ms + (faults(10) ? below(3 * LEASE_MS) : STEP_MS);
+        CHECK(w.message_count < MESSAGES_MAX);
+        w.messages[w.message_count++] = m;
+    } while (faults(20));
+}
+
+static int holder(void)
+{
+    for (int i = 0; i < w.count; i++)
+        if (w.nodes[i].runs)
+            return i;
+    return ESI_LEASE_NO_NODE;
+}
+
+/* With files there is no wall clock. Without them the wall clocks differ by up to a lease. */
+static void decide(int i)
+{
+    struct node *n = &w.nodes[i];
+    struct esi_lease *l = &n->lease;
+    const struct esi_lease_plan plan =
+        esi_lease_decide(l, clock_of(n), w.has_files ? 0 : (w.now_ms + i % 2 * LEASE_MS) * 1000);
+    n->next_ns = plan.next_ns;
+    if (!n->runs && (l->phase == ESI_LEASE_RUNNING || l->phase == ESI_LEASE_STOPPING)) {
+        CHECK(holder() == ESI_LEASE_NO_NODE);
+        CHECK(l->claim > w.latest);
+        CHECK(!l->state || l->state == w.latest);
+        w.starts++;
+        w.inherited += l->state != 0;
+        w.latest = l->claim;
+        n->runs = true;
+    }
+    if (l->phase == ESI_LEASE_STOPPING && !n->stop_ms)
+        n->stop_ms = w.now_ms + (faults(2) ? below(2 * LEASE_MS) : 0);
+    for (int to = 0; to < w.count; to++)
+        if (plan.receivers >> to & 1)
+            post((struct message){i, to, .status = esi_lease_status_for(l, &plan, to)});
+}
+
+static void step_node(int i)
+{
+    struct node *n = &w.nodes[i];
+    if (faults(1500))
+        boot(i);
+    if (faults(1000))
+        esi_lease_rest(&n->lease, clock_of(n) + below(LEASE_MS) * MS);
+    if (faults(200))
+        for (int k = 0, share = below(2) * below(4); k < w.count; k++)
+            n->is_cut_from[k] = below(3) < share;
+    if (n->runs && (clock_of(n) >= n->lease.expires_ns || (n->stop_ms && w.now_ms >= n->stop_ms))) {
+        n->runs = false;
+        n->stop_ms = n->next_ns = 0;
+        esi_lease_on_stopped(&n->lease, true, clock_of(n));
+        if (n->lease.phase == ESI_LEASE_OFFERING)
+            post((struct message){i, n->lease.successor, .state = n->lease.claim});
+    }
+    if (clock_of(n) >= n->next_ns)
+        decide(i);
+}
+
+static void run(int64_t time_ms)
+{
+    for (; time_ms > 0; time_ms -= STEP_MS) {
+        w.now_ms += STEP_MS;
+        for (int i = 0; i < w.count; i++)
+            step_node(i);
+        for (int i = w.message_count - 1; i >= 0; i--) {
+            if (w.messages[i].at_ms > w.now_ms)
+                continue;
+            const struct message m = w.messages[i];
+            struct node *n = &w.nodes[m.to];
+            w.messages[i] = w.messages[--w.message_count];
+            if (m.state)
+                esi_lease_on_state(&n->lease, m.state, clock_of(n));
+            else
+                esi_lease_on_status(&n->lease, m.from, &m.status, clock_of(n));
+            decide(m.to);
+        }
+    }
+}
+
+static void begin(uint64_t seed, int count)
+{
+    memset(&w, 0, offsetof(struct world, messages));
+    esi_random_seed(&w.random, w.seed = seed);
+    w.count = count;
+    w.has_files = below(2);
+    for (int i = 0; i < count; i++)
+        boot(i);
+}
+
+static void set_cut(int i, bool is_cut)
+{
+    for (int k = 0; k < w.count; k++)
+        w.nodes[i].is_cut_from[k] = w.nodes[k].is_cut_from[i] = is_cut;
+}
+
+/* The other cuts stay, most of them in one direction. */
+static void test_never_two_copies_and_one_when_a_majority_is_connected(void **state)
+{
+    (void)state;
+    for (uint64_t seed = test_seed_or(1); seed <= test_seed_or((uint64_t)rounds(20000)); seed++) {
+        begin(seed, 1 + (int)(seed % NODES_MAX));
+        w.has_faults = true;
+        run(120000);
+        w.has_faults = false;
+        for (int i = 0, first = below(w.count); i <= w.count / 2; i++)
+            for (int k = 0; k <= w.count / 2; k++)
+                w.nodes[(first + i) % w.count].is_cut_from[(first + k) % w.count] = false;
+        run(6 * LEASE_MS); /* messages are up to 3 leases late */
+        const int64_t starts = w.starts;
+        CHECK(holder() != ESI_LEASE_NO_NODE);
+        run(5 * LEASE_MS);
+        CHECK(holder() != ESI_LEASE_NO_NODE && w.starts == starts);
+    }
+}
+
+static void test_the_next_node_follows_within_two_leases_and_hands_back(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 50; seed++) {
+        begin(seed, 3 + (int)(seed % 3));
+        run(2 * LEASE_MS + below(LEASE_MS));
+        CHECK(holder() == 0);
+        set_cut(0, true);
+        run(2 * LEASE_MS);
+        CHECK(holder() == 1 && w.inherited == 0);
+        set_cut(0, false);
+        run(3 * LEASE_MS);
+        CHECK(holder() == 0 && w.inherited == 1 && w.starts == 3);
+    }
+}
+
+static void test_the_holder_keeps_a_state_that_its_successor_does_not_confirm(void **state)
+{
+    (void)state;
+    begin(1, 3);
+    set_cut(0, true);
+    run(3 * LEASE_MS);
+    set_cut(0, false);
+    for (int i = 0; i < 1000 && w.nodes[1].lease.phase != ESI_LEASE_STOPPING; i++)
+        run(STEP_MS);
+    set_cut(0, true);
+    run(2 * LEASE_MS);
+    CHECK(holder() == 1 && w.starts == 2 && w.inherited == 1);
+}
+
+/* Node 0 is in contact with a majority, but one of them never gets as far as a vote. */
+static void test_a_node_that_restarts_all_the_time_holds_up_no_other(void **state)
+{
+    (void)state;
+    begin(1, 5);
+    for (int k = 3; k < 5; k++)
+        w.nodes[0].is_cut_from[k] = w.nodes[k].is_cut_from[0] = true;
+    for (int i = 0; i < 20; i++) {
+        boot(1);
+        run(LEASE_MS / 2);
+    }
+    CHECK(holder() == 2 && w.starts <= 2);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_never_two_copies_and_one_when_a_majority_is_connected),
+        cmocka_unit_test(test_the_next_node_follows_within_two_leases_and_hands_back),
+        cmocka_unit_test(test_the_holder_keeps_a_state_that_its_successor_does_not_confirm),
+        cmocka_unit_test(test_a_node_that_restarts_all_the_time_holds_up_no_other),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

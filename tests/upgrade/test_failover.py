@@ -1,0 +1,83 @@
+#!/usr/bin/env python3
+"""test_failover.py BUILD - a service on three real nodes that are killed, paused, upgraded and stopped."""
+import os
+import re
+import shutil
+import signal
+import subprocess
+import time
+
+from release_node import ENGSET, PATIENCE_S, Node, compiled, main
+
+
+class Failover(Node):
+    def begin(self, *flags):
+        compiled('ask.c', package='engset')
+        for version in 1, 2:
+            self.build(version, 'failover.c', *flags)
+        self.number = 0
+        self.nodes = {}
+        for name in 'cba':  # c is the port mapper
+            shutil.copytree(self.home / 'app', self.home / name)
+            self.launch(name)
+            self.soon((self.home / name / 'record').exists)
+        self.await_new_copy('a')
+
+    def launch(self, name):
+        with open(self.home / 'log', 'a') as log:
+            node = self.nodes[name] = subprocess.Popen(
+                [ENGSET, 'run', name, '--version', '1', '--name', f'{name}@127.0.0.1', '--set', f'app.number_folder=<<"{name}">>',
+                 '--set', "app.nodes=['a@127.0.0.1','b@127.0.0.1','c@127.0.0.1']"], cwd=self.home, env=self.env, stderr=log)
+        self.addCleanup(node.wait)
+        self.addCleanup(node.kill)
+
+    def counter(self, name, request='get'):
+        """Returns [version, count, number], or None if no copy with a lease answers."""
+        text = subprocess.run([compiled('ask.c', package='engset'), f'{name}@127.0.0.1', 'counter', request, '60000'], env=self.env,
+                              capture_output=True, text=True, timeout=2 * PATIENCE_S, check=True).stdout
+        found = re.match(r'\{(\d+), ?(\d+), ?(\d+)\}', text)
+        return found and [int(field) for field in found.groups()]
+
+    def await_new_copy(self, name):
+        """Returns its version and count."""
+        self.soon(lambda: self.counter(name) or time.sleep(0.1))
+        version, count, number = self.counter(name)
+        self.assertGreater(number, self.number)
+        self.number = number
+        return version, count
+
+    def test_an_application_survives_its_node_and_returns_with_its_state(self):
+        self.begin('-DAPPLICATION')
+        self.counter('a', 'add')
+        self.nodes['a'].kill()
+        start = time.monotonic()
+        self.assertEqual(self.await_new_copy('b'), (1, 0))
+        print(f'the successor has answered {time.monotonic() - start:.1f} s after SIGKILL')
+        self.counter('b', 'add')
+        self.counter('b', 'add')
+        self.launch('a')
+        self.assertEqual(self.await_new_copy('a'), (1, 2), self.log())
+        self.assertIsNone(self.counter('b'))
+        self.nodes['a'].terminate()
+        self.assertEqual(self.nodes['a'].wait(PATIENCE_S), 0, self.log())
+        self.await_new_copy('b')
+        self.assertNotIn('is killed', self.log())
+
+    def test_a_subtree_is_upgraded_paused_and_restarted(self):
+        self.begin()
+        self.counter('a', 'add')
+        self.engset('upgrade', 'a@127.0.0.1', '2')
+        self.engset('promote', 'a@127.0.0.1')
+        self.engset('purge', 'a@127.0.0.1', '1')
+        self.assertEqual(self.counter('a'), [2, 1, self.number])
+        self.nodes['a'].send_signal(signal.SIGSTOP)
+        self.await_new_copy('b')
+        self.nodes['a'].send_signal(signal.SIGCONT)
+        self.assertEqual(self.await_new_copy('a'), (2, 0))  # the paused copy never gets its number again
+        successor = re.search(r'runs in the OS process (\d+)', self.engset('upgrade', 'a@127.0.0.1', '1', '--restart'))
+        self.addCleanup(os.kill, int(successor[1]), signal.SIGKILL)
+        self.assertEqual(self.await_new_copy('a'), (1, 0))
+
+
+if __name__ == '__main__':
+    main()
