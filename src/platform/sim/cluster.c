@@ -126,7 +126,7 @@ static void give_turn(int machine)
     /* release: pairs with the acquire in await_turn(); all that this machine wrote is there. */
     atomic_store_explicit(&cluster->turn, (uint32_t)machine, memory_order_release);
     /* wakes nobody if that machine has not slept yet */
-    (void)syscall(SYS_futex, &cluster->turn, FUTEX_WAKE, ESI_SIM_MACHINES_MOST, NULL, NULL, 0);
+    (void)syscall(SYS_futex, &cluster->turn, FUTEX_WAKE_BITSET, 1, NULL, NULL, 1U << machine);
 }
 
 static void await_turn(void)
@@ -134,7 +134,7 @@ static void await_turn(void)
     uint32_t turn;
     while ((turn = atomic_load_explicit(&cluster->turn, memory_order_acquire)) != (uint32_t)self)
         /* returns at once if the turn has changed */
-        (void)syscall(SYS_futex, &cluster->turn, FUTEX_WAIT, turn, NULL, NULL, 0);
+        (void)syscall(SYS_futex, &cluster->turn, FUTEX_WAIT_BITSET, turn, NULL, NULL, 1U << self);
 }
 
 void esi_sim_cluster_start(void)
