@@ -76,7 +76,8 @@ static void answer_arrive(struct esi_process *self, struct esi_message *block)
         esi_memory_check(self);
 }
 
-static es_err send_answer(uint64_t asker, uint64_t reference, uint64_t from, int kind, es_term term)
+/* A public function may jump here. The prefix keeps this frame out of crash reports: fault/error_trace.c. */
+static es_err esi_send_answer(uint64_t asker, uint64_t reference, uint64_t from, int kind, es_term term)
 {
     struct esi_message *block;
     es_err error = esi_message_copy_behind_here(sizeof(struct answer), term, &block);
@@ -106,7 +107,7 @@ static void refuse_call(struct esi_message *block, uint64_t from, es_atom reason
  * block: the caller then finds by itself that the server has ended. */
 static void answer_tell_end(uint64_t asker, uint64_t reference, uint64_t from, es_term reason)
 {
-    if (send_answer(asker, reference, from, ANSWER_DOWN, reason) == ES_OK)
+    if (esi_send_answer(asker, reference, from, ANSWER_DOWN, reason) == ES_OK)
         return;
     struct esi_process *p = esi_process_slot(asker);
     if (!p || !esi_process_is(p, asker))
@@ -268,7 +269,7 @@ es_err esi_answer_birth(struct esi_process *self, es_term answer)
     uint64_t reference = self->serving.reference;
     if (!self->is_born_serving || !reference)
         return ES_OK;
-    es_err error = send_answer(self->serving.caller, reference, self->id, ANSWER_REPLY, answer);
+    es_err error = esi_send_answer(self->serving.caller, reference, self->id, ANSWER_REPLY, answer);
     if (error == ES_OK) {
         self->is_born_serving = false;
         answer_forget(self, reference);
@@ -282,8 +283,8 @@ es_err esi_call_answer(struct esi_process *self, uint64_t caller, uint64_t refer
                        bool is_down)
 {
     bool is_ours = self && serves(self, reference);
-    es_err error = send_answer(caller, reference, is_ours || is_down ? self->id : 0,
-                               is_down ? ANSWER_DOWN : ANSWER_REPLY, answer);
+    es_err error = esi_send_answer(caller, reference, is_ours || is_down ? self->id : 0,
+                                   is_down ? ANSWER_DOWN : ANSWER_REPLY, answer);
     if (is_ours && error == ES_OK)
         answer_forget(self, reference);
     return error;
