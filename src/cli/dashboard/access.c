@@ -17,7 +17,7 @@ static const char *token_read(struct esi_token *token, const char *path)
     if (!file)
         return strerror(errno);
     size_t length = fread(token->text, 1, sizeof token->text, file);
-    fclose(file);
+    (void)fclose(file); /* it was only read */
     if (length > 0 && token->text[length - 1] == '\n')
         length--;
     if (length >= ESI_TOKEN_MIN && length <= ESI_TOKEN_MAX) {

@@ -155,7 +155,8 @@ unsigned esi_routes_answer(struct esi_routes *routes, struct esi_http_request *r
     for (const struct esi_asset *asset = esi_assets; asset->name; asset++)
         if (!request->is_post && strcmp(path, asset->name) == 0) {
             request->content_type = asset->content_type;
-            fwrite(asset->bytes, 1, asset->size_bytes, request->response);
+            /* The stream remembers an error. */
+            (void)fwrite(asset->bytes, 1, asset->size_bytes, request->response);
             return MHD_HTTP_OK;
         }
     return esi_http_refuse(request, MHD_HTTP_NOT_FOUND,

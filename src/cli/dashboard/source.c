@@ -35,7 +35,7 @@ static const char *source_read_pid(struct esi_source *source)
         return strerror(errno);
     char pid[sizeof source->pid] = "";
     int found = fscanf(file, " %15[0-9]", pid);
-    fclose(file);
+    (void)fclose(file); /* it was only read */
     if (found != 1)
         return "the file has no pid";
     if (strcmp(pid, source->pid) != 0) {

@@ -79,6 +79,7 @@ static size_t trace_poll(struct esi_target *target, const struct trace_request *
                          bool is_live)
 {
     size_t printed = 0;
+    /* A signal only ends the pause early. */
     for (bool has_begun = false; !request->is_done; (void)poll(NULL, 0, READ_INTERVAL_MS)) {
         struct esi_target_error ignored;
         json_t *arguments = json_pack("{sIsi}", "id", id, "interrupt", (int)trace_is_interrupted);
