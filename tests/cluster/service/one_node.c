@@ -6,7 +6,7 @@
 ES_ATOMS(tester, store, copy, nodes, lease_ms, number_folder, bad_service, broken, outer);
 ES_ATOM(guard, "service/subtree/guard");
 
-/* A file of the first format. Its number is far ahead of the wall clock. */
+/* A file of the first format. Its number is ahead of the wall clock. */
 static const char number_file_1[] = "engset service number 1\n4000000000000000000\n";
 
 static _Atomic(bool) hangs, fails;
