@@ -46,6 +46,7 @@ bench:
 	@scripts/bench.sh
 	@scripts/bench-cores
 	@scripts/bench-exchange
+	@scripts/bench-kv
 	@scripts/bench-upgrade
 	@scripts/moved-lines
 

@@ -124,6 +124,7 @@ if jansson.found()
 endif
 
 subdir('deploy')
+subdir('kv')
 
 # Three versions of a module: docs/tutorial/13-upgrade.md. tests/upgrade/test_command.py runs them.
 counter_versions = []

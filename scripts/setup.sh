@@ -26,6 +26,8 @@ test|netbase|file /etc/services|required|the names of services, which a test loo
 test|iproute2|cmd ip|optional|makes the networks in which the tests of clusters run
 test|libosip2-dev|file /usr/include/osip2/osip.h|optional|parses SIP in the telephone exchange
 test|libuv1-dev|file /usr/include/uv.h|optional|an event loop that drives a node in an example
+test|redis-tools|cmd redis-benchmark|optional|the clients of examples/kv
+test|redis-server|cmd redis-server|optional|gives the answers that examples/kv must give
 test|sip-tester|cmd sipp|optional|plays the telephones of the exchange
 test|baresip-core|cmd baresip|optional|plays the telephones of an office in the tests of the exchange
 test|erlang-base|cmd erl|optional|the real Erlang that the semantic cases are compared with
@@ -69,6 +71,8 @@ demo|sip-tester|cmd sipp|required|plays the telephones of the exchange
 soak|erlang-base|cmd erl|required|the Erlang node that injects the faults
 bench|erlang-base|cmd erl|optional|Erlang, to compare with
 bench|erlang-dev|file /usr/lib/erlang/usr/lib/libei.a|optional|Erlang's library for C nodes, to compare with
+bench|redis-tools|cmd redis-benchmark|optional|the clients of examples/kv
+bench|redis-server|cmd redis-server|optional|Redis, to compare with
 bench|golang-go|cmd go|optional|Go, to compare with
 tools|iproute2|cmd ip|required|starts the loopback interface of a network namespace
 tools|tshark|cmd tshark|required|decodes the handshake between nodes

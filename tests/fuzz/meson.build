@@ -56,6 +56,12 @@ fuzz_of += {'release': {
   'modules': 'cluster',
   'seconds': 3,
 }}
+fuzz_of += {'resp': {
+  'sources': files('../../examples/kv/src/resp.c'),
+  'include': [public_include, include_directories('../../examples/kv/src')],
+  'dependencies': threads,
+  'seconds': 3,
+}}
 if jansson.found()
   fuzz_of += {'observe': {
     'sources': target_codec_files + files('../../src/observe/request.c'),

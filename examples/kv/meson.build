@@ -1,0 +1,20 @@
+# kv inside Engset's own build, for its tests and scripts/bench-kv. A copy of this folder needs only the Makefile.
+kv_sources = files('src/connection.c', 'src/resp.c', 'src/store.c')
+kv_modules = []
+foreach name, folder : {'single': 'src', 'cluster': 'cluster'}
+  foreach version : ['1', '2']
+    kv_modules += shared_module(name + '_' + version, kv_sources, folder / 'application.c', name_prefix: '',
+      include_directories: 'src', c_args: '-DVERSION="@0@"'.format(version), dependencies: engset_module_dep)
+  endforeach
+endforeach
+
+kv_test = executable('kv_test', 'test/test.c', kv_sources, 'src/application.c', include_directories: 'src',
+  c_args: '-DVERSION="1"', dependencies: engset_dep)
+test('examples/kv/simulated', engset_command, args: ['test', '--seeds', '20', kv_test], suite: 'examples', timeout: 300)
+
+if jansson.found()
+  foreach name, cases : {'one_node': 'OneNode', 'three_nodes': 'ThreeNodes'}
+    test('examples/kv/' + name, find_program('test/test_redis.py'), args: [meson.project_build_root(), cases],
+      depends: [kv_modules, engset_command, engset_node, engset_observe, engset_types], suite: 'examples', timeout: 600)
+  endforeach
+endif

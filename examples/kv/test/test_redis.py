@@ -1,0 +1,225 @@
+#!/usr/bin/env python3
+"""test_redis.py BUILD [TEST]... - drives real nodes of kv with redis-cli and redis-benchmark. BUILD is Engset's build folder."""
+import os
+import pathlib
+import random
+import re
+import shutil
+import signal
+import socket
+import subprocess
+import sys
+import tempfile
+import time
+import unittest
+
+BUILD = pathlib.Path(sys.argv[1]).resolve()
+ENGSET = BUILD / 'src/cli/engset'
+KV = pathlib.Path(__file__).resolve().parent.parent
+PATIENCE_S = 90
+
+
+class Case(unittest.TestCase):
+    def setUp(self):
+        os.umask(0o022)
+        self.home = pathlib.Path(tempfile.mkdtemp())
+        self.addCleanup(shutil.rmtree, self.home)
+        self.env = {**os.environ, 'HOME': str(self.home), 'ERL_EPMD_PORT': self.reserve_port()}
+        self.ports, self.nodes = {}, {}
+
+    def reserve_port(self):
+        holder = socket.socket()  # it does not listen, so a server can
+        self.addCleanup(holder.close)
+        holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        holder.bind(('127.0.0.1', 0))
+        return str(holder.getsockname()[1])
+
+    def spawn(self, *command, **options):
+        options = {'stdout': subprocess.PIPE, 'stderr': subprocess.STDOUT, **options}
+        process = subprocess.Popen(command, cwd=self.home, env=self.env, text=True, **options)
+        self.addCleanup(process.__exit__, None, None, None)
+        self.addCleanup(process.kill)
+        return process
+
+    def logs(self):
+        return ''.join(f'\n{path.name}:\n{path.read_text()}' for path in self.home.glob('*.log'))
+
+    def finish(self, process):
+        output = process.communicate(timeout=PATIENCE_S)[0] or ''
+        self.assertEqual(process.returncode, 0, output + self.logs())
+        return output.strip()
+
+    def soon(self, condition):
+        deadline = time.monotonic() + PATIENCE_S
+        while not (result := condition()):
+            self.assertLess(time.monotonic(), deadline, self.logs())
+            time.sleep(0.05)
+        return result
+
+    def start(self, name, module, *options):
+        if name not in self.ports:
+            self.ports[name] = self.reserve_port()
+            for version in '12':
+                folder = self.home / name / version
+                folder.mkdir(parents=True)
+                shutil.copyfile(BUILD / f'examples/kv/{module}_{version}.so', folder / 'kv.so')
+                subprocess.run('sha256sum kv.so > SHA256SUMS', shell=True, cwd=folder, check=True)
+        path = self.home / f'{name}.log'
+        with open(path, 'w') as log:
+            self.nodes[name] = self.spawn(ENGSET, 'run', name, '--version', '1', '--set', f'kv.listen={self.ports[name]}', *options, stdout=log)
+        self.soon(lambda: 'takes commands' in path.read_text())
+
+    def engset(self, *arguments):
+        return self.finish(self.spawn(ENGSET, *arguments))
+
+    def redis(self, tool, name, *arguments, **options):
+        return self.spawn(f'redis-{tool}', '-h', '127.0.0.1', '-p', self.ports[name], *arguments, **options)
+
+    def cli(self, name, *arguments, text=''):
+        return self.redis('cli', name, *arguments, stdin=subprocess.PIPE).communicate(text, PATIENCE_S)[0].strip()
+
+    def await_answer(self, names):
+        return self.soon(lambda: next((name for name in names if self.cli(name, 'PING') == 'PONG'), None))
+
+    def crash(self, server, supervisor):
+        """Kills a server of the node a, and waits for its restart."""
+        def pid():
+            return re.findall(rf'\{{{server},(<[\d.]+>)', self.engset('call', 'a', supervisor, 'which_children'))
+        before = pid()
+        self.engset('kill', 'a', server)
+        self.soon(lambda: pid() not in ([], before))
+
+    def parent_of(self, server):
+        return re.search(r'parent\W+(\d+\.\d+\.\d+)', self.engset('inspect', 'a', server, '--json'))[1]
+
+
+class OneNode(Case):
+    def setUp(self):
+        super().setUp()
+        self.start('a', 'single')
+        self.await_answer('a')
+
+    def subscribe(self, channel):
+        subscriber = self.redis('cli', 'a', '--csv', 'SUBSCRIBE', channel)
+        self.assertIn(f'"subscribe","{channel}",1\n', subscriber.stdout)
+        return subscriber
+
+    def test_it_has_at_most_300_lines(self):
+        self.assertLessEqual(sum(path.read_text().count('\n') for path in (KV / 'src').iterdir()), 300)
+
+    def test_generated_commands_have_the_answers_of_redis_server(self):
+        self.ports['redis'] = self.reserve_port()
+        self.spawn('redis-server', '--bind', '127.0.0.1', '--port', self.ports['redis'], '--save', '')
+        self.await_answer(['redis'])
+        choose = random.Random(1).choice
+        words = {'K': ['a', 'b', 'c', '""', r'"\x00\r\n"', 'k' * 300], 'T': ['0', '-1', '9999', '9999', 'x', str(2**63 - 1)],
+                 'V': ['1', '-1', '01', '+1', '-0', '" 1"', '""', r'"1\x00"', 'v' * 5000, str(2**63 - 2), str(2**63), str(-2**63)]}
+        forms = ['SET K V', 'set K V', 'GET K', 'MGET K K K', 'DEL K K', 'INCR K', 'iNcR K', 'EXPIRE K T', 'PUBLISH K V', 'GET', 'SET K', 'NO K']
+        text = ''.join(' '.join(choose(words.get(word, [word])) for word in choose(forms).split()) + '\n' for _ in range(2000))
+        ours, theirs = (re.sub('ERR .*', '', self.cli(name, '--csv', text=text)).splitlines() for name in ('a', 'redis'))
+        for command, our, their in zip(text.splitlines(), ours, theirs, strict=True):
+            self.assertEqual(our, their, command)
+
+    def test_a_key_expires_unless_it_is_set_again(self):
+        self.cli('a', text='SET stays 1\nEXPIRE stays 1\nSET stays 2\nSET goes 1\nEXPIRE goes 1\n')
+        self.soon(lambda: self.cli('a', '--csv', 'MGET', 'stays', 'goes') == '"2",NULL')
+
+    def test_subscribers_get_what_is_published_until_they_leave(self):
+        subscribers = [self.subscribe('news'), self.subscribe('news')]
+        self.assertEqual(self.cli('a', text='PUBLISH other no\nPUBLISH news hello\n'), '0\n2')
+        for subscriber in subscribers:
+            self.assertEqual(subscriber.stdout.readline(), '"message","news","hello"\n')
+            subscriber.kill()
+        self.soon(lambda: self.cli('a', 'PUBLISH', 'news', 'again') == '0')
+        with socket.create_connection(('127.0.0.1', self.ports['a']), PATIENCE_S) as client, client.makefile() as replies:
+            client.sendall(b'*3\r\n$9\r\nSUBSCRIBE\r\n$1\r\nx\r\n$1\r\nx\r\n*1\r\n$11\r\nUNSUBSCRIBE\r\n*1\r\n$4\r\nPING\r\n')
+            client.shutdown(socket.SHUT_WR)
+            self.assertEqual(replies.read().split(), (2 * '*3 $9 subscribe $1 x :1 ' + '*3 $11 unsubscribe $1 x :0 +PONG').split())
+
+    def test_a_subscriber_that_does_not_read_is_closed(self):
+        self.subscribe('news').send_signal(signal.SIGSTOP)
+        self.soon(lambda: self.cli('a', '-r', '10', '-x', 'PUBLISH', 'news', text='x' * 1000000).endswith('\n0'))
+
+    def test_a_request_above_the_limit_ends_only_its_connection(self):
+        self.assertNotEqual(self.cli('a', '-x', 'SET', 'k', text='x' * 1100000), 'OK')
+        self.assertEqual(self.cli('a', '--csv', 'GET', 'k'), 'NULL')
+
+    def test_redis_benchmark_loses_no_increment(self):
+        for depth in '1', '16':
+            self.finish(self.redis('benchmark', 'a', '-q', '-t', 'set,get,incr', '-n', '8000', '-P', depth))
+        self.assertEqual(self.cli('a', 'GET', 'counter:__rand_int__'), '16000')
+
+    def test_a_crash_of_a_connection_or_of_the_store_loses_no_key(self):
+        numbers = [str(i) for i in range(200)]
+        writer = self.redis('cli', 'a', stdin=subprocess.PIPE)
+        print(''.join(f'SET {i} {i}\n' for i in numbers) + '1000000 INCR busy', file=writer.stdin, flush=True)
+        self.soon(lambda: self.cli('a', 'GET', 'busy'))
+        self.soon(lambda: '{active,1}' in self.engset('call', 'a', 'listener', 'count_children'))
+        self.engset('kill', 'a', re.search(r'<([\d.]+)>', self.engset('call', 'a', 'listener', 'which_children'))[1])
+        for _ in range(2):
+            self.crash('store', self.parent_of('store'))
+            self.assertEqual(self.cli('a', 'MGET', *numbers).split(), numbers)
+
+    def test_it_is_upgraded_under_load_without_a_failed_request(self):
+        def count():
+            return int(self.cli('a', 'GET', 'n') or 0)
+        subscriber = self.subscribe('news')
+        # Both end at the first error or lost connection.
+        with open(self.home / 'counts', 'w') as counts:
+            clients = [self.redis('benchmark', 'a', '-q', '-c', '10', '-P', '4', '-n', '100000000', 'INCR', 'load'),
+                       self.redis('cli', 'a', '-e', '-r', '100000000', 'INCR', 'n', stdout=counts)]
+        self.soon(lambda: count() and self.cli('a', 'GET', 'load'))
+        for command in 'upgrade a 2', 'rollback a', 'upgrade a 2 --again', 'promote a', 'purge a':
+            self.assertNotIn('stays old', self.engset(*command.split()))
+            goal = count() + 50
+            self.soon(lambda: count() > goal)
+        for client in clients:
+            self.assertIsNone(client.poll())
+            client.kill()
+        answers = (self.home / 'counts').read_text().split()[:-1]
+        self.assertEqual(answers, [str(i + 1) for i in range(max(len(answers), 200))])
+        self.assertEqual(self.cli('a', 'PUBLISH', 'news', 'upgraded'), '1')
+        self.assertIn('upgraded', subscriber.stdout.readline())
+
+
+class ThreeNodes(Case):
+    def join(self, names, snapshot_ms):
+        for name in names:
+            self.start(name, 'cluster', '--set', "kv.nodes=['a@127.0.0.1','b@127.0.0.1','c@127.0.0.1']", '--set', f'kv.snapshot_ms={snapshot_ms}')
+        self.await_answer('a')
+
+    def test_after_sigkill_another_node_answers_from_the_last_snapshot(self):
+        self.join('abc', 100)
+        self.cli('a', text='SET later 1\nEXPIRE later 9999\nSET soon 1\nEXPIRE soon 2\nSET saved 1\n')
+        self.soon(lambda: 'saved' in self.engset('call', 'c', 'backup', 'fetch'))
+        self.nodes['a'].kill()
+        began = time.monotonic()
+        successor = self.await_answer('bc')
+        elapsed_s = time.monotonic() - began
+        print(f'{successor} answers {elapsed_s:.1f} s after SIGKILL')
+        self.assertEqual(self.cli(successor, '--csv', 'MGET', 'saved', 'later', 'soon'), '"1","1",NULL')
+        if os.getloadavg()[0] < 2 * len(os.sched_getaffinity(0)):  # an overloaded machine keeps no time
+            self.assertLess(elapsed_s, 6)
+
+    def test_a_stop_a_return_a_restart_and_an_upgrade_lose_no_write(self):
+        never_ms = 3600000
+        self.join('abc', never_ms)
+        self.assertEqual(self.cli('a', 'INCR', 'n'), '1')
+        self.nodes['a'].terminate()
+        self.finish(self.nodes['a'])
+        self.assertEqual(self.cli(self.await_answer('b'), 'INCR', 'n'), '2')
+        self.join('a', never_ms)
+        self.assertEqual(self.cli('a', 'INCR', 'n'), '3')
+        self.assertIn('refused', self.cli('b', 'PING'))
+        self.crash('replicator', self.parent_of('store'))
+        for name in 'abc':
+            self.engset('upgrade', name, '2')
+        self.assertEqual(self.cli(self.await_answer('a'), 'INCR', 'n'), '4')
+
+
+if __name__ == '__main__':
+    for program in 'redis-cli', 'redis-benchmark', 'redis-server':
+        if not shutil.which(program):
+            print(f'{program} is missing: install redis-server and redis-tools')
+            sys.exit(77)
+    unittest.main(argv=[sys.argv[0], *sys.argv[2:]])
