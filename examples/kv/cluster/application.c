@@ -79,15 +79,20 @@ typedef struct {
     int64_t number, interval_ms;
 } replicator;
 
-/* A node whose connection is busy misses this snapshot. */
-static es_answer replicator_save(replicator *self)
+/* A node whose connection stays busy for `wait_ms` misses this snapshot. */
+static void replicator_send(replicator *self, int64_t wait_ms)
 {
     es_atom node;
     es_term snapshot = snapshot_take();
     es_literal message = ES_TUPLE(save, ES_TUPLE(self->number, es_now_ns()), snapshot);
     for (es_term rest = self->nodes; es_match(rest, ES_CONS(&node, &rest));)
-        es_send_wait(ES_AT(backup, node), message, 0);
+        es_send_wait(ES_AT(backup, node), message, wait_ms);
     es_drop(snapshot);
+}
+
+static es_answer replicator_save(replicator *self)
+{
+    replicator_send(self, 0);
     return es_with_timeout(es_ok(), self->interval_ms);
 }
 
@@ -133,9 +138,9 @@ static es_answer replicator_init(replicator *self, es_term args)
 static void replicator_terminate(replicator *self, es_term reason)
 {
     (void)reason;
-    if (es_service_is_moving("kv_service"))
-        es_service_hand_over("kv_service", snapshot_take());
-    replicator_save(self);
+    if (es_service_is_moving("kv_service") && es_service_hand_over("kv_service", snapshot_take()) == ES_OK)
+        return;
+    replicator_send(self, ASK_MS);
     es_drop(es_multi_call(self->nodes, backup, version, ASK_MS)); /* answered when the snapshot has arrived */
 }
 ES_SERVER(replicator_server, replicator, .init = replicator_init, .timeout = replicator_save,

@@ -116,4 +116,5 @@ static es_answer connection_info(connection *self, es_term info)
 
 ES_SERVER(connection_server, connection, .frame = connection_frame, .packet = connection_request,
           .info = connection_info);
-ES_LISTENER(kv_listener, .server = &connection_server, .address = "127.0.0.1:6379", .setting = "listen");
+ES_LISTENER(kv_listener, .server = &connection_server, .address = "127.0.0.1:6379", .setting = "listen",
+            .drain_ms = 100); /* clients of Redis do not leave by themselves */

@@ -169,7 +169,7 @@ class OneNode(Case):
             clients = [self.redis('benchmark', 'a', '-q', '-c', '10', '-P', '4', '-n', '100000000', 'INCR', 'load'),
                        self.redis('cli', 'a', '-e', '-r', '100000000', 'INCR', 'n', stdout=counts)]
         self.soon(lambda: count() and self.cli('a', 'GET', 'load'))
-        for command in 'upgrade a 2', 'rollback a', 'upgrade a 2 --again', 'promote a', 'purge a':
+        for command in 'kill a store', 'upgrade a 2', 'rollback a', 'upgrade a 2 --again', 'promote a', 'purge a':
             self.assertNotIn('stays old', self.engset(*command.split()))
             goal = count() + 50
             self.soon(lambda: count() > goal)
@@ -200,6 +200,14 @@ class ThreeNodes(Case):
         self.assertEqual(self.cli(successor, '--csv', 'MGET', 'saved', 'later', 'soon'), '"1","1",NULL')
         if os.getloadavg()[0] < 2 * len(os.sched_getaffinity(0)):  # an overloaded machine keeps no time
             self.assertLess(elapsed_s, 6)
+
+    def test_a_paused_holder_does_not_undo_the_writes_of_its_successor(self):
+        self.join('abc', 100)
+        self.assertEqual(self.cli('a', 'SET', 'by', 'a'), 'OK')
+        self.nodes['a'].send_signal(signal.SIGSTOP)
+        self.assertEqual(self.cli(self.await_answer('b'), 'SET', 'by', 'b'), 'OK')
+        self.nodes['a'].send_signal(signal.SIGCONT)
+        self.soon(lambda: self.cli('a', 'GET', 'by') == 'b')
 
     def test_a_stop_a_return_a_restart_and_an_upgrade_lose_no_write(self):
         never_ms = 3600000
