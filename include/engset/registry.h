@@ -1,7 +1,7 @@
 /* engset/registry.h - any term as the name of a process, or of a group of processes, on this node.
  *
- *     es_find_or_start_child(room_sup, ES_VIA(rooms, "lobby"), args, &pid, NULL);
- *     es_cast(ES_VIA(rooms, "lobby"), ES_TUPLE(say, text));
+ *     es_find_or_start_child(chat_sup, ES_VIA(chats, "lobby"), args, &pid, NULL);
+ *     es_cast(ES_VIA(chats, "lobby"), ES_TUPLE(say, text));
  *
  *     es_registry_join(topics, "weather", ES_TUPLE(qos, 1));
  *     es_registry_send(topics, "weather", ES_TUPLE(news, text));
@@ -16,7 +16,7 @@
 #ifndef ENGSET_REGISTRY_H
 #define ENGSET_REGISTRY_H
 
-#include <engset/behaviour.h>
+#include <engset/proc.h>
 
 ES_BEGIN_DECLS
 
@@ -47,11 +47,13 @@ ES_API es_pid esi_registry_whereis(es_atom registry, es_term key);
 
 /* ------------------------ starting a behaviour under a name */
 
+struct es_behaviour; /* engset/behaviour.h */
+
 ES_API ES_CHECKED es_err esi_start_via(es_term name, const es_spawn_options *options,
-                                       const es_behaviour *behaviour, es_term args, es_pid *out,
+                                       const struct es_behaviour *behaviour, es_term args, es_pid *out,
                                        es_term *why);
 ES_API ES_CHECKED es_err esi_find_or_start(es_term name, const es_spawn_options *options,
-                                           const es_behaviour *behaviour, es_term args, es_pid *out,
+                                           const struct es_behaviour *behaviour, es_term args, es_pid *out,
                                            es_term *why);
 ES_API ES_CHECKED es_err esi_find_or_start_child(es_term supervisor, es_term name, es_term args, es_pid *out,
                                                  es_term *why);
