@@ -24,6 +24,7 @@ test|openssl|cmd openssl|optional|the other side in the tests of encrypted strea
 test|libcmocka-dev|file /usr/include/cmocka.h|required|the test framework
 test|netbase|file /etc/services|required|the names of services, which a test looks up
 test|iproute2|cmd ip|optional|makes the networks in which the tests of clusters run
+test|netcat-openbsd|cmd nc|optional|the client in the README of engset new --template tcp
 test|libosip2-dev|file /usr/include/osip2/osip.h|optional|parses SIP in the telephone exchange
 test|libuv1-dev|file /usr/include/uv.h|optional|an event loop that drives a node in an example
 test|redis-tools|cmd redis-benchmark|optional|the clients of examples/kv

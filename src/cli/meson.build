@@ -15,7 +15,8 @@ cli_files = files(
   'verb_of_node.c',
   'verb_test.c',
 )
-engset_command = executable('engset', cli_files,
+subdir('new')
+engset_command = executable('engset', cli_files, new_sources,
   include_directories: [public_include, source_include],
   c_args: '-DESI_HAS_OBSERVE=@0@'.format(jansson.found().to_int()),
   dependencies: contract_dep,

@@ -15,6 +15,7 @@
     LOCAL(contract, "write the C files of a contract between two processes") \
     NODE(load, "check a version of a node's release folder, and load it", ES_RELEASE_LOAD, "NODE VERSION", \
          "Checks a version in the node's release folder, and loads it. Nothing runs it yet.") \
+    LOCAL(new, "make a project: a supervised server with its test and Makefile") \
     NODE(promote, "make the version that a node runs its known good one", ES_RELEASE_PROMOTE, \
          "NODE [VERSION]", \
          "Ends the trial: the version that runs is the known good one, in which the node starts.") \

@@ -27,3 +27,17 @@ if get_option('b_sanitize') == 'none'
     args: [engset_command, libengset.get_static_lib(), files('../../docs/tutorial/12-contracts.md')],
     suite: 'cli', env: test_env, timeout: 300)
 endif
+
+# The READMEs of the templates use each optional part of the command.
+if get_option('b_sanitize') == 'none' and libmicrohttpd.found() and libdw.found()
+  installed_targets = [libengset_preempt, engset_command, engset_node, engset_observe, engset_types, man_pages]
+  foreach both : openssl.found() ? [libengset, libengset_tls] : [libengset]
+    installed_targets += [both.get_shared_lib(), both.get_static_lib()]
+  endforeach
+  foreach part, suites : {'Names': [], 'Server': [], 'Tcp': [], 'Elixir': ['all', 'long']}
+    test('cli/new/' + part.to_lower(), find_program('test_new.py'),
+      args: [meson.project_build_root(), meson.project_source_root() / 'build/elixir', part], depends: installed_targets,
+      is_parallel: part != 'Elixir', # cluster/beam_hosts/elixir installs into the same folder
+      suite: ['cli'] + suites, env: {'CC': cc.cmd_array()[-1]}, timeout: 1200)
+  endforeach
+endif

@@ -10,6 +10,7 @@ import unittest
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 ENGSET, MAN3, MAN1 = (pathlib.Path(sys.argv.pop(1)).resolve() for _ in range(3))
 MAN7 = ROOT / 'man/engset.7'
+TEMPLATES = (['new', 'shop', '--template', ''], ['server', 'tcp', 'elixir'])
 
 
 def output(*command):
@@ -39,13 +40,13 @@ class Pages(unittest.TestCase):
 class Completions(unittest.TestCase):
     def test_bash_completes_subcommands_and_options(self):
         script = '. "$0"; COMP_WORDS=("$@") COMP_CWORD=$(($# - 1)); _engset "$1" "${!#}"; echo "${COMPREPLY[*]}"'
-        for words, expected in [(['r'], ['rollback', 'run'])] + [([name, '-'], ['--help', *options]) for name, options in OPTIONS.items()]:
+        for words, expected in [(['r'], ['rollback', 'run']), TEMPLATES] + [([name, '-'], ['--help', *options]) for name, options in OPTIONS.items()]:
             self.assertEqual(output('bash', '-c', script, ROOT / 'src/cli/completion/engset', ENGSET, *words).split(), expected)
 
     @unittest.skipUnless(shutil.which('zsh'), 'zsh is not installed')
     def test_zsh_gets_subcommands_and_options(self):
         script = '_describe() { print -l -- ${${(P)2}%%:*} }; words=("$@") CURRENT=$# PREFIX=$@[-1]; . $0'
-        for words, expected in [([''], list(OPTIONS))] + [([name, '-'], options) for name, options in OPTIONS.items()]:
+        for words, expected in [([''], list(OPTIONS)), TEMPLATES] + [([name, '-'], options) for name, options in OPTIONS.items()]:
             self.assertEqual(output('zsh', '-fc', script, ROOT / 'src/cli/completion/_engset', ENGSET, *words).split(), expected)
 
 

@@ -1,0 +1,55 @@
+#!/usr/bin/env python3
+"""embed.py OUTPUT DEPFILE - writes the C source of the table in templates.h."""
+import os
+import sys
+from pathlib import Path
+
+FOLDER = Path(__file__).resolve().parent / 'templates'
+
+# Each file of a project, and the files of FOLDER that are joined to make it.
+COMMON = {
+    '.gitignore': ['common/gitignore'],
+    'Makefile': ['common/rules.mk'],
+    'src/counter.c': ['common/counter.c'],
+    'src/counter.h': ['common/counter.h'],
+}
+SERVER = COMMON | {
+    'README.md': ['server/start.md', 'common/operate.md'],
+    'src/application.c': ['server/application.c'],
+    'test/test.c': ['server/test.c'],
+}
+TCP = COMMON | {
+    'README.md': ['tcp/start.md', 'common/operate.md'],
+    'src/application.c': ['tcp/application.c'],
+    'src/connection.c': ['tcp/connection.c'],
+    'test/test.c': ['tcp/test.c'],
+}
+ELIXIR = SERVER | {
+    '.gitignore': ['common/gitignore', 'elixir/gitignore'],
+    'Makefile': ['common/rules.mk', 'elixir/rules.mk'],
+    'README.md': ['elixir/start.md', 'common/operate.md', 'elixir/deploy.md'],
+    'lib/application.ex': ['elixir/application.ex'],
+    'lib/counter.ex': ['elixir/counter.ex'],
+    'mix.exs': ['elixir/mix.exs'],
+    'test/counter_test.exs': ['elixir/counter_test.exs'],
+    'test/test_helper.exs': ['elixir/test_helper.exs'],
+    'vendor/engset_program.erl': ['../../../../clients/beam/engset_program/src/engset_program.erl'],
+}
+TEMPLATES = {'server': SERVER, 'tcp': TCP, 'elixir': ELIXIR}
+
+
+def row(template: str, path: str, sources: list[str]) -> str:
+    data = ','.join(map(str, b'\n'.join((FOLDER / source).read_bytes() for source in sources)))
+    return f'{{"{template}", "{path}", (const char *)(const unsigned char[]){{{data},0}}}},\n'
+
+
+def main(output: Path, depfile: Path) -> None:
+    files = [(template, path, sources) for template, paths in TEMPLATES.items() for path, sources in sorted(paths.items())]
+    output.write_text('#include "cli/new/templates.h"\nconst struct esi_template_file esi_template_files[] = {\n' +
+                      ''.join(row(*file) for file in files) + '{0}};\n')
+    inputs = {os.path.relpath(FOLDER / source).replace(' ', '\\ ') for _, _, sources in files for source in sources}
+    depfile.write_text(f'{output}: {" ".join(sorted(inputs))}\n')
+
+
+if __name__ == '__main__':
+    main(Path(sys.argv[1]), Path(sys.argv[2]))

@@ -1,0 +1,205 @@
+/* new.c - `engset new`: writes a project from a template into a new folder. */
+#include <ctype.h>
+#include <errno.h>
+#include <getopt.h>
+#include <libgen.h>
+#include <limits.h>
+#include <stdarg.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+#include "cli/new/templates.h"
+#include "cli/verb.h"
+
+#define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_"
+enum { NAME_LENGTH_MAX = 40, FILE_PATH_MAX = 64 };
+
+static const char help[] =
+    "Usage: engset new NAME [--template server|tcp|elixir]\n"
+    "       engset new shop --template tcp\n\n"
+    "Makes the folder NAME with a supervised server, its test, a README, and a Makefile with the targets "
+    "run,\n"
+    "test and release. The folder must not exist. NAME may be a path. Its last part is a letter and up to "
+    "39\n"
+    "letters, digits, - or _. In lower case, and with _ for -, it names the application and its node.\n\n"
+    "  --template KIND   which project to make (server)\n\n"
+    "  server   a server that holds state and answers calls\n"
+    "  tcp      the same behind a listener, with a protocol of lines\n"
+    "  elixir   the same below the supervisor of a Mix project, which calls it\n\n"
+    "Exit status: 0 done, 1 the folder exists or cannot be written, 2 misuse.\n";
+
+struct project {
+    const char *folder, *template_name;
+    char lower[NAME_LENGTH_MAX + 1], camel[NAME_LENGTH_MAX + 1], upper[NAME_LENGTH_MAX + 1];
+};
+
+static _Noreturn void __attribute__((format(printf, 1, 2))) new_refuse(const char *format, ...)
+{
+    va_list arguments;
+    fputs("error: ", stderr);
+    va_start(arguments, format);
+    (void)vfprintf(stderr, format, arguments); /* the status tells it, too */
+    va_end(arguments);
+    fputs(". engset new --help tells more.\n", stderr);
+    exit(ESI_MISUSED);
+}
+
+/* ---- the name ---- */
+
+/* Each word of `list` stands between blanks. */
+static bool name_is_in(const char *name, size_t length, const char *list)
+{
+    char word[NAME_LENGTH_MAX + 3];
+    snprintf(word, sizeof word, " %.*s ", (int)length, name);
+    return strstr(list, word) != NULL;
+}
+
+static void name_check_reserved(const struct project *project)
+{
+    static const char of_elixir[] =
+        " asn1 compiler crypto eex elixir erts ex_unit false hex iex inets kernel logger mix mnesia nil "
+        "observer"
+        " parsetools public_key runtime_tools sasl ssh ssl stdlib syntax_tools tools true ";
+    const char *name = project->lower;
+    if (name_is_in(name, strcspn(name, "_"), " es esi ") || strcmp(name, "undefined") == 0)
+        new_refuse("Engset reserves the name '%s': take another, such as my_%s", name, name);
+    if (strcmp(project->template_name, "elixir") == 0 &&
+        (name_is_in(name, strlen(name), of_elixir) || strcmp(project->camel, "Elixir") == 0))
+        new_refuse("Elixir or Erlang uses the name '%s': take another, such as my_%s", name, name);
+}
+
+static void name_read(struct project *project)
+{
+    char path[PATH_MAX - FILE_PATH_MAX];
+    if (snprintf(path, sizeof path, "%s", project->folder) >= (int)sizeof path)
+        new_refuse("the path is too long");
+    const char *name = *path ? basename(path) : "";
+    if (!isalpha((unsigned char)*name) || name[strspn(name, NAME_CHARACTERS)])
+        new_refuse("a name begins with a letter from a to z, and has only such letters, digits, - and _");
+    if (strlen(name) > NAME_LENGTH_MAX)
+        new_refuse("a name has at most %d characters", NAME_LENGTH_MAX);
+    char *camel = project->camel;
+    for (size_t i = 0; name[i]; i++) {
+        const int character = name[i] == '-' ? '_' : (unsigned char)name[i];
+        project->lower[i] = (char)tolower(character);
+        project->upper[i] = (char)toupper(character);
+        if (character != '_')
+            *camel++ = (char)(i == 0 || project->lower[i - 1] == '_' ? toupper(character) : character);
+    }
+    name_check_reserved(project);
+}
+
+/* ---- the files ---- */
+
+/* Returns the project's file after `file`, or its first one after NULL. NULL: there are no more. */
+static const struct esi_template_file *file_next(const struct project *project,
+                                                 const struct esi_template_file *file)
+{
+    for (file = file ? file + 1 : esi_template_files; file->template_name; file++)
+        if (strcmp(file->template_name, project->template_name) == 0)
+            return file;
+    return NULL;
+}
+
+static char *file_path(const struct project *project, const struct esi_template_file *file,
+                       char out[PATH_MAX])
+{
+    snprintf(out, PATH_MAX, "%s/%s", project->folder, file->path);
+    return out;
+}
+
+static bool text_skip(const char **text, const char *word)
+{
+    if (strncmp(*text, word, strlen(word)) != 0)
+        return false;
+    *text += strlen(word);
+    return true;
+}
+
+/* False: errno gives the cause. */
+static bool file_write(const struct project *project, const struct esi_template_file *file)
+{
+    char path[PATH_MAX];
+    if (mkdir(dirname(file_path(project, file, path)), 0777) != 0 && errno != EEXIST)
+        return false;
+    FILE *out = fopen(file_path(project, file, path), "wxe");
+    if (!out)
+        return false;
+    for (const char *text = file->text; *text;) {
+        if (text_skip(&text, "my_app"))
+            fputs(project->lower, out);
+        else if (text_skip(&text, "MyApp"))
+            fputs(project->camel, out);
+        else if (text_skip(&text, "MY_APP"))
+            fputs(project->upper, out);
+        else
+            fputc(*text++, out);
+    }
+    const bool has_failed = ferror(out);
+    return fclose(out) == 0 && !has_failed;
+}
+
+static void project_remove(const struct project *project)
+{
+    char path[PATH_MAX];
+    for (const struct esi_template_file *file = NULL; (file = file_next(project, file));) {
+        (void)unlink(file_path(project, file, path)); /* it may not exist yet */
+        (void)rmdir(dirname(path));                   /* succeeds after its last file */
+    }
+    (void)rmdir(project->folder); /* it may be gone already */
+}
+
+static bool project_write(const struct project *project)
+{
+    if (mkdir(project->folder, 0777) != 0) {
+        fprintf(stderr, "error: cannot make the folder %s: %s\n", project->folder,
+                errno == EEXIST ? "it exists, and is left as it is. Take another name." : strerror(errno));
+        return false;
+    }
+    for (const struct esi_template_file *file = NULL; (file = file_next(project, file));)
+        if (!file_write(project, file)) {
+            fprintf(stderr, "error: cannot write %s/%s: %s\n", project->folder, file->path, strerror(errno));
+            project_remove(project);
+            return false;
+        }
+    return true;
+}
+
+/* ---- the command ---- */
+
+static void project_print(const struct project *project)
+{
+    printf("The application %s is in the folder %s:\n", project->lower, project->folder);
+    for (const struct esi_template_file *file = NULL; (file = file_next(project, file));)
+        printf("  %s\n", file->path);
+    puts("In that folder, `make test` tests it and `make run` starts it. README.md has the next steps.");
+}
+
+int esi_verb_new(int argc, char **argv)
+{
+    static const struct option known[] = {
+        {"template", required_argument, NULL, 't'}, {"help", no_argument, NULL, 'h'}, {0}};
+    struct project project = {.template_name = "server"};
+    for (int option; (option = getopt_long(argc, argv, ":", known, NULL)) != -1;) {
+        if (option == 'h') {
+            fputs(help, stdout);
+            return ESI_DONE;
+        }
+        if (option == '?')
+            new_refuse("the only option of new is --template");
+        project.template_name = option == 't' ? optarg : "";
+    }
+    if (!file_next(&project, NULL))
+        new_refuse("--template needs server, tcp or elixir");
+    if (argc - optind != 1)
+        new_refuse("new needs one NAME, as in engset new shop --template tcp");
+    project.folder = argv[optind];
+    name_read(&project);
+    if (!project_write(&project))
+        return ESI_FAILED;
+    project_print(&project);
+    return ESI_DONE;
+}

@@ -1,0 +1,8 @@
+/* application.c - the supervision tree, and the defaults of the settings. The Makefile defines VERSION. */
+#include "counter.h"
+
+/* After more than 5 restarts within 10 s the supervisor gives up, and the node ends. */
+ES_SUPERVISOR(root, .intensity = 5, .period_s = 10,
+              ES_CHILDREN({.id = "counter", ES_START(counter_server, .name = "counter")}));
+
+ES_APPLICATION(my_app, .version = VERSION, .supervisor = &root, .env = "#{limit => 1000000}");

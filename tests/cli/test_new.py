@@ -1,0 +1,188 @@
+#!/usr/bin/env python3
+"""test_new.py BUILD ELIXIR CLASS - `engset new`, installed outside the source tree: each template does what its README says.
+
+ELIXIR is a folder into which the class Elixir installs Elixir of conda-forge, unless it is in PATH."""
+import os
+import pathlib
+import re
+import shutil
+import signal
+import socket
+import subprocess
+import sys
+import tempfile
+import time
+import unittest
+import urllib.request
+
+BUILD, ELIXIR = (pathlib.Path(sys.argv.pop(1)).resolve() for _ in range(2))
+LIMIT_S = 240
+ROOT = tempfile.TemporaryDirectory()
+
+
+def setUpModule():
+    unittest.addModuleCleanup(ROOT.cleanup)
+    subprocess.run(['meson', 'install', '-C', BUILD, '--no-rebuild', '--quiet', '--destdir', ROOT.name], check=True)
+
+
+class Installed(unittest.TestCase):
+    def setUp(self):
+        self.folder = self.home = pathlib.Path(tempfile.mkdtemp(prefix='a user ', dir=ROOT.name))
+        command, package = (next(pathlib.Path(ROOT.name).rglob(name)) for name in ('bin/engset', 'engset.pc'))
+        self.env = {'PATH': f'{command.parent}:{os.environ["PATH"]}', 'HOME': str(self.home), 'LC_ALL': 'C.UTF-8',
+                    'PKG_CONFIG_PATH': str(package.parent), 'PKG_CONFIG_SYSROOT_DIR': ROOT.name, 'CC': os.environ.get('CC', 'cc'),
+                    'ERL_EPMD_PORT': self.reserve_port(), 'ES_START_EPMD': '0'}
+
+    def reserve_port(self):
+        holder = socket.socket()
+        self.addCleanup(holder.close)
+        holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        holder.bind(('127.0.0.1', 0))
+        return str(holder.getsockname()[1])
+
+    def attempt(self, command):
+        return subprocess.run(command, shell=True, cwd=self.folder, env=self.env, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                              stderr=subprocess.STDOUT, text=True, check=False, timeout=LIMIT_S)
+
+    def shell(self, command, status=0):
+        result = self.attempt(command)
+        self.assertEqual(result.returncode, status, f'{command}\n{result.stdout}')
+        self.assertNotIn('warning', result.stdout)
+        return result.stdout
+
+    def start(self, command, ready):
+        """Runs a command in the background. Returns it, and the first true result of `ready(output)`."""
+        with tempfile.NamedTemporaryFile(dir=self.home, delete=False) as log:
+            process = subprocess.Popen(f'exec {command}', shell=True, cwd=self.folder, env=self.env, stdin=subprocess.PIPE, stdout=log,
+                                       stderr=log, start_new_session=True)
+        self.addCleanup(self.stop, process)
+        deadline = time.monotonic() + LIMIT_S
+        while not (result := ready(output := pathlib.Path(log.name).read_text())):
+            self.assertTrue(process.poll() is None and time.monotonic() < deadline, pathlib.Path(log.name).read_text())
+            time.sleep(0.1)
+        self.assertNotIn('warning', output)
+        return process, result
+
+    @staticmethod
+    def stop(process):
+        if process.poll() is None:
+            os.killpg(process.pid, signal.SIGTERM)
+        process.communicate(timeout=LIMIT_S)
+
+    def make_project(self, arguments):
+        self.folder = self.home
+        self.shell(f'engset new {arguments}')
+        self.folder = self.home / arguments.split()[0]
+
+    def make_run(self, arguments='', child='counter', prompt=''):
+        def is_ready(output):
+            return prompt in output and 'takes commands' in output and self.attempt(f'engset inspect web_shop {child}').returncode == 0
+        return self.start(f'make run ARGS="{arguments}"', is_ready)[0]
+
+    def follow_readme(self, port='7000'):
+        blocks = ''.join(re.findall(r'^```console\n(.*?)^```', (self.folder / 'README.md').read_text(), re.S | re.M))
+        for name in ('top', 'observe', 'upgrade'):
+            self.assertIn(f'$ engset {name} web_shop', blocks)
+        for command, expected in re.findall(r'^\$ (.*)\n((?:[^$].*\n)*)', blocks.replace('7000', port), re.M):
+            if command.startswith('engset observe'):
+                dashboard, address = self.start(command, lambda output: re.search(r'(http://127\.0\.0\.1:\S+)\n', output))
+                with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(address[1] + 'api/tree', timeout=LIMIT_S) as page:
+                    self.assertIn(b'counter', page.read())
+                self.stop(dashboard)
+            else:
+                self.assertIn('counter' if command.startswith('engset tree') else expected, self.shell(command))
+
+    def check_make_test(self):
+        output = self.shell('make test')
+        self.assertIn('200 seeds passed', output)
+        self.shell('sed -i.good "s/total += amount/total = amount/" src/counter.c')
+        self.assertIn('--replay', self.shell('make -k test CFLAGS=', 2))
+        self.shell('mv src/counter.c.good src/counter.c')
+        return output
+
+
+class Server(Installed):
+    def test_the_readme_holds(self):
+        self.make_project('Web-Shop')
+        self.check_make_test()
+        node = self.make_run()
+        self.assertIn('runs already', self.shell('make run', 2))
+        self.follow_readme()
+        self.assertIn('version 2 exists', self.shell('make release VERSION=2', 2))
+        self.shell('sed -i "s/total, limit;/total, limit, more;/" src/counter.c && make release')
+        self.shell('engset upgrade web_shop 3', 1)
+        self.shell('''echo 'ES_CONVERT_FIELDS(counter_server, "1");' >>src/counter.c && make release VERSION=1.4.0''')
+        self.shell('engset upgrade web_shop 1.4.0 && engset promote web_shop && engset stop web_shop')
+        self.assertEqual(node.wait(LIMIT_S), 0)
+        self.shell('sed -i /ES_CONVERT/d src/counter.c && make release RELEASE=../web_shop')
+        self.assertIn('web_shop.limit is 0, and must be an integer from 1', self.shell('engset run ../web_shop --set web_shop.limit=0', 1))
+        self.make_run()
+        self.assertIn('Welcome', self.shell('engset call web_shop counter hello'))
+
+
+class Tcp(Installed):
+    def test_the_readme_holds_and_a_connection_outlives_the_upgrade(self):
+        port = self.reserve_port()
+        self.make_project('web-shop --template tcp')
+        self.check_make_test()
+        self.make_run(f'--set web_shop.listen={port}', 'listener')
+        self.shell('engset call web_shop listener count_children')  # it answers when it listens
+        with socket.create_connection(('127.0.0.1', int(port)), LIMIT_S) as client, client.makefile() as replies:
+            self.follow_readme(port)
+            client.sendall(b'GET\nQUIT\n')
+            self.assertEqual(replies.read(), 'OK 2\nBYE 2\n')
+
+
+class Elixir(Installed):
+    def test_the_readme_holds(self):
+        self.start('epmd -address 127.0.0.1', lambda _: self.attempt('epmd -names').returncode == 0)
+        self.make_project('web-shop --template=elixir')
+        self.assertRegex(self.check_make_test(), '2 tests, 0 failures|: 2 passed')
+        node = self.make_run('--set web_shop.limit=10', prompt='iex(')
+        self.follow_readme()
+        self.assertIn('out_of_range', self.shell('engset call web_shop counter "{add, 9}"'))
+        self.stop(node)
+        self.shell('make release RELEASE=../deployed && mix release')
+        self.env |= {'WEB_SHOP_RELEASE': '../deployed', 'RELEASE_DISTRIBUTION': 'name', 'RELEASE_NODE': 'deployed@127.0.0.1',
+                     'ERL_AFLAGS': '-kernel inet_dist_use_interface {127,0,0,1}'}
+        script = '_build/dev/rel/web_shop/bin/web_shop'
+        self.start(f'{script} start', lambda _: '{:ok, 0}' in self.attempt(f'{script} rpc "IO.inspect(WebShop.Counter.get())"').stdout)
+
+
+class Names(Installed):
+    def test_a_keyword_or_a_name_of_libc_or_of_the_template_is_valid(self):
+        for name in ('int', 'errno', 'main', 'counter', 'test', 'my_app_' + 'x' * 33):
+            self.make_project(name)
+            self.shell('make test SEEDS=1 CFLAGS=-Wall')
+
+    def test_a_wrong_command_line_is_refused_and_makes_nothing(self):
+        for cause, rows in {'begins with a letter': ['""', '.', '/', '9lives', '"a b"', 'a.b', 'café', "'a$b'", '-- -a'],
+                            'at most 40': ['x' * 41], 'too long': ['x/' * 3000], 'Engset reserves': ['es', 'ES-start', 'undefined'],
+                            'Erlang uses': ['logger --template elixir'], 'one NAME': ['', 'a tcp'], 'only option': ['a --force'],
+                            'server, tcp or elixir': ['a --template udp', 'a --template']}.items():
+            for arguments in rows:
+                self.assertIn(cause, self.shell(f'engset new {arguments}', 2))
+        self.assertEqual(os.listdir(self.home), [])
+
+    def test_nothing_is_overwritten(self):
+        self.shell('engset new "$PWD/shop/" && echo mine | tee file shop/Makefile && ln -s absent link')
+        for name in ('shop', 'file', 'link'):
+            self.assertIn('it exists', self.shell(f'engset new {name}', 1))
+        self.assertEqual(self.shell('cat file shop/Makefile; ls').split(), ['mine', 'mine', 'file', 'link', 'shop'])
+
+    def test_a_write_that_fails_leaves_no_part_of_a_project(self):
+        self.assertIn('File too large', self.shell('trap "" XFSZ; ulimit -f 8; engset new shop --template elixir', 1))
+        self.assertIn('No such file', self.shell('engset new absent/shop', 1))
+        self.assertEqual(os.listdir(self.home), [])
+
+
+if __name__ == '__main__':
+    if sys.argv[1] == 'Elixir' and not shutil.which('mix'):
+        if not (ELIXIR / 'bin/mix').exists() and shutil.which('micromamba'):
+            subprocess.run(['micromamba', 'create', '-q', '-y', '-p', ELIXIR, '-c', 'conda-forge', 'elixir'], check=True)
+        os.environ['PATH'] = f'{ELIXIR}/bin:{os.environ["PATH"]}'
+    for tool in ('make', 'pkg-config', *{'Tcp': ['nc'], 'Elixir': ['mix']}.get(sys.argv[1], [])):
+        if not shutil.which(tool):
+            print(f'skipped: {tool} is not installed')
+            sys.exit(77)
+    unittest.main()
