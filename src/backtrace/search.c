@@ -38,6 +38,21 @@ static bool frame_leads_to_top(struct esi_frame frame, struct esi_stack_span spa
     return span.high - frame.sp <= OUTERMOST_FRAME_BYTES;
 }
 
+/* An earlier call of this library leaves return addresses on the stack. Their way out of the library leads to a
+ * call of something else. */
+static bool frame_is_stale(struct esi_frame frame, struct esi_stack_span span)
+{
+    const struct esi_module *library = esi_module_of((uintptr_t)frame_is_stale);
+    while (esi_module_of(frame.pc) == library) {
+        const struct esi_frame callee = frame;
+        if (!esi_unwind_step(&frame, span) || frame.sp <= callee.sp)
+            break;
+        if (esi_module_of(frame.pc) != library)
+            return !call_may_lead_to(frame.pc, callee.pc - 1);
+    }
+    return false;
+}
+
 bool esi_frame_search_caller(struct esi_frame *frame, struct esi_stack_span span)
 {
     struct esi_frame caller = {.is_call = true};
@@ -51,7 +66,7 @@ bool esi_frame_search_caller(struct esi_frame *frame, struct esi_stack_span span
         caller.sp = at + 2 * sizeof at;
 #endif
         if (caller.sp > at && esi_module_of(caller.pc) && call_may_lead_to(caller.pc, frame->pc - 1) &&
-            frame_leads_to_top(caller, span)) {
+            frame_leads_to_top(caller, span) && !frame_is_stale(caller, span)) {
             *frame = caller;
             return true;
         }
