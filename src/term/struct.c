@@ -248,11 +248,12 @@ static es_term struct_put_pid(uint64_t **to, const uint8_t *at)
     return es_pid_is_none(pid) ? es_from_atom(none_pid) : esi_put_pid(to, pid);
 }
 
+/* A field that was never set may have the tag of a pointer. */
 static es_term struct_put_atom(const uint8_t *at)
 {
     es_atom atom;
     memcpy(&atom, at, sizeof atom);
-    return es_from_atom(atom.w == 0 ? es_am_undefined : atom);
+    return es_from_atom(esi_tag(atom.w) == ESI_TAG_ATOM ? atom : es_am_undefined);
 }
 
 static es_term struct_put_ref(uint64_t **to, const uint8_t *at)
