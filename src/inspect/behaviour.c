@@ -3,14 +3,14 @@
 
 #include <engset/statem.h>
 #include <stdlib.h>
-#include <string.h>
+#include <sys/param.h>
 #include "behaviour/gen.h"
 #include "behaviour/part.h"
-#include "proc/mailbox/typed.h"
+#include "proc/mailbox/message.h"
 #include "term/print.h"
 #include "term/struct.h"
 
-ES_ATOMS(not_owned);
+static const struct esi_print_limits state_limits = {.depth = 8, .elements = 64, .bytes = 256};
 
 /* The layouts of those tables. A part has the address of `code_change`. */
 struct common_callbacks {
@@ -104,48 +104,106 @@ void esi_held_print_behaviour(const struct esi_held *held, struct esi_text *out)
     esi_text_str(out, gen->behaviour->name);
 }
 
+/* ---- the state: the process is held meanwhile, so only the terms that are shown are read ---- */
+
 /* A callback may have dropped a term that the state still names. Only the root of a block is safe to read. */
-static es_err term_hide_unless_owned(es_term *term, void *process)
+static bool term_is_owned(es_term term, struct esi_process *p)
 {
-    ESI_LIST_EACH(it, &((struct esi_process *)process)->memory)
+    ESI_LIST_EACH(it, &p->memory)
     {
-        if (ESI_CONTAINER_OF(it, struct esi_message, in_list)->term.w == term->w)
-            return ES_OK;
+        if (ESI_CONTAINER_OF(it, struct esi_message, in_list)->term.w == term.w)
+            return true;
     }
-    *term = es_from_atom(not_owned);
-    return ES_OK;
+    return false;
 }
 
-static void state_print(struct esi_process *p, const struct es_struct_descriptor *type, const char *state,
+static void state_print_term(struct esi_process *p, es_term term, struct esi_text *out)
+{
+    if (es_is_none(term))
+        esi_text_str(out, "undefined");
+    else if (esi_term_is_word(term) || term_is_owned(term, p))
+        esi_print_bounded(out, term, state_limits);
+    else
+        esi_text_str(out, "not_owned");
+}
+
+/* For a field that has neither terms nor structs. */
+static void state_print_plain(struct es_struct_field field, const char *object, struct esi_text *out)
+{
+    /* The size of each kind of element divides this product. */
+    field.size = (uint32_t)MIN(field.size, state_limits.elements * sizeof(es_pid) * sizeof(es_ref));
+    struct esi_message *block = esi_message_new(esi_field_measure(&field, object) * sizeof(uint64_t));
+    if (!block) {
+        esi_text_str(out, "...");
+        return;
+    }
+    const es_term term = esi_field_to_term(&field, object, &(uint64_t *){block->words}, &block->offheap);
+    esi_message_count_binaries(block);
+    esi_print_bounded(out, es_is_none(term) ? es_from_atom(es_am_undefined) : term, state_limits);
+    esi_message_free(block);
+}
+
+static void state_print_struct(struct esi_process *p, const struct es_struct_descriptor *kept,
+                               const char *object, struct esi_text *out);
+
+/* For a field of terms or of structs. */
+static void state_print_elements(struct esi_process *p, const struct es_struct_field *field,
+                                 const char *object, struct esi_text *out)
+{
+    const size_t stride = field->type ? field->type->size : sizeof(es_term), count = field->size / stride;
+    const bool is_array = field->kind & ESI_FIELD_ARRAY;
+    esi_text_str(out, is_array ? "[" : "");
+    for (size_t i = 0; i < MIN(count, state_limits.elements) && !out->cut; i++) {
+        const void *element = object + field->offset + i * stride;
+        esi_text_str(out, i > 0 ? "," : "");
+        if (field->type)
+            state_print_struct(p, field->type, element, out);
+        else
+            state_print_term(p, *(const es_term *)element, out);
+    }
+    esi_text_str(out, count > state_limits.elements ? ",...]" : is_array ? "]" : "");
+}
+
+static void state_print_struct(struct esi_process *p, const struct es_struct_descriptor *kept,
+                               const char *object, struct esi_text *out)
+{
+    esi_text_char(out, '{');
+    esi_print_short(out, es_from_atom(*kept->atom));
+    for (const struct es_struct_field *field = kept->fields; field < kept->fields + kept->field_count;
+         field++) {
+        esi_text_char(out, ',');
+        if (field->type || field->kind % ESI_FIELD_ARRAY == ESI_FIELD_ANY)
+            state_print_elements(p, field, object, out);
+        else
+            state_print_plain(*field, object, out);
+    }
+    esi_text_char(out, '}');
+}
+
+static void state_print(const struct esi_held *held, const struct es_struct_descriptor *type, size_t offset,
                         struct esi_text *out)
 {
+    const struct esi_gen *gen = held->process->react_state;
     const struct es_struct_descriptor *kept = type ? esi_struct_kept(type) : NULL;
-    void *copy = kept ? malloc(kept->size) : NULL;
-    struct esi_message *block = NULL;
-    if (copy) {
-        state_copy(copy, state, kept->size);
-        esi_struct_each_term(kept, copy, term_hide_unless_owned, p);
-        block = esi_struct_to_message(kept, copy);
-        free(copy);
+    /* In an upgrade the process gets the new state, which may be smaller, before the new callbacks. */
+    char *copy = kept && sizeof *gen + offset + kept->size <= gen->bytes ? malloc(kept->size) : NULL;
+    if (!copy) {
+        esi_text_str(out, "undefined");
+        return;
     }
-    esi_print_bounded(out, block ? block->term : es_from_atom(es_am_undefined),
-                      (struct esi_print_limits){8, 64, 256});
-    if (block)
-        esi_message_free(block);
+    state_copy(copy, gen->state + offset, kept->size);
+    state_print_struct(held->process, kept, copy, out);
+    free(copy);
 }
 
 static void statem_print_state(const struct esi_held *held, const struct statem_callbacks *statem,
                                struct esi_text *out)
 {
     const struct esi_gen *gen = held->process->react_state;
-    es_term state = statem_state(gen);
-    if (!statem->handle_event) {
+    if (statem->handle_event)
+        state_print_term(held->process, statem_state(gen), out);
+    else
         esi_text_str(out, statem->states[statem_index(gen)].name ?: "undefined");
-        return;
-    }
-    if (esi_word_of_small(esi_small(state.w)) != state.w && !es_is_atom(state))
-        term_hide_unless_owned(&state, held->process);
-    esi_print_short(out, state);
 }
 
 bool esi_held_print_state(const struct esi_held *held, struct esi_text *out)
@@ -160,10 +218,10 @@ bool esi_held_print_state(const struct esi_held *held, struct esi_text *out)
         esi_text_char(out, '{');
         statem_print_state(held, callbacks.statem, out);
         esi_text_char(out, ',');
-        state_print(held->process, callbacks.common->state, gen->state + sizeof(es_term), out);
+        state_print(held, callbacks.common->state, sizeof(es_term), out);
         esi_text_char(out, '}');
     } else if (callbacks.common->state) {
-        state_print(held->process, callbacks.common->state, gen->state, out);
+        state_print(held, callbacks.common->state, 0, out);
     }
     return true;
 }
