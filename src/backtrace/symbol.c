@@ -14,12 +14,12 @@
 #include "base/fail.h"
 #include "base/fail_exempt.h"
 
-enum { FILES_MAX = 64, LINES_CACHED = 256, LINES_TRIED = 4 };
+enum { FILES_MAX = 64, LINES_CACHED = 256, LINES_TRIED = 4, NAME_OFFSET_MAX = (1 << 30) - 1 };
 
 struct entry {
     uint64_t address;
     uint32_t size;
-    uint32_t name : 31, is_global : 1;
+    uint32_t name : 30, is_global : 1, is_unmarked : 1;
 };
 
 /* What is cached for one module. It is kept even if nothing was found, so that the file is not read again. */
@@ -57,20 +57,40 @@ static int compare_entries(const void *a, const void *b)
     return x->address < y->address ? -1 : x->address > y->address;
 }
 
+static const char *symbol_name(const struct file *file, const ElfW(Sym) * symbol)
+{
+    return symbol->st_name < file->names_size ? file->names + symbol->st_name : "";
+}
+
+/* `symbols` begins with the name of an object file, or of its source. Its local symbols follow, among them the
+ * constructor of engset/mark.h. */
+static bool object_is_unmarked(const struct file *file, const ElfW(Sym) * symbols, size_t count)
+{
+    const char *name = symbol_name(file, symbols), *suffix = strrchr(name, '.');
+    for (size_t i = 1; i < count && ELF64_ST_TYPE(symbols[i].st_info) != STT_FILE; i++)
+        if (strstr(symbol_name(file, &symbols[i]), "esi_mark_object"))
+            return false;
+    return suffix && (strcmp(suffix, ".c") == 0 || strstr(name, ".c.o"));
+}
+
 static void keep_functions(struct file *file, const ElfW(Sym) * symbols, size_t count)
 {
+    bool is_unmarked = false;
     file->entries = esi_alloc_zeroed(count + 1, sizeof *file->entries);
     for (size_t i = 0; file->entries && i < count; i++) {
         unsigned type = symbols[i].st_info & 0xf;
+        if (type == STT_FILE)
+            is_unmarked = object_is_unmarked(file, symbols + i, count - i);
         if ((type != STT_FUNC && type != STT_GNU_IFUNC) || symbols[i].st_shndx == SHN_UNDEF ||
-            symbols[i].st_name >= file->names_size || symbols[i].st_name > INT32_MAX)
+            symbols[i].st_name >= file->names_size || symbols[i].st_name > NAME_OFFSET_MAX)
             continue;
         uint64_t size = symbols[i].st_size;
         bool is_global =
             symbols[i].st_info >> 4 != STB_LOCAL && ELF64_ST_VISIBILITY(symbols[i].st_other) == STV_DEFAULT;
         file->entries[file->count++] =
             (struct entry){symbols[i].st_value, size > UINT32_MAX ? UINT32_MAX : (uint32_t)size,
-                           symbols[i].st_name & INT32_MAX, is_global};
+                           symbols[i].st_name & NAME_OFFSET_MAX, is_global,
+                           is_unmarked && ELF64_ST_BIND(symbols[i].st_info) == STB_LOCAL};
     }
     if (file->count)
         qsort(file->entries, file->count, sizeof *file->entries, compare_entries);
@@ -152,6 +172,7 @@ static void symbol_find_function(const struct file *file, uint64_t address, stru
     name_main(out->function);
     out->offset = address - entry->address;
     out->is_global = entry->is_global;
+    out->is_unmarked = entry->is_unmarked;
 }
 
 /* ---- lines ---- */

@@ -17,6 +17,7 @@ struct esi_symbol {
     char function[96]; /* "" when unknown; a name of C++ is demangled */
     uint64_t offset;   /* from the function's start, or from the module's base when the function is unknown */
     bool is_global;    /* the function is visible outside its module */
+    bool is_unmarked;  /* the function is static, in a C file that does not include engset.h */
     char module[48];   /* "" when `pc` is in no module */
     char file[128];    /* "" when unknown */
     int line;          /* 0 when unknown */

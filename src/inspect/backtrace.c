@@ -147,18 +147,6 @@ static void reading_run(struct reading *reading, es_pid pid)
 
 /* ---- names ---- */
 
-/* In a static link only the source's folder tells the runtime's static functions from the program's. */
-static bool file_is_of_runtime(const char *file)
-{
-    static const char *const folders[] = {"base/",      "platform/",  "term/",   "schedule/", "mailbox/",
-                                          "process/",   "call/",      "link/",   "port/",     "chan/",
-                                          "behaviour/", "supervise/", "inspect/"};
-    for (size_t i = 0; i < sizeof folders / sizeof *folders; i++)
-        if (strncmp(file, folders[i], strlen(folders[i])) == 0)
-            return true;
-    return false;
-}
-
 static void frame_resolve(uintptr_t pc, struct esi_source_frame *out)
 {
     const char *name = out->symbol.function;
@@ -167,8 +155,9 @@ static void frame_resolve(uintptr_t pc, struct esi_source_frame *out)
                       strncmp(name, "esi_", 4) != 0;
     if (out->is_program && strstr(out->symbol.file, ".h"))
         esi_symbol_find_outer(pc, &out->symbol);
+    /* In a static link the runtime is in the program's module. None of its files has the mark. */
     if (esi_module_of(pc) == esi_module_of((uintptr_t)frame_resolve) &&
-        (!name[0] || esi_place_is_below_all(pc) || file_is_of_runtime(out->symbol.file)))
+        (!name[0] || esi_place_is_below_all(pc) || out->symbol.is_unmarked))
         out->is_program = false;
 }
 

@@ -8,6 +8,9 @@ troubled = executable('troubled', 'fixtures/troubled.c', kwargs: observe_fixture
 inspected = executable('inspected', 'fixtures/inspected.c', kwargs: observe_fixture)
 
 test('observe/processes', observe_python, args: [files('test_processes.py'), inspected], kwargs: observe_test)
+observe_states = executable('states', 'fixtures/call/states.c', c_args: consumer_cflags + '-g',
+  include_directories: public_include, link_with: libengset.get_static_lib(), dependencies: threads, override_options: unoptimized)
+test('observe/states', observe_python, args: [files('test_states.py'), observe_states], kwargs: observe_test)
 # These compile programs as a user does, without a sanitizer.
 if get_option('b_sanitize') == 'none'
   test('observe/node', observe_python, args: [files('test_node.py'), meson.project_build_root()],
