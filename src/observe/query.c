@@ -79,7 +79,10 @@ bool esi_query_process(struct esi_query *q, const char *text, es_pid *out)
     if (es_pid_is_none(*out) && es_atom_find(text, strlen(text), &name) == ES_OK)
         *out = es_whereis(name);
     if (es_pid_is_none(*out) || !es_process_info(*out, &info))
-        esi_query_fail(q, "there is no process '%.255s' in this node: engset ps lists pids and names", text);
+        esi_query_fail(q,
+                       "there is no process '%.255s' in this node: give a registered name, or else the "
+                       "pid that engset ps or engset tree shows",
+                       text);
     return !q->reply.failure;
 }
 

@@ -80,6 +80,7 @@ class CommandLine(Case):
                 'ps a b': "'b' is one argument too many", 'ps --certs c': "applies to a node's name", 'ps \udcff': 'not valid UTF-8',
                 'call counter': 'needs NODE PROCESS TERM', 'profile --for 11m': 'to 10m', 'profile --for nan': 'needs a time',
                 'top --interval 1': 'needs a terminal', 'top ' + 'x' * 256: 'at most 255', 'crashes x': 'ID is a number',
+                'trace --events send': 'some of messages, ', 'trace --events links,': 'some of', 'ps --sort cpu,pid': 'one of',
                 'crashes 1 --limit 1': 'applies to the list', 'stop --\x1b[2J': r'--\x1b[2J'}.items():
             self.assertIn(cause, self.text(*line.split(), status=2))
 
@@ -96,7 +97,7 @@ class CommandLine(Case):
 
     def test_a_failure_has_status_1_and_json_tells_whether_the_node_is_lost(self):
         self.start(TROUBLED)
-        self.assertIn("no process 'nobody'", self.text('inspect', 'nobody', status=1))
+        self.assertRegex(self.text('inspect', 'nobody', status=1), "no process 'nobody'.* the pid that engset ps or engset tree shows")
         self.assertFalse(self.json('inspect', 'nobody', status=1)['is_lost'])
         with open('/dev/full', 'w') as full:
             self.assertEqual(subprocess.call([ENGSET, 'ps', self.target], stdout=full, stderr=subprocess.DEVNULL), 1)

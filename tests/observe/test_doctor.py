@@ -112,6 +112,7 @@ class Doctor(unittest.TestCase):
             resource.prlimit(node.pid, resource.RLIMIT_NOFILE, (20, 20))
             reply = self.expect(node, at('blocked', 'blocked'), ('limit', '20 descriptors'))
             self.assertIn('blocked in read(2)', reply['findings'][0]['text'])
+            self.assertIn('uses 20 of its 20 descriptors', reply['findings'][1]['text'])
             self.assertTrue(node.query('overview')['resident_bytes'])
 
     def test_children_that_are_killed_again_and_again_are_named_in_one_finding(self):

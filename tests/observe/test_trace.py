@@ -37,7 +37,7 @@ class Trace(unittest.TestCase):
 
     def test_text_comes_while_the_trace_runs_and_ctrl_c_ends_it(self):
         with Node(TROUBLED) as node:
-            trace = self.start(node, 'counter', '--events', 'messages')
+            trace = self.start(node, 'counter', '--events', 'links, messages')
             node.query('call', process='counter', term='{add, 42}')
             self.assertRegex(trace.stdout.readline(), r'counter.*\{add,42\}')
             trace.send_signal(signal.SIGINT)
@@ -66,7 +66,7 @@ class Trace(unittest.TestCase):
 
     def test_a_mistake_is_named(self):
         with Node(TROUBLED) as node:
-            for arguments, text in ((['nobody'], 'nobody'), (['--events', 'spawn'], 'choose among'), (['--json', '--format', 'svg'], 'not both')):
+            for arguments, text in ((['nobody'], 'nobody'), (['--events', 'spawn'], 'some of messages'), (['--json', '--format', 'svg'], 'not both')):
                 result = node.engset(ENGSET, 'trace', *arguments)
                 self.assertNotEqual(result.returncode, 0)
                 self.assertIn(text, result.stderr)

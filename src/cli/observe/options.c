@@ -30,6 +30,7 @@ static const struct option {
     const char *help, *fallback;
     const char *choices; /* of a text: "a, b, c" */
     int min, max;
+    bool is_list;    /* of choices, with commas */
     bool needs_name; /* it has no meaning if NODE is a pid */
 } options[] = {
     /* clang-format off */
@@ -58,7 +59,8 @@ static const struct option {
      .min = 1, .max = 1000},
     {"--for", "TIME", OF(trace), TIME, AT(duration_ms), "how long it records", "5s", .min = 1, .max = 600000},
     {"--max", "N", OF(trace), NUMBER, AT(limit), "the most events", "1000", .min = 1, .max = 20000},
-    {"--events", "LIST", OF(trace), TEXT, AT(events), "some of messages,spawns,links,exits", .fallback = "all"},
+    {"--events", "LIST", OF(trace), TEXT, AT(events), "the kinds, with commas", "all",
+     .choices = "messages, spawns, links, exits, all", .is_list = true},
     {"--format", "FORMAT", OF(trace), TEXT, AT(format), "the output", .choices = "text, svg, mermaid, perfetto"},
     {"--http-port", "N", OF(observe), NUMBER, AT(http_port), "the dashboard's port (a free one)", .max = 65535},
     {"--actions", NULL, OF(observe), FLAG, AT(has_actions), .help = "lets the page kill a process"},
@@ -165,9 +167,17 @@ static int64_t time_read(const struct option *option, const char *text)
 
 static const char *text_read(const struct option *option, const char *text)
 {
-    if (option->choices && (strchr(text, ',') ||
-                            !strstr(esi_format(" %s,", option->choices).text, esi_format(" %s,", text).text)))
-        esi_observe_refuse("%s needs one of %s, not '%s'", option->name, option->choices, text);
+    for (const char *word = text; option->choices; word++) {
+        word += option->is_list ? strspn(word, " ") : 0;
+        const int length = (int)strcspn(word, ",");
+        if ((word[length] && !option->is_list) ||
+            !strstr(esi_format(" %s,", option->choices).text, esi_format(" %.*s,", length, word).text))
+            esi_observe_refuse("%s needs %s of %s, not '%s'", option->name, option->is_list ? "some" : "one",
+                               option->choices, text);
+        word += length;
+        if (!*word)
+            break;
+    }
     return text;
 }
 

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 #include "observe/descriptors.h"
 #include "observe/doctor/diagnose.h"
@@ -43,7 +44,9 @@ static void limit_check(struct esi_finding *finding, const char *what, int64_t u
 {
     if (!esi_limit_is_near(used, limit) || !esi_finding_begin(finding, "limit"))
         return;
-    esi_finding_print(finding, "The node uses %" PRId64 " of its %" PRId64 " %s.", used, limit, what);
+    /* A descriptor that is older than the limit may lie above it. */
+    esi_finding_print(finding, "The node uses %" PRId64 " of its %" PRId64 " %s.", MIN(used, limit), limit,
+                      what);
     esi_finding_end(finding, 1, advice, subcommand, "");
 }
 

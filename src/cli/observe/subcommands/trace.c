@@ -156,8 +156,6 @@ int esi_run_trace(const struct esi_observe_options *options, struct esi_target *
     json_t *arguments =
         json_pack("{s:I,s:i,s:s,s:o*}", "duration_ms", (json_int_t)options->duration_ms, "max",
                   options->limit, "events", options->events, "processes", trace_join(options->operands));
-    if (!arguments)
-        esi_observe_refuse("--events is not valid UTF-8");
     struct esi_target *second = esi_target_open(&options->target, &error);
     if (!second) {
         json_decref(arguments);
