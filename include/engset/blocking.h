@@ -19,7 +19,7 @@ ES_BEGIN_DECLS
  * es_self() is ES_NO_PID there, and a fault ends the node. At most 32 such calls run at a time, and further
  * ones wait for their turn. Files and name lookups have threads of their own. In a simulated world, and if no
  * thread can be created, the calling thread runs the function, and the deadline does not count. The deadline
- * is a time of es_now_ns(), or ES_INFINITY.
+ * is from es_deadline_in_ms(), or ES_INFINITY.
  *   ES_ETIMEOUT  `*block` is unchanged
  *   ES_ENOMEM
  *   ES_EINVAL    `function` is NULL

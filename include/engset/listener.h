@@ -51,7 +51,8 @@ typedef struct es_listener_spec {
     const char *address;        /* as for es_address_parse(); NULL: the setting is required */
     /* The key of a setting of the listener's application, which overrides this description. Its value is an
      * address as text; or a port, on the host of .address or else on 127.0.0.1; or a map with any of the keys
-     * address (either of the two), max_connections, certificate_file, key_file and ca_file. */
+     * address (either of the two), max_connections, certificate_file, key_file and ca_file. The log names
+     * the address that results. */
     const char *setting;
     es_listen_options socket;
     const struct esi_listener_tls *tls; /* ES_LISTENER_TLS() of engset/tls.h; NULL: not encrypted */
@@ -96,11 +97,16 @@ ES_API ES_CHECKED es_err esi_listener_address(es_term listener, es_address *out)
  * ones. Process only. */
 ES_API es_err es_connection_writev(const es_bin *pieces, size_t count);
 
-ES_API es_bin esi_piece_of_term(es_term term);
+typedef struct esi_piece {
+    es_bin bytes;
+    es_term term; /* in place of `bytes`, unless it is none */
+} esi_piece;
+ES_API es_err esi_connection_write(const esi_piece *pieces, size_t count);
 #ifndef __cplusplus
-/* As es_connection_writev(). Each piece is a string, an es_bin, or a term or literal that is a binary. */
+/* As es_connection_writev(). Each piece is a string, an es_bin, an ES_BINARY(), or a term that is a binary.
+ * Another term ends the process with {badarg, connection_write}. */
 #define es_connection_write(...) \
-    es_connection_writev((const es_bin[]){ESI_EACH(ESI_PIECE, ~, __VA_ARGS__)}, ESI_COUNT(__VA_ARGS__))
+    esi_connection_write((const esi_piece[]){ESI_EACH(ESI_PIECE, ~, __VA_ARGS__)}, ESI_COUNT(__VA_ARGS__))
 #endif
 
 /* As es_connection_writev(), for text that is formatted as by printf(3). */
@@ -123,17 +129,22 @@ ES_END_DECLS
 #ifndef __cplusplus
 #include <engset/strict.h>
 
-ESI_INLINE es_bin esi_piece_of_bin(es_bin bytes)
+ESI_INLINE esi_piece esi_piece_of_bin(es_bin bytes)
 {
-    return bytes;
+    return (esi_piece){bytes, es_none()};
 }
 
-ESI_INLINE es_bin esi_piece_of_text(const char *text)
+ESI_INLINE esi_piece esi_piece_of_text(const char *text)
 {
-    return es_bytes(text, strlen(text));
+    return esi_piece_of_bin(es_bytes(text, strlen(text)));
 }
 
-ESI_INLINE es_bin esi_piece_of_literal(es_literal literal)
+ESI_INLINE esi_piece esi_piece_of_term(es_term term)
+{
+    return (esi_piece){{NULL, 0}, es_is_none(term) ? es_nil() : term};
+}
+
+ESI_INLINE esi_piece esi_piece_of_literal(es_literal literal)
 {
     return esi_piece_of_term(esi_lend(literal));
 }

@@ -96,7 +96,7 @@ ES_API es_err es_node_start(const es_options *options);
 ES_API es_err es_node_stop(int64_t timeout_ms);
 
 /* Waits until `pid` has ended and writes its exit reason to `*reason` (may be NULL). The caller owns the
- * reason until es_drop(); es_print() converts it to text. `deadline_ns` is a time of es_now_ns(), or
+ * reason until es_drop(); es_print() converts it to text. `deadline_ns` is from es_deadline_in_ms(), or
  * ES_INFINITY. If the caller is the thread that drives the node, the node runs during the wait.
  *   ES_ENOPROC   no such process; if it existed, its exit reason is no longer known
  *   ES_ETIMEOUT  the process has not ended

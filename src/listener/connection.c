@@ -182,7 +182,7 @@ static void connection_after(struct esi_gen *gen, es_answer answer)
     const struct esi_connection *c = esi_connection_self();
     const bool is_first = gen->at == ESI_AT_INIT;
     if (is_first && answer.what != es_ok().what)
-        gen->kind->terminate(gen, es_none());
+        gen->kind->terminate(gen, es_from_atom(es_am_normal));
     esi_server_kind.after(gen, answer);
     if (is_first)
         esi_notifier_arm(c->notifier);
@@ -235,7 +235,9 @@ static void connection_terminate(struct esi_gen *gen, es_term reason)
         c->failure = (es_atom){0};
     if (gen->phase != ESI_GEN_NEW)
         esi_server_kind.terminate(gen, reason);
-    if (!esi_connection_finish(c))
+    const bool is_orderly = es_is(reason, es_am_normal) || es_is(reason, es_am_shutdown) ||
+                            es_match(reason, ES_TUPLE(es_am_shutdown, ES_ANY));
+    if (!esi_connection_finish(c, is_orderly))
         connection_linger(c, esi_gen_parent(gen));
 }
 
@@ -292,7 +294,11 @@ static void connection_shake_hands(struct esi_connection *c)
 void esi_connection_main(es_term start)
 {
     struct esi_connection *c = es_alloc(sizeof *c);
-    memcpy(&c->options, esi_piece_of_term(es_tuple_get(start, 0)).data, sizeof c->options);
+    es_bin options;
+    es_term args;
+    if (!es_match(start, ES_TUPLE(&options, &args)))
+        es_exit(es_am_badarg);
+    memcpy(&c->options, options.data, sizeof c->options);
     connection_await_socket();
     if (c->options.transport)
         connection_shake_hands(c);
@@ -305,7 +311,7 @@ void esi_connection_main(es_term start)
     esi_leave();
     connection_take_framing(gen);
     const struct esi_server_calls *calls = gen->behaviour->calls;
-    connection_after(gen, calls->init(esi_gen_state(gen), es_tuple_get(start, 1)));
+    connection_after(gen, calls->init(esi_gen_state(gen), args));
     esi_gen_up(gen);
 }
 

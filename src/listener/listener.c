@@ -9,6 +9,7 @@
 #include "link/timer.h"
 #include "listener/connection.h"
 #include "listener/socket.h"
+#include "platform/platform.h"
 #include "port/address.h"
 #include "port/stream.h"
 #include "supervise/supervisor.h"
@@ -289,6 +290,13 @@ __attribute__((constructor(150))) static void listener_register(void)
     esi_listeners_drain_hook = listeners_drain;
 }
 
+static void listener_log_address(const struct listener *l)
+{
+    char text[ESI_ADDRESS_TEXT];
+    esi_address_text(&l->socket.address, text);
+    ESI_SAY(ESI_LOG_NOTICE, "listener %s serves %s", l->supervisor->name, text);
+}
+
 ES_NORETURN void esi_listener_main(const es_behaviour *listener, es_term args)
 {
     struct esi_gen *gen = esi_gen_open(listener, &listener_kind);
@@ -312,6 +320,8 @@ ES_NORETURN void esi_listener_main(const es_behaviour *listener, es_term args)
     esi_notifier_watch(l->notifier, ESI_IN, true);
     if (esi_successor_is_up)
         listener_drain(l);
+    else if (l->spec->setting && !esi_platform_is_sim())
+        listener_log_address(l);
     esi_gen_up(gen);
 }
 

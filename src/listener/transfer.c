@@ -11,6 +11,7 @@
 ES_ATOMS(connection, closed, bad_packet, max_queued_bytes, connection_write);
 
 enum { READ_MIN = 2048, BATCH_BYTES = 64 << 10, BYTES_A_REDUCTION = 1024 };
+enum { PIECES_MAX = 32 }; /* the limit of ESI_COUNT() */
 
 struct esi_connection *esi_connection_self(void)
 {
@@ -124,12 +125,12 @@ void esi_connection_send(struct esi_connection *c)
 }
 
 /* A socket that is closed with unread input resets the connection, and drops what it has not sent. */
-bool esi_connection_finish(struct esi_connection *c)
+bool esi_connection_finish(struct esi_connection *c, bool is_complete)
 {
     char byte;
     if (c->failure.w == max_queued_bytes.w || !esi_connection_has_socket(c))
         return true;
-    if (c->tls) {
+    if (c->tls && is_complete && !c->failure.w) {
         transfer_encrypt(c);
         c->options.transport->end(c->tls);
     }
@@ -181,12 +182,25 @@ es_err es_connection_writev(const es_bin *pieces, size_t count)
     return ES_OK;
 }
 
-es_bin esi_piece_of_term(es_term term)
+/* A literal may have its bytes in several places. Its copy has them in one. */
+es_err esi_connection_write(const esi_piece *pieces, size_t count)
 {
-    es_bin bytes;
-    if (!es_get_bin(term, &bytes))
-        es_exit(ES_TUPLE(es_am_badarg, connection_write));
-    return bytes;
+    es_bin bytes[PIECES_MAX];
+    es_term copies[PIECES_MAX];
+    size_t copy_count = 0;
+    esi_assert(count <= PIECES_MAX);
+    for (size_t i = 0; i < count; i++) {
+        bytes[i] = pieces[i].bytes;
+        if (es_is_none(pieces[i].term) || es_get_bin(pieces[i].term, &bytes[i]))
+            continue;
+        copies[copy_count] = esi_keep(pieces[i].term);
+        if (!es_get_bin(copies[copy_count++], &bytes[i]))
+            es_exit(ES_TUPLE(es_am_badarg, connection_write));
+    }
+    const es_err error = es_connection_writev(count ? bytes : NULL, count);
+    while (copy_count > 0)
+        es_drop(copies[--copy_count]);
+    return error;
 }
 
 es_err es_connection_printf(const char *format, ...)

@@ -55,7 +55,8 @@ void esi_connection_read(struct esi_connection *c);
 /* Sends what the socket takes, and watches it if output remains. May set `failure`. */
 void esi_connection_send(struct esi_connection *c);
 
-/* Ends the output, and sends it. False: closing the socket now would lose some of it. */
-bool esi_connection_finish(struct esi_connection *c);
+/* Ends the output, and sends it. TLS announces the end only if it `is_complete`. False: closing the socket now
+ * would lose some of it. */
+bool esi_connection_finish(struct esi_connection *c, bool is_complete);
 
 #endif

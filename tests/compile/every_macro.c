@@ -3,6 +3,7 @@
 #include <engset.h>
 #include <engset/contract.h>
 #include <engset/interface.h>
+#include <engset/tls.h>
 
 ES_ATOMS(get, put);
 ES_ATOMS(ok);
@@ -366,3 +367,28 @@ frame *persists(void)
 {
     return es_persistent_typed(last, frame);
 }
+
+ES_LISTENER(door, .server = &framer, .address = "127.0.0.1:0");
+ES_LISTENER(safe_door, .server = &framer, .setting = "door", ES_LISTENER_TLS(.certificate_file = "door.pem"));
+
+es_err writes(es_pid listener, es_address *at, es_bin bytes, es_term term)
+{
+    es_connection_write("text", bytes, term, ES_T("literal"));
+    return es_listener_address(listener, at);
+}
+
+/* A descriptor fits an int without a cast, and still has its type. */
+#pragma GCC diagnostic push
+#pragma GCC diagnostic error "-Wconversion"
+int opens(const es_address *at)
+{
+    int64_t (*function)(const es_address *) = es_udp_open;
+    int fd = es_accept(es_listen(at, NULL), NULL, 0);
+    _Static_assert(_Generic(es_connect(at, 0), int64_t : 1, default : 0), "");
+    es_connect(at, 0);
+    es_close(es_file_open("file", 0, 0));
+    es_close(es_release_take_fd("name"));
+    es_close(fd < 0 ? ES_EINVAL : es_connect(at, function(at)));
+    return es_udp_open(at);
+}
+#pragma GCC diagnostic pop

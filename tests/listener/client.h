@@ -89,7 +89,15 @@ static void session_terminate(session *self, es_term reason)
     ES_SERVER(name, session, .init = session_init, .packet = session_packet, .call = session_call,        \
               .continued = session_continued, .timeout = session_timeout, .terminate = session_terminate, \
               __VA_ARGS__)
-#define LOOPBACK .address = "127.0.0.1:0"
+#define LARGE_STORY(name) STORY_WITH(name, 1, "", play_twice)
+#define LOOPBACK          .address = "127.0.0.1:0"
+
+/* For a story that moves megabytes. */
+static inline void play_twice(void (*body)(void))
+{
+    play_real(body);
+    play_simulated(body, 1);
+}
 
 static inline int64_t soon(void)
 {

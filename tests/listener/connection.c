@@ -115,7 +115,7 @@ STORY(a_server_may_write_after_the_end_of_its_input, "")
     EXPECT(ends_with(server, ES_TUPLE(es_am_shutdown, closed)));
 }
 
-STORY(a_client_that_does_not_read_waits_and_its_server_does_not, "")
+LARGE_STORY(a_client_that_does_not_read_waits_and_its_server_does_not)
 {
     const int fd = connected(&lines);
     int packets = 0;
@@ -128,14 +128,14 @@ STORY(a_client_that_does_not_read_waits_and_its_server_does_not, "")
     EXPECT_INT(rest_of(fd), 24L * BIG);
 }
 
-STORY(output_beyond_the_limit_ends_the_connection, "")
+LARGE_STORY(output_beyond_the_limit_ends_the_connection)
 {
     connected(&lines);
     EXPECT_INT(es_try_ask(server, flood, PATIENCE_MS, (int)ES_EFULL), ES_OK);
     EXPECT(ends_with(server, ES_TUPLE(es_am_shutdown, max_queued_bytes)));
 }
 
-STORY(the_last_output_arrives_after_the_server_has_ended, "")
+LARGE_STORY(the_last_output_arrives_after_the_server_has_ended)
 {
     const int fd = connected(&lines);
     say(fd, "last\n");
@@ -144,7 +144,7 @@ STORY(the_last_output_arrives_after_the_server_has_ended, "")
     EXPECT_INT(rest_of(fd), 7L * BIG);
 }
 
-STORY(the_last_output_is_dropped_after_its_time, "")
+LARGE_STORY(the_last_output_is_dropped_after_its_time)
 {
     say(connected(&impatient), "last\n");
     EXPECT(echoes(dial(listener), "next\n"));

@@ -81,7 +81,7 @@ STORY(output_counts_for_the_memory_limit, "")
     EXPECT_INT(rest_of(fd), 0);
 }
 
-STORY(a_listener_that_stops_refuses_new_clients_and_serves_the_others, "")
+LARGE_STORY(a_listener_that_stops_refuses_new_clients_and_serves_the_others)
 {
     const es_pid listener = es_start(&patient, 0);
     const int fd = dial(listener);

@@ -339,6 +339,11 @@ SWEEP(es_blocking, REAL)
     EXPECT(block == 8);
 }
 
+SWEEP(es_deadline_in_ms, TAKES_NOTHING)
+{
+    EXPECT(TRY(es_deadline_in_ms(1)) > 0);
+}
+
 int main(int argc, char **argv)
 {
     return sweep_all(argc, argv);

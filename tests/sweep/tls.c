@@ -205,6 +205,11 @@ SWEEP(es_tls_node_join, REAL | KEEPS_BLOCKS)
     EXPECT(es_node_leave(1000) == ES_OK);
 }
 
+SWEEP(esi_tls_transport_get, TAKES_NOTHING)
+{
+    EXPECT(TRY(esi_tls_transport_get()) != NULL);
+}
+
 int main(int argc, char **argv)
 {
     char port[8]; /* of the port mapper: this program may run twice at a time */

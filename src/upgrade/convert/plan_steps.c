@@ -113,11 +113,6 @@ static es_err route_find(const struct search *s, struct esi_route *route)
                               .compares_layout = true,
                               .refuses_ambiguity = !s->options.is_unchecked && !s->options.is_fall_back,
                               .has_run = esi_version_has_run};
-    if (route->from->kind == ESI_PART_SUPERVISOR && ((const es_behaviour *)route->from->what)->state_bytes !=
-                                                        ((const es_behaviour *)route->to->what)->state_bytes)
-        return es_fail(ES_EINVAL,
-                       "%s cannot change between a supervisor and a listener: give it another name",
-                       route->from->name);
     if (route->from->kind == ESI_PART_STATEM && !states_of(route->from)->w != !states_of(route->to)->w)
         return es_fail(ES_EINVAL, "%s cannot change between .states and .handle_event", route->from->name);
     es_err error = esi_chain_find(&chain, s->newer);
@@ -188,6 +183,16 @@ static es_err routes_check_persistent(const struct search *s, const struct esi_v
                    s->newer->name, s->older->name, text);
 }
 
+/* A listener is a supervisor with a larger state, and another kind of specification. */
+static es_err route_check_supervisor(const struct esi_route *route)
+{
+    const es_behaviour *from = route->from->what, *to = route->to->what;
+    if (from->state_bytes == to->state_bytes)
+        return ES_OK;
+    return es_fail(ES_EINVAL, "%s cannot change between a supervisor and a listener: use --restart",
+                   from->name);
+}
+
 es_err esi_routes_open(const es_release_options *release, const struct esi_version *from,
                        const struct esi_version *to, struct esi_route_options options, struct esi_routes *out)
 {
@@ -209,6 +214,8 @@ es_err esi_routes_open(const es_release_options *release, const struct esi_versi
         error = route_keep_mark(route, s.older->name);
         if (error == ES_OK && part->state_name)
             error = route_find(&s, route);
+        if (error == ES_OK && part->kind == ESI_PART_SUPERVISOR)
+            error = route_check_supervisor(route);
     }
     if (error == ES_OK)
         error = routes_check_persistent(&s, from);

@@ -1,0 +1,88 @@
+/* listener.c - a listener whose connections are encrypted. */
+#include <engset/tls.h>
+#include "../listener/client.h"
+#include "certificates.h"
+
+ES_ATOMS(door);
+
+SESSION_SERVER(line_server, .framing = ES_PACKET_LINE);
+ES_LISTENER(lines, .server = &line_server, LOOPBACK, .handshake_ms = ES_INFINITY, .linger_ms = ES_INFINITY,
+            ES_LISTENER_TLS(.certificate_file = "server.pem", .key_file = "server.key"));
+ES_LISTENER(hasty, .server = &line_server, LOOPBACK, .handshake_ms = 10, .setting = "door",
+            ES_LISTENER_TLS(.certificate_file = "missing.pem"));
+ES_SUPERVISOR(root, ES_CHILDREN({.id = "door", ES_START(hasty, .name = "door")}));
+ES_APPLICATION(shop, .supervisor = &root,
+               .env = "#{door => #{certificate_file => \"server.pem\", key_file => \"server.key\"}}");
+
+static es_pid server;
+
+/* Another client stalls in its handshake meanwhile. */
+static es_tls *connected(const char *text)
+{
+    es_tls *tls = NULL;
+    const es_pid listener = es_start(&lines, es_self());
+    const int64_t context = es_tls_client_context(&(es_tls_options){.verify = ES_TLS_VERIFY_NONE});
+    dial(listener);
+    EXPECT_INT(es_tls_connect(dial(listener), NULL, context, soon(), &tls), ES_OK);
+    server = next_server();
+    EXPECT(es_tls_write(tls, text, strlen(text), soon()) > 0);
+    return tls;
+}
+
+/* Reads `size` bytes, and returns the result of one more read. */
+static int64_t end_after(es_tls *tls, size_t size)
+{
+    char *bytes = es_alloc(size);
+    EXPECT_INT(es_tls_read_exactly(tls, bytes, size, soon()), (int64_t)size);
+    return es_tls_read(tls, bytes, 1, soon());
+}
+
+REAL_STORY(packets_of_any_size_come_back_and_both_sides_announce_the_end, 1, "")
+{
+    enum { SIZE = 200000 };
+    char *sent = es_alloc(SIZE + 1), *back = es_alloc(SIZE + 1);
+    for (int i = 1; i <= SIZE; i++)
+        sent[i - 1] = (char)(i % (i < SIZE / 2 ? 7 : SIZE) ? 'a' + i % 26 : '\n');
+    es_tls *tls = connected(sent);
+    EXPECT(es_tls_read_exactly(tls, back, SIZE, soon()) == SIZE && strcmp(sent, back) == 0);
+    EXPECT(es_tls_close(&tls, soon()) == ES_OK && ends_with(server, ES_T(es_am_normal)));
+}
+
+REAL_STORY(a_client_that_does_not_read_holds_up_no_server, 1, "")
+{
+    es_tls *tls = connected("last\n");
+    wait_for_end(server);
+    EXPECT_INT(end_after(tls, 7L * BIG), 0);
+    connected("big\nbig\n");
+    EXPECT_INT(es_try_ask(server, flood, PATIENCE_MS, (int)ES_EFULL), ES_OK);
+}
+
+REAL_STORY(neither_side_takes_a_cut_stream_for_a_whole_one, 1, "")
+{
+    EXPECT_INT(end_after(connected("a\ncrash\n"), 2), ES_ETRUNCATED);
+    es_shutdown(es_tls_fd(connected("half a line")), SHUT_WR);
+    EXPECT(ends_with(server, ES_TUPLE(es_am_shutdown, closed)));
+}
+
+REAL_STORY(the_setting_names_the_files_and_a_handshake_has_a_time_limit, 1, "")
+{
+    EXPECT(es_pid_is_none(es_start(&hasty, 0)) && strstr(es_last_detail(), "missing.pem"));
+    EXPECT_INT(es_application_start("shop", ES_START_TEMPORARY, PATIENCE_MS, NULL), ES_OK);
+    EXPECT_INT(rest_of(dial(es_whereis(door))), 0);
+}
+
+static int enter_folder(void **state)
+{
+    return make_certificates(state) || chdir(folder);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(packets_of_any_size_come_back_and_both_sides_announce_the_end),
+        cmocka_unit_test(a_client_that_does_not_read_holds_up_no_server),
+        cmocka_unit_test(neither_side_takes_a_cut_stream_for_a_whole_one),
+        cmocka_unit_test(the_setting_names_the_files_and_a_handshake_has_a_time_limit),
+    };
+    return cmocka_run_group_tests(tests, enter_folder, remove_certificates);
+}
