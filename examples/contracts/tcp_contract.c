@@ -40,7 +40,7 @@ static void host(void)
 {
     visitor_client_Outside *client;
     visitor_server_Outside *server;
-    int fd = (int)es_accept(listener, NULL, ES_INFINITY);
+    int fd = es_accept(listener, NULL, ES_INFINITY);
     visitor_new(&client, &server);
     visitor_server_PreConnected *waiting = visitor_server_Outside_send_Arrived(server);
     visitor_client_Outside_RECV(client, m)
@@ -105,7 +105,7 @@ static void work_for(visitor_client_PreConnected *who)
 
 static void visit(es_address *at)
 {
-    int fd = (int)es_connect(at, ES_INFINITY);
+    int fd = es_connect(at, ES_INFINITY);
     es_write(fd, "good morning", 12, ES_INFINITY);
 }
 
@@ -115,7 +115,7 @@ ES_MAIN(args)
     door_server_Open *server;
     es_address at;
     (void)args;
-    if (es_address_parse("127.0.0.1:0", &at) != ES_OK || (listener = (int)es_listen(&at, NULL)) < 0 ||
+    if (es_address_parse("127.0.0.1:0", &at) != ES_OK || (listener = es_listen(&at, NULL)) < 0 ||
         es_local_address(listener, &at) != ES_OK)
         es_exit(es_am_badarg);
     arrivals = es_chan_new(visitor_client_PreConnected *, 0);

@@ -22,18 +22,18 @@ static void connection(es_term argument)
         es_case(go) {
         }
     while ((count = es_read(fd, buffer, sizeof buffer, ES_INFINITY)) > 0)
-        if (es_write(fd, buffer, (size_t)count, es_now_ns() + 5 * INT64_C(1000000000)) < 0)
+        if (es_write(fd, buffer, (size_t)count, es_deadline_in_ms(5000)) < 0)
             break;
 }
 
 static void acceptor(int *listener)
 {
     for (;;) {
-        int64_t fd = es_accept(*listener, NULL, ES_INFINITY);
+        int fd = es_accept(*listener, NULL, ES_INFINITY);
         if (fd < 0)
             return; /* the listener was closed */
         es_pid pid = es_spawn(connection, ES_T(fd));
-        es_fd_give((int)fd, pid);
+        es_fd_give(fd, pid);
         es_send(pid, go);
     }
 }
@@ -47,8 +47,8 @@ static void client(es_term argument)
     es_address address;
     es_match(argument, ES_TUPLE(&boss, &at, &words));
     memcpy(&address, at.data, sizeof address);
-    int64_t deadline_ns = es_now_ns() + 5 * INT64_C(1000000000);
-    int fd = (int)es_connect(&address, deadline_ns);
+    int64_t deadline_ns = es_deadline_in_ms(5000);
+    int fd = es_connect(&address, deadline_ns);
     es_write(fd, words.data, words.size, deadline_ns);
     es_read_exactly(fd, answer, words.size, deadline_ns);
     es_send(boss, ES_TUPLE(served, answer));
@@ -74,7 +74,7 @@ ES_MAIN(args)
         snprintf(text, sizeof text, "0.0.0.0:%.5s", args.values[1]);
     if (es_address_parse(text, &at) != ES_OK)
         es_exit(es_am_badarg);
-    int listener = (int)es_listen(&at, NULL);
+    int listener = es_listen(&at, NULL);
     if (listener < 0 || es_local_address(listener, &at) != ES_OK) {
         fprintf(stderr, "%s\n", es_last_detail());
         es_halt(1);

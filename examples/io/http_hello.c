@@ -13,7 +13,7 @@
 
 ES_ATOMS(go, never);
 
-enum { HEAD_MAX = 8192, PATIENCE_S = 10 };
+enum { HEAD_MAX = 8192, PATIENCE_MS = 10000 };
 
 struct request {
     const char *status; /* what is answered */
@@ -63,8 +63,7 @@ static bool answer(int fd, struct request r)
                         "HTTP/1.1 %s\r\nContent-Type: text/plain\r\nContent-Length: %zu\r\n%s%s\r\n%s",
                         r.status, strlen(body), r.status[2] == '5' ? "Allow: GET, HEAD\r\n" : "",
                         r.keep_alive ? "" : "Connection: close\r\n", r.is_head ? "" : body);
-    return es_write(fd, text, (size_t)size, es_now_ns() + PATIENCE_S * INT64_C(1000000000)) == size &&
-           r.keep_alive;
+    return es_write(fd, text, (size_t)size, es_deadline_in_ms(PATIENCE_MS)) == size && r.keep_alive;
 }
 
 static void connection(es_term argument)
@@ -87,9 +86,9 @@ static void connection(es_term argument)
             memmove(text, text + size, there -= size);
             continue;
         }
-        int64_t count = there == HEAD_MAX ? -1
-                                          : es_read(fd, text + there, HEAD_MAX - there,
-                                                    es_now_ns() + PATIENCE_S * INT64_C(1000000000));
+        int64_t count = there == HEAD_MAX
+                            ? -1
+                            : es_read(fd, text + there, HEAD_MAX - there, es_deadline_in_ms(PATIENCE_MS));
         if (there == HEAD_MAX)
             answer(fd, (struct request){"431 Request Header Fields Too Large", false, false});
         goes_on = count > 0;
@@ -100,10 +99,10 @@ static void connection(es_term argument)
 
 static void acceptor(int *listener)
 {
-    int64_t fd;
+    int fd;
     while ((fd = es_accept(*listener, NULL, ES_INFINITY)) >= 0) {
         es_pid pid = es_spawn(connection, ES_T(fd));
-        es_fd_give((int)fd, pid);
+        es_fd_give(fd, pid);
         es_send(pid, go);
     }
 }
@@ -112,8 +111,8 @@ static void acceptor(int *listener)
 static void ask(const es_address *at, const char *text)
 {
     char line[256];
-    int64_t size, deadline_ns = es_now_ns() + PATIENCE_S * INT64_C(1000000000);
-    int fd = (int)es_connect(at, deadline_ns);
+    int64_t size, deadline_ns = es_deadline_in_ms(PATIENCE_MS);
+    int fd = es_connect(at, deadline_ns);
     es_write(fd, text, strlen(text), deadline_ns);
     es_packet(fd, ES_PACKET_LINE, sizeof line);
     while ((size = es_read_packet(fd, line, sizeof line, deadline_ns)) > 0)
@@ -128,13 +127,12 @@ ES_MAIN(args)
     es_address at;
     if (args.count > 1)
         snprintf(text, sizeof text, "127.0.0.1:%.5s", args.values[1]);
-    int64_t listener = es_address_parse(text, &at) == ES_OK ? es_listen(&at, NULL) : ES_EINVAL;
-    int fd = (int)listener;
-    if (listener < 0 || es_local_address(fd, &at) != ES_OK) {
+    int listener = es_address_parse(text, &at) == ES_OK ? es_listen(&at, NULL) : ES_EINVAL;
+    if (listener < 0 || es_local_address(listener, &at) != ES_OK) {
         fprintf(stderr, "%s: %s\n", text, es_last_detail());
         es_halt(1);
     }
-    es_spawn_link(acceptor, &fd);
+    es_spawn_link(acceptor, &listener);
     if (args.count > 1)
         es_receive {
             es_case(never)

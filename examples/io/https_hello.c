@@ -21,7 +21,7 @@ struct server {
 
 static int64_t soon(void)
 {
-    return es_now_ns() + 10 * INT64_C(1000000000);
+    return es_deadline_in_ms(10000);
 }
 
 /* {Fd, Context}: the handshake, one request, one answer. */
@@ -51,10 +51,10 @@ static void connection(es_term argument)
 
 static void acceptor(struct server *server)
 {
-    int64_t fd;
+    int fd;
     while ((fd = es_accept(server->listener, NULL, ES_INFINITY)) >= 0) {
         es_pid pid = es_spawn(connection, ES_TUPLE(fd, server->context));
-        es_fd_give((int)fd, pid);
+        es_fd_give(fd, pid);
         es_send(pid, go);
     }
 }
@@ -66,7 +66,7 @@ static void ask(const es_address *at, const char *host, int64_t context)
     char text[256];
     es_tls *tls;
     int64_t count;
-    if (es_tls_connect((int)es_connect(at, soon()), host, context, soon(), &tls) != ES_OK) {
+    if (es_tls_connect(es_connect(at, soon()), host, context, soon(), &tls) != ES_OK) {
         const char *why = strstr(es_last_detail(), "): ");
         printf("  %s\n", why ? why + 3 : es_last_detail());
         return;
@@ -111,7 +111,7 @@ ES_MAIN(args)
                                 .key_file = args.count > 3 ? args.values[2] : key,
                                 .alpn = "http/1.1"})};
     if (server.context > 0 && es_address_parse(text, &at) == ES_OK)
-        server.listener = (int)es_listen(&at, NULL);
+        server.listener = es_listen(&at, NULL);
     if (server.context < 0 || server.listener < 0 || es_local_address(server.listener, &at) != ES_OK) {
         fprintf(stderr, "%s\n", es_last_detail());
         es_halt(1);
