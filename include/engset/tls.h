@@ -153,7 +153,8 @@ ES_API es_err es_tls_close(es_tls **tls, int64_t deadline_ns);
 
 /* ------------------------ listeners */
 
-ES_API const struct esi_tls_transport *esi_tls_transport_get(void);
+/* Returns the functions by which a listener uses this library. Only ES_LISTENER_TLS() needs it. Any thread. */
+ES_API const struct esi_tls_transport *es_tls_transport(void);
 struct esi_listener_tls {
     const struct esi_tls_transport *(*transport)(void);
     es_tls_options options;
@@ -166,7 +167,7 @@ struct esi_listener_tls {
 #define ES_LISTENER_TLS(...)                \
     .tls = &(const struct esi_listener_tls) \
     {                                       \
-        esi_tls_transport_get,              \
+        es_tls_transport,                   \
         {                                   \
             __VA_ARGS__                     \
         }                                   \

@@ -50,7 +50,7 @@ static es_bin transport_take_output(es_tls *tls)
     return bytes;
 }
 
-const struct esi_tls_transport *esi_tls_transport_get(void)
+const struct esi_tls_transport *es_tls_transport(void)
 {
     static const struct esi_tls_transport transport = {.context = es_tls_server_context,
                                                        .accept = es_tls_accept,

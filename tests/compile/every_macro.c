@@ -368,7 +368,7 @@ frame *persists(void)
     return es_persistent_typed(last, frame);
 }
 
-ES_LISTENER(door, .server = &framer, .address = "127.0.0.1:0");
+ES_LISTENER(front_door, .server = &framer, .address = "127.0.0.1:0");
 ES_LISTENER(safe_door, .server = &framer, .setting = "door", ES_LISTENER_TLS(.certificate_file = "door.pem"));
 
 es_err writes(es_pid listener, es_address *at, es_bin bytes, es_term term)

@@ -205,9 +205,9 @@ SWEEP(es_tls_node_join, REAL | KEEPS_BLOCKS)
     EXPECT(es_node_leave(1000) == ES_OK);
 }
 
-SWEEP(esi_tls_transport_get, TAKES_NOTHING)
+SWEEP(es_tls_transport, TAKES_NOTHING)
 {
-    EXPECT(TRY(esi_tls_transport_get()) != NULL);
+    EXPECT(TRY(es_tls_transport()) != NULL);
 }
 
 int main(int argc, char **argv)

@@ -6,9 +6,12 @@ import os
 import re
 import signal
 import socket
+import struct
 import threading
 
 from release_node import PATIENCE_S, Node, main
+
+DATA_SEGS_IN = 152  # its offset in struct tcp_info
 
 
 def ask(client, request='\n'):
@@ -81,6 +84,12 @@ class Listener(Node):
         self.assertEqual([ask(deaf, '')[2] for _ in range(29)], list(range(2, 31)))
         self.engset('rollback', 'app')
         self.assertEqual(ask(client, ';\n'), (1, self.old, 3))
+
+    def test_requests_that_arrive_together_get_one_write(self):
+        with socket.create_connection(('127.0.0.1', self.port), PATIENCE_S) as client:
+            client.sendall(b'\n' * 16)
+            self.assertEqual(client.recv(4096).count(b'\n'), 16)
+            self.assertEqual(struct.unpack_from('I', client.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, 256), DATA_SEGS_IN), (1,))
 
     def test_a_listener_does_not_become_a_supervisor(self):
         self.build(3, 'door.c', '-DNO_LISTENER')
