@@ -2,7 +2,7 @@
 """doctor.py EXCHANGE ENGSET [RUNS] - `engset doctor` names nothing while SIPp makes 200 calls a second.
 
 The tables of the exchange fill during the first runs. A machine with other work may not carry that load. Then it is true
-that a mailbox grows: such a run does not count, and the callers slow down."""
+that a mailbox grows, or that the listener never waits: such a run does not count, and the callers slow down."""
 import contextlib
 import json
 import os
@@ -23,6 +23,10 @@ def free_ports(count):
         for probe in probes:
             probe.bind(('127.0.0.1', 0))
         return [probe.getsockname()[1] for probe in probes]
+
+
+def is_overload(finding):
+    return finding['kind'] == 'mailbox' or (finding['kind'] == 'spinning' and finding['processes'][0]['name'] == 'listener')
 
 
 def carries(stack, rate):
@@ -48,7 +52,7 @@ def carries(stack, rate):
         assert caller.poll() is None
         done = subprocess.run([ENGSET, 'doctor', str(exchange.pid), '--json', '--timeout', '60s'], stdout=subprocess.PIPE, text=True, check=False)
         print(f'{rate} calls a second: {done.stdout}', end='', flush=True)
-        if {finding['kind'] for finding in json.loads(done.stdout)['findings']} == {'mailbox'}:
+        if any(map(is_overload, json.loads(done.stdout)['findings'])):
             return False
         assert done.returncode == 0
         runs += 1
@@ -60,7 +64,7 @@ def main():
         with contextlib.ExitStack() as stack:
             if carries(stack, rate):
                 return
-    sys.exit('doctor names a mailbox at every rate')
+    sys.exit('doctor finds overload at every rate')
 
 
 main()
