@@ -59,11 +59,8 @@ static void stack_from_sample(const struct esi_sample *sample, struct stack *out
                         : info.label[0]      ? info.label
                         : symbol.function[0] ? symbol.function
                                              : "unknown");
-    for (int i = 0; i < out->backtrace.count; i++) {
-        uintptr_t start, end;
-        if (esi_function_bounds(out->backtrace.pcs[i], &start, &end))
-            out->backtrace.pcs[i] = start;
-    }
+    for (int i = 0; i < out->backtrace.count; i++)
+        out->backtrace.pcs[i] = sample->starts[i];
     out->node.key =
         (struct esi_key){hash_of(out->process, text.length),
                          hash_of(out->backtrace.pcs, (size_t)out->backtrace.count * sizeof(uintptr_t))};

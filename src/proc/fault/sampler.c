@@ -107,6 +107,11 @@ __attribute__((noinline, no_sanitize("thread"))) static void sample_fill(struct 
     backtrace->count = esi_unwind(at, span, backtrace->pcs, ESI_BACKTRACE_MAX);
     for (int i = at.is_call ? 0 : 1; i < backtrace->count; i++)
         backtrace->pcs[i]--;
+    for (int i = 0; i < backtrace->count; i++) {
+        uintptr_t end;
+        if (!esi_function_bounds(backtrace->pcs[i], &sample->starts[i], &end))
+            sample->starts[i] = backtrace->pcs[i];
+    }
 }
 
 void esi_sampler_on_signal(const siginfo_t *info, const void *context)

@@ -20,10 +20,11 @@ struct esi_backtrace {
 };
 
 struct esi_sample {
-    uint64_t id;                    /* of the process */
-    int periods;                    /* how many periods of the timer it stands for */
-    const void *function;           /* with which the process was spawned */
-    struct esi_backtrace backtrace; /* empty: the thread was between two stacks */
+    uint64_t id;                         /* of the process */
+    int periods;                         /* how many periods of the timer it stands for */
+    const void *function;                /* with which the process was spawned */
+    struct esi_backtrace backtrace;      /* empty: the thread was between two stacks */
+    uintptr_t starts[ESI_BACKTRACE_MAX]; /* of its functions; later their module may be unloaded */
 };
 
 /* NULL, with errno: the thread has ended, or there is no memory or no timer. Any thread but `tid`. */
