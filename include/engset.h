@@ -13,7 +13,9 @@
 #endif
 #include <engset/proc.h>
 #include <engset/receive.h>
+#include <engset/binary.h>
 #include <engset/build.h>
+#include <engset/queue.h>
 #include <engset/external.h>
 #include <engset/link.h>
 #include <engset/chan.h>

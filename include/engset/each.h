@@ -17,6 +17,15 @@
 /* A new number at each use. clang's -Wpedantic reports __COUNTER__ unless a system header has written it. */
 #define ESI_COUNTER __COUNTER__
 
+/* After an error gcc prints three lines for each macro on the way to it, unless a system header defines the
+ * macro. So a header with nested macros defines them last, and makes that part a system header if this is 1.
+ * A call whose result must be used cannot stand there: see ESI_WATCHED(). */
+#if defined(__clang__)
+#define ESI_HIDES_MACROS 0
+#else
+#define ESI_HIDES_MACROS (__INCLUDE_LEVEL__ > 0)
+#endif
+
 /* A branch of _Generic. Elsewhere clang-format takes a type before a colon for a label. */
 /* clang-format off */
 #define ESI_WHEN(type, value) type: value

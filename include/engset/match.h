@@ -9,7 +9,7 @@
  *
  *   pointer to                    binds
  *   es_term                       anything
- *   int, long, long long and the unsigned ones    an integer that fits
+ *   any integer type but char     an integer that fits
  *   double                        a float
  *   bool                          true or false
  *   es_atom, es_pid, es_ref, es_port    a term of that type
@@ -22,7 +22,7 @@
  *
  * An ES_MAP in a pattern matches a map that has its keys; the map may have more. The keys are values, not
  * patterns. A string is a binary that ends before its NUL; 'a' is the integer 97; use es_bytes(data, size)
- * for other bytes.
+ * for other bytes, since a `uint8_t *` binds a number. engset/binary.h has patterns for the parts of a binary.
  *
  * A literal is on the C stack, and is valid until the end of the block in which it is written. Therefore it
  * has a type of its own: es_literal is not es_term. A function that returns a term returns es_keep(...). If a
@@ -57,7 +57,12 @@ enum {
     ESI_BIND_BOOL,
     ESI_BIND_REF,
     ESI_BIND_PORT,
-    ESI_BIND_BIN
+    ESI_BIND_I8,
+    ESI_BIND_U8,
+    ESI_BIND_I16,
+    ESI_BIND_U16,
+    ESI_BIND_BIN,     /* from here on, and with ESI_BIND_TERM, a variable may point into the term */
+    ESI_BIND_SEGMENTS /* an ES_BINARY() that is a pattern: term/binary.h */
 };
 
 /* Matches any term with any pattern, for the cases that are not done inline. Any thread. */
@@ -89,37 +94,6 @@ ES_END_DECLS
 #define ESI_INLINE static inline __attribute__((unused))
 #endif
 
-/* ------------------------ atoms */
-
-/* Declares atoms, at file scope. The name is the text, without one trailing '_' (exit_ is the atom exit: use
- * this for names that libc or C defines). At most 32 at a time. The same name may be declared again in the
- * same file. */
-#define ES_ATOMS(...) ESI_ATOMS(ESI_COUNTER, __VA_ARGS__)
-/* Declares one atom with any text: ES_ATOM(node_down, "node.down"); */
-#define ES_ATOM(name, text) ESI_ATOM(ESI_COUNTER, name, text)
-
-#define ESI_ATOM_VARIABLE(c, name) static es_atom name;
-#define ESI_ATOM_ADDRESS(c, name)  &name,
-#define ESI_ATOM_NAME(c, name)     #name,
-#define ESI_ATOMS(number, ...)                                                            \
-    ESI_EACH(ESI_ATOM_VARIABLE, ~, __VA_ARGS__)                                           \
-    __attribute__((constructor(200))) static void ESI_CAT(esi_atoms_, number)(void)       \
-    {                                                                                     \
-        static es_atom *const esi_all[] = {ESI_EACH(ESI_ATOM_ADDRESS, ~, __VA_ARGS__)};   \
-        static const char *const esi_texts[] = {ESI_EACH(ESI_ATOM_NAME, ~, __VA_ARGS__)}; \
-        esi_atoms_declare(esi_all, esi_texts, ESI_COUNT(__VA_ARGS__), 1);                 \
-    }                                                                                     \
-    _Static_assert(1, "")
-#define ESI_ATOM(number, name, text)                                                \
-    static es_atom name;                                                            \
-    __attribute__((constructor(200))) static void ESI_CAT(esi_atoms_, number)(void) \
-    {                                                                               \
-        static es_atom *const esi_all[] = {&name};                                  \
-        static const char *const esi_texts[] = {text};                              \
-        esi_atoms_declare(esi_all, esi_texts, 1, 0);                                \
-    }                                                                               \
-    _Static_assert(1, "")
-
 /* ------------------------ from C values to literals */
 
 /* Temporary memory for one element: a box that is built in place, or a binder. */
@@ -131,9 +105,12 @@ typedef struct esi_cell {
  * macro itself, gcc needs -DES_ANALYZE) the functions that make binders are only declared, so that the
  * analysers assume that each variable is written. */
 #if defined(ES_ANALYZE) || defined(__clang_analyzer__)
-#define ESI_BINDER(name, type, kind) ES_API es_literal name(esi_cell *cell, type *variable);
+#define ESI_BINDER(name, type, kind) \
+    typedef type *name##_t;          \
+    ES_API es_literal name(esi_cell *cell, type *variable);
 #else
 #define ESI_BINDER(name, type, kind)                                   \
+    typedef type *name##_t;                                            \
     ESI_INLINE es_literal name(esi_cell *cell, type *variable)         \
     {                                                                  \
         cell->w[0] = kind;                                             \
@@ -164,6 +141,10 @@ ESI_BINDER(esi_bo, es_port, ESI_BIND_PORT)
 ESI_BINDER(esi_by, es_bin, ESI_BIND_BIN)
 ESI_BINDER(esi_bb, bool, ESI_BIND_BOOL)
 ESI_BINDER(esi_bd, double, ESI_BIND_DOUBLE)
+ESI_BINDER(esi_bc, signed char, ESI_BIND_I8)
+ESI_BINDER(esi_bC, unsigned char, ESI_BIND_U8)
+ESI_BINDER(esi_bs, short, ESI_BIND_I16)
+ESI_BINDER(esi_bS, unsigned short, ESI_BIND_U16)
 ESI_BINDER(esi_bi, int, ESI_BIND_I32)
 ESI_BINDER(esi_bu, unsigned, ESI_BIND_U32)
 ESI_BINDER(esi_bl, long, ESI_BIND_I64)
@@ -329,72 +310,22 @@ ESI_INLINE es_literal esi_tz(esi_cell *cell, es_shared_bin value)
     return ESI_LITERAL(esi_word_of_box(esi_written(cell->w)));
 }
 
-/* The literal for a C value, or the binder for a pointer. Types that are not in this list cannot be terms. */
-#define ES_T(x) \
-    _Generic((x), _Bool: esi_tb, char: esi_ti, signed char: esi_ti, short: esi_ti, int: esi_ti,          \
-        long: esi_ti, long long: esi_ti, unsigned char: esi_tu, unsigned short: esi_tu,                  \
-        unsigned: esi_tu, unsigned long: esi_tu, unsigned long long: esi_tu, float: esi_td,              \
-        double: esi_td, es_literal: esi_tl, es_term: esi_tt, es_atom: esi_ta, es_pid: esi_tp,            \
-        es_ref: esi_tr, es_port: esi_to, es_bin: esi_ty, es_shared_bin: esi_tz, char *: esi_ts,          \
-        const char *: esi_ts, _Bool *: esi_bb, int *: esi_bi, long *: esi_bl, long long *: esi_bL,       \
-        unsigned *: esi_bu, unsigned long *: esi_bm, unsigned long long *: esi_bM, double *: esi_bd,     \
-        es_term *: esi_bt, es_atom *: esi_ba, es_pid *: esi_bp, es_ref *: esi_br, es_port *: esi_bo,     \
-        es_bin *: esi_by)(&(esi_cell){{0}}, (x))
+/* Declares the function that a _Generic chooses for a wrong type. The compiler refuses a call of it with `text`.
+ * It does so once, although nested macros repeat their arguments. */
+#define ESI_REFUSAL(result, name, text) result name(esi_cell *cell, ...) __attribute__((error(text)))
 
-/* The C types whose values can be terms, for all other macros that choose by them: `m(c, type, letter)` for
- * each. The letter is that of the function above that makes the literal: esi_t<letter>(). ES_T() has the same
- * list, written out: a program with many messages otherwise compiles a fifth slower. */
-#define ESI_VALUE_TYPES(m, c)                                                                         \
-    m(c, _Bool, b), m(c, char, i), m(c, signed char, i), m(c, short, i), m(c, int, i), m(c, long, i), \
-        m(c, long long, i), m(c, unsigned char, u), m(c, unsigned short, u), m(c, unsigned, u),       \
-        m(c, unsigned long, u), m(c, unsigned long long, u), m(c, float, d), m(c, double, d),         \
-        m(c, es_literal, l), m(c, es_term, t), m(c, es_atom, a), m(c, es_pid, p), m(c, es_ref, r),    \
-        m(c, es_port, o), m(c, es_bin, y), m(c, es_shared_bin, z)
-#define ESI_MAKE_LITERAL(c, type, letter) ESI_WHEN(type, esi_t##letter)
-
-/* Chooses by the type of `x`: what `m` gives for a value, `other` for a pointer or a function. */
-#define ESI_BY_VALUE(x, m, c, other) _Generic((x), ESI_VALUE_TYPES(m, c), default : other)
-
-/* ------------------------ building */
-
-/* Matches anything. It cannot be sent. */
-#define ES_ANY ESI_LITERAL(ESI_ANY_WORD)
-/* The empty list. */
-#define ES_NIL ESI_LITERAL(ESI_NIL_WORD)
-/* {A, B, ...}, 0 to 32 elements. */
-#define ES_TUPLE(...)                        \
-    ESI_LITERAL(esi_word_of_box(esi_written( \
-        (uint64_t[]){ESI_HEADER(ESI_TUPLE, ESI_COUNT(__VA_ARGS__)) ESI_EACH(ESI_ELEMENT, ~, __VA_ARGS__)})))
-/* [A, B, ...], 0 to 32 elements. */
-#define ES_LIST(...) esi_list((uint64_t[]){0 ESI_EACH(ESI_LIST_CELL, ~, __VA_ARGS__)}, ESI_COUNT(__VA_ARGS__))
-/* [Head | Tail]. */
-#define ES_CONS(head, tail) \
-    ESI_LITERAL(esi_word_of_cons(esi_written((uint64_t[]){ES_T(head).w, ES_T(tail).w})))
-/* #{Key => Value, ...}, 0 to 16 pairs. */
-#define ES_MAP(...)                                                                     \
-    esi_map((uint64_t[]){ESI_HEADER(ESI_MAP_LITERAL, ESI_PAIRS(ESI_COUNT(__VA_ARGS__))) \
-                             ESI_EACH(ESI_ELEMENT, ~, __VA_ARGS__)},                    \
-            ESI_COUNT(__VA_ARGS__) / 2)
-/* Converts a literal to a term, which is valid until the end of the block in which the literal is written. */
-#define es_lend(x) esi_lend(ES_T(x))
-/* Returns whether the es_term `term` matches the pattern, and binds the variables to which the pattern
- * points. */
-#define es_match(term, pattern) es_match_literal((term), ES_T(pattern))
-
-#define ESI_ELEMENT(c, x)   , ES_T(x).w
-#define ESI_LIST_CELL(c, x) , ES_T(x).w, ESI_NIL_WORD
-#define ESI_PAIRS(count)                                                                           \
-    ((count) / 2 + 0 * sizeof(struct {                                                             \
-                       _Static_assert((count) % 2 == 0, "ES_MAP takes key, value, key, value..."); \
-                       char unused;                                                                \
-                   }))
+ESI_REFUSAL(es_literal, esi_not_a_term,
+            "a term takes a number, a string, es_bytes(data, size) or a type of "
+            "engset/term.h, and a pattern binds a non-const integer, double, bool, es_bin (for text), "
+            "es_term, es_atom, "
+            "es_pid, es_ref or es_port");
 
 /* words[0] is unused; after it come `count` cells whose tails are []. */
 ESI_INLINE es_literal esi_list(uint64_t *words, size_t count)
 {
     size_t i;
     if (count == 0)
-        return ES_NIL;
+        return ESI_LITERAL(ESI_NIL_WORD);
     for (i = 1; i < count; i++)
         words[2 * i] = esi_word_of_cons(words + 2 * i + 1);
     return ESI_LITERAL(esi_word_of_cons(esi_written(words + 1)));
@@ -538,6 +469,113 @@ ESI_INLINE bool es_match_literal(es_term term, es_literal pattern)
 
 #pragma GCC diagnostic pop
 #endif /* ES_ANALYZE */
+
+#if ESI_HIDES_MACROS
+#pragma GCC system_header
+#endif
+
+/* ------------------------ atoms */
+
+/* Declares atoms, at file scope. The name is the text, without one trailing '_' (exit_ is the atom exit: use
+ * this for names of libc, C or a type). At most 32 at a time. The same name may be declared again in the
+ * same file. */
+#define ES_ATOMS(...)                                                                      \
+    _Static_assert(!(0 ESI_EACH(ESI_ATOM_IS_TYPE, ~, __VA_ARGS__)),                        \
+                   "an atom has the name of a type: write name_, which is the same atom"); \
+    ESI_ATOMS(ESI_COUNTER, __VA_ARGS__)
+/* Declares one atom with any text: ES_ATOM(node_down, "node.down"); */
+#define ES_ATOM(name, text) ESI_ATOM(ESI_COUNTER, name, text)
+
+/* The parameter `int(name)` is an int, unless `name` is a type: then it is a function. */
+#define ESI_ATOM_IS_TYPE(c, name)  || !__builtin_types_compatible_p(void(int(name)), void(int))
+#define ESI_ATOM_VARIABLE(c, name) static es_atom name;
+#define ESI_ATOM_ADDRESS(c, name)  &name,
+#define ESI_ATOM_NAME(c, name)     #name,
+#define ESI_ATOMS(number, ...)                                                            \
+    ESI_EACH(ESI_ATOM_VARIABLE, ~, __VA_ARGS__)                                           \
+    __attribute__((constructor(200))) static void ESI_CAT(esi_atoms_, number)(void)       \
+    {                                                                                     \
+        static es_atom *const esi_all[] = {ESI_EACH(ESI_ATOM_ADDRESS, ~, __VA_ARGS__)};   \
+        static const char *const esi_texts[] = {ESI_EACH(ESI_ATOM_NAME, ~, __VA_ARGS__)}; \
+        esi_atoms_declare(esi_all, esi_texts, ESI_COUNT(__VA_ARGS__), 1);                 \
+    }                                                                                     \
+    _Static_assert(1, "")
+#define ESI_ATOM(number, name, text)                                                \
+    static es_atom name;                                                            \
+    __attribute__((constructor(200))) static void ESI_CAT(esi_atoms_, number)(void) \
+    {                                                                               \
+        static es_atom *const esi_all[] = {&name};                                  \
+        static const char *const esi_texts[] = {text};                              \
+        esi_atoms_declare(esi_all, esi_texts, 1, 0);                                \
+    }                                                                               \
+    _Static_assert(1, "")
+
+/* ------------------------ the types of C */
+
+/* ES_T() compiles faster if each type is one word. ESI_BINDER() names the pointers. */
+typedef unsigned long long esi_ullong;
+typedef const char *esi_string;
+
+/* The literal for a C value, or the binder for a pointer. Types that are not in this list cannot be terms. */
+#define ES_T(x) \
+    _Generic((x), _Bool: esi_tb, char: esi_ti, int8_t: esi_ti, short: esi_ti, int: esi_ti, long: esi_ti,  \
+        long long: esi_ti, uint8_t: esi_tu, uint16_t: esi_tu, unsigned: esi_tu, uint64_t: esi_tu,         \
+        esi_ullong: esi_tu, float: esi_td, double: esi_td, es_literal: esi_tl, es_term: esi_tt,           \
+        es_atom: esi_ta, es_pid: esi_tp, es_ref: esi_tr, es_port: esi_to, es_bin: esi_ty,                 \
+        es_shared_bin: esi_tz, char *: esi_ts, esi_string: esi_ts, esi_bb_t: esi_bb, esi_bc_t: esi_bc,    \
+        esi_bC_t: esi_bC, esi_bs_t: esi_bs, esi_bS_t: esi_bS, esi_bi_t: esi_bi, esi_bu_t: esi_bu,         \
+        esi_bl_t: esi_bl, esi_bm_t: esi_bm, esi_bL_t: esi_bL, esi_bM_t: esi_bM, esi_bd_t: esi_bd,         \
+        esi_bt_t: esi_bt, esi_ba_t: esi_ba, esi_bp_t: esi_bp, esi_br_t: esi_br, esi_bo_t: esi_bo,         \
+        esi_by_t: esi_by, default: esi_not_a_term)(&(esi_cell){{0}}, (x))
+
+/* The C types whose values can be terms, for all other macros that choose by them: `m(c, type, letter)` for
+ * each. The letter is that of the function above that makes the literal: esi_t<letter>(). ES_T() has the same
+ * list, written out: a program with many messages otherwise compiles a fifth slower. */
+#define ESI_VALUE_TYPES(m, c)                                                                         \
+    m(c, _Bool, b), m(c, char, i), m(c, signed char, i), m(c, short, i), m(c, int, i), m(c, long, i), \
+        m(c, long long, i), m(c, unsigned char, u), m(c, unsigned short, u), m(c, unsigned, u),       \
+        m(c, unsigned long, u), m(c, unsigned long long, u), m(c, float, d), m(c, double, d),         \
+        m(c, es_literal, l), m(c, es_term, t), m(c, es_atom, a), m(c, es_pid, p), m(c, es_ref, r),    \
+        m(c, es_port, o), m(c, es_bin, y), m(c, es_shared_bin, z)
+#define ESI_MAKE_LITERAL(c, type, letter) ESI_WHEN(type, esi_t##letter)
+
+/* Chooses by the type of `x`: what `m` gives for a value, `other` for a pointer or a function. */
+#define ESI_BY_VALUE(x, m, c, other) _Generic((x), ESI_VALUE_TYPES(m, c), default : other)
+
+/* ------------------------ building */
+
+/* Matches anything. It cannot be sent. */
+#define ES_ANY ESI_LITERAL(ESI_ANY_WORD)
+/* The empty list. */
+#define ES_NIL ESI_LITERAL(ESI_NIL_WORD)
+/* {A, B, ...}, 0 to 32 elements. */
+#define ES_TUPLE(...) ESI_TUPLE_OF(ESI_COUNT(__VA_ARGS__), ESI_ELEMENT, ~__VA_OPT__(, ) __VA_ARGS__)
+/* [A, B, ...], 0 to 32 elements. */
+#define ES_LIST(...) esi_list((uint64_t[]){0 ESI_EACH(ESI_LIST_CELL, ~, __VA_ARGS__)}, ESI_COUNT(__VA_ARGS__))
+/* [Head | Tail]. */
+#define ES_CONS(head, tail) \
+    ((es_literal){esi_word_of_cons(esi_written((uint64_t[]){ES_T(head).w, ES_T(tail).w}))})
+/* #{Key => Value, ...}, 0 to 16 pairs. */
+#define ES_MAP(...)                                                                     \
+    esi_map((uint64_t[]){ESI_HEADER(ESI_MAP_LITERAL, ESI_PAIRS(ESI_COUNT(__VA_ARGS__))) \
+                             ESI_EACH(ESI_ELEMENT, ~, __VA_ARGS__)},                    \
+            ESI_COUNT(__VA_ARGS__) / 2)
+/* Converts a literal to a term, which is valid until the end of the block in which the literal is written. */
+#define es_lend(x) esi_lend(ES_T(x))
+/* Returns whether the es_term `term` matches the pattern, and binds the variables to which the pattern
+ * points. */
+#define es_match(term, pattern) es_match_literal((term), ES_T(pattern))
+
+#define ESI_TUPLE_OF(count, ...)   \
+    ((es_literal){esi_word_of_box( \
+        esi_written((uint64_t[]){ESI_HEADER(ESI_TUPLE, count) ESI_CAT_(ESI_EACH_, count)(__VA_ARGS__)}))})
+#define ESI_ELEMENT(c, x)   , ES_T(x).w
+#define ESI_LIST_CELL(c, x) , ES_T(x).w, ESI_NIL_WORD
+#define ESI_PAIRS(count)                                                                           \
+    ((count) / 2 + 0 * sizeof(struct {                                                             \
+                       _Static_assert((count) % 2 == 0, "ES_MAP takes key, value, key, value..."); \
+                       char unused;                                                                \
+                   }))
 
 #endif /* __cplusplus */
 #endif

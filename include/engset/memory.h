@@ -3,7 +3,7 @@
  * All of it is released when the process ends, whatever the cause. Before that:
  *
  *   made by                                   released by
- *   es_new(), es_alloc()                      es_free(); es_give() gives it to another process
+ *   es_new(), es_alloc(), es_realloc()        es_free(); es_give() gives it to another process
  *   es_keep(), es_call(), es_parse_term() …   es_drop()
  *   es_own()                                  es_disown(), which does not call the destructor
  *   es_own_fd(), es_connect(), es_pipe() …    es_close()
@@ -80,6 +80,15 @@ void *esi_new_to_follow(size_t size_bytes, const struct es_struct_descriptor *ty
  * process ends, and cannot be given away. Never NULL: without memory the process ends with system_limit.
  * Process only (elsewhere it ends the OS process with a message). */
 ES_API void *es_alloc(size_t size_bytes) ESI_OWNED_RAW;
+
+/* Changes the size of memory of es_alloc(), and returns its new address; the old one is invalid. The contents
+ * stay as far as they fit, and added bytes are zero. With NULL it is es_alloc(). Each call copies, and both
+ * sizes count for the memory limit meanwhile: let a buffer grow by a factor.
+ *
+ * Never NULL, also for 0 bytes: without memory the process ends with system_limit. It
+ * ends as by es_free() if it does not own `memory`, and with {badarg, realloc} for memory of es_new(). Process
+ * only (elsewhere it ends the OS process with a message). */
+ES_API void *es_realloc(void *memory, size_t size_bytes) ES_CHECKED __attribute__((returns_nonnull));
 
 /* ------------------------ terms */
 

@@ -98,6 +98,10 @@ ESI_INLINE bool esi_rx_take(struct esi_rx *rx)
     return true;
 }
 
+#if ESI_HIDES_MACROS
+#pragma GCC system_header
+#endif
+
 #define ESI_RX es_case_outside_es_receive
 
 /* The pattern is built after the call that esi_rx_untype() may make. Otherwise the compiler must assume that

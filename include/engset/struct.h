@@ -108,6 +108,10 @@ static inline struct esi_struct_scope *esi_struct_scope_here(void)
     return &esi_scope;
 }
 
+#if ESI_HIDES_MACROS
+#pragma GCC system_header
+#endif
+
 /* With --gc-sections, lld keeps the section only for `retain`. A gcc that was built without it warns. */
 #if __has_attribute(retain)
 #define ESI_STRUCT_SECTION __attribute__((section("esi_structs"), aligned(8), used, retain))
@@ -123,6 +127,7 @@ static inline struct esi_struct_scope *esi_struct_scope_here(void)
 /* Declares that T, a typedef of a struct, can be a message. Write it at file scope, with all fields of T in
  * order (at most 32). */
 #define ES_STRUCT(T, ...)                                                                                  \
+    extern T T##_object_of_ES_STRUCT; /* never defined: if T is no type, its uses cause few more errors */ \
     struct T##_twin {                                                                                      \
         ESI_EACH(ESI_FIELD_TWIN, T, __VA_ARGS__)                                                           \
     };                                                                                                     \
@@ -130,10 +135,12 @@ static inline struct esi_struct_scope *esi_struct_scope_here(void)
     ESI_STRUCT_COUNT(T, __VA_ARGS__)                                                                       \
     static es_atom T##_atom_of_ES_STRUCT;                                                                  \
     static const struct es_struct_field T##_fields_of_ES_STRUCT[] = {ESI_EACH(ESI_FIELD, T, __VA_ARGS__)}; \
-    static const struct es_struct_descriptor T##_has_no_ES_STRUCT __attribute__((unused)) = {              \
-        #T, sizeof(T), ESI_COUNT(__VA_ARGS__), T##_fields_of_ES_STRUCT, &T##_atom_of_ES_STRUCT};           \
+    static const struct es_struct_descriptor T##_has_no_ES_STRUCT                                          \
+        __attribute__((unused)) = {#T, sizeof(T##_object_of_ES_STRUCT), ESI_COUNT(__VA_ARGS__),            \
+                                   T##_fields_of_ES_STRUCT, &T##_atom_of_ES_STRUCT};                       \
     ESI_STRUCT_ENTRY(T)                                                                                    \
-    _Static_assert(sizeof(T) == sizeof(struct T##_twin), "ES_STRUCT(" #T "): a field is missing at the end")
+    _Static_assert(sizeof(T##_object_of_ES_STRUCT) == sizeof(struct T##_twin),                             \
+                   "ES_STRUCT(" #T "): a field is missing at the end")
 
 /* Among the fields of ES_STRUCT(): `field` is a T, or an array of them. T has an ES_STRUCT() of its own.
  *
@@ -150,12 +157,12 @@ static inline struct esi_struct_scope *esi_struct_scope_here(void)
 #define ESI_FIELD_PROBE(...)         ~, ESI_FIELD_OF_PAIR
 #define ESI_FIELD_SECOND(...)        ESI_FIELD_SECOND_(__VA_ARGS__)
 #define ESI_FIELD_SECOND_(a, b, ...) b
-#define ESI_FIELD_OF_NAME(T, field)  field, ESI_FIELD_KIND(((T *)0)->field), NULL
+#define ESI_FIELD_OF_NAME(T, field)  field, ESI_FIELD_KIND(T##_object_of_ES_STRUCT.field), NULL
 #define ESI_FIELD_OF_PAIR(T, pair)   ESI_FIELD_CALL(ESI_FIELD_OF_NESTED, T, ESI_FIELD_BOTH pair)
 #define ESI_FIELD_BOTH(N, field)     N, field
 #define ESI_FIELD_OF_NESTED(T, N, field)                                             \
     field,                                                                           \
-        _Generic(&((T *)0)->field, ESI_WHEN(N *, ESI_FIELD_NESTED),                  \
+        _Generic(&T##_object_of_ES_STRUCT.field, ESI_WHEN(N *, ESI_FIELD_NESTED),    \
                  ESI_WHEN(N(*)[], ESI_FIELD_NESTED + ESI_FIELD_ARRAY), default : 0), \
         &N##_has_no_ES_STRUCT
 
@@ -163,15 +170,17 @@ static inline struct esi_struct_scope *esi_struct_scope_here(void)
 #define ESI_FIELD_CHECK(T, field) ESI_FIELD_WITH(ESI_FIELD_CHECK_, T, field)
 #define ESI_FIELD(T, field)       ESI_FIELD_WITH(ESI_FIELD_, T, field)
 
-#define ESI_FIELD_TWIN_(T, field, kind, type) __typeof__(((T *)0)->field) field;
-#define ESI_FIELD_CHECK_(T, field, kind, type)                                                         \
-    _Static_assert(offsetof(T, field) == offsetof(struct T##_twin, field),                             \
-                   "ES_STRUCT(" #T "): a field before '" #field "' is missing, or the order differs"); \
-    _Static_assert(ESI_NO_POINTER(&((T *)0)->field), "ES_STRUCT(" #T "): '" #field "' is a pointer");  \
-    _Static_assert((kind) != 0, "ES_STRUCT(" #T "): '" #field "' has a type that cannot be sent; "     \
+#define ESI_FIELD_TWIN_(T, field, kind, type) __typeof__(T##_object_of_ES_STRUCT.field) field;
+#define ESI_FIELD_CHECK_(T, field, kind, type)                                                               \
+    _Static_assert(offsetof(__typeof__(T##_object_of_ES_STRUCT), field) == offsetof(struct T##_twin, field), \
+                   "ES_STRUCT(" #T "): a field before '" #field "' is missing, or the order differs");       \
+    _Static_assert(ESI_NO_POINTER(&T##_object_of_ES_STRUCT.field),                                           \
+                   "ES_STRUCT(" #T "): '" #field "' is a pointer");                                          \
+    _Static_assert((kind) != 0, "ES_STRUCT(" #T "): '" #field "' has a type that cannot be sent; "           \
                                 "write a struct as ES_NESTED(its type, " #field ")");
-#define ESI_FIELD_(T, field, kind, type) \
-    {#field, (uint32_t)offsetof(T, field), (uint32_t)sizeof(((T *)0)->field), kind, type},
+#define ESI_FIELD_(T, field, kind, type)                                     \
+    {#field, (uint32_t)offsetof(__typeof__(T##_object_of_ES_STRUCT), field), \
+     (uint32_t)sizeof(T##_object_of_ES_STRUCT.field), kind, type},
 
 /* clang counts initialisers. This is the only check that finds a forgotten field that fits into padding. */
 #if defined(__clang__)

@@ -108,6 +108,7 @@ enum {
  *   BIN         number of bits; then n words of bytes, unused ones are 0
  *   BIN_LENT    number of bits; pointer to the bytes (literals only)
  *   BIN_SHARED  number of bits; pointer to the bytes; struct esi_shared *; next in its block's chain
+ *   BIN_SEGMENTS   number of bits; pointer to the segments of ES_BINARY(); their number (literals only)
  *   PID, PORT   id; node | creation << 32
  *   REF         id; pid; node | creation << 32; n is first | word_count << 32
  *   FUN         n terms: arity, uniq (binary of 16 bytes), index, module, old index, old uniq, pid, free
@@ -125,6 +126,7 @@ enum {
     ESI_BIN,
     ESI_BIN_LENT,
     ESI_BIN_SHARED,
+    ESI_BIN_SEGMENTS,
     ESI_PID,
     ESI_REF,
     ESI_PORT,
@@ -150,6 +152,9 @@ enum {
  * Why}, or with {use_after_return, Why} if the term is a literal. In a thread that is not a process the
  * program ends. For inline functions. Any thread. */
 ES_API void esi_freed_was_read(uint64_t word);
+
+/* Ends the caller, which asked for the bytes of a literal of ES_BINARY(). For inline functions. Any thread. */
+ES_API ES_NORETURN void esi_segments_were_read(void);
 
 static inline unsigned esi_tag(uint64_t word)
 {
@@ -334,8 +339,12 @@ static inline bool es_is_fun(es_term term)
 /* Returns whether `term` is a binary or a bitstring. */
 static inline bool es_is_bitstring(es_term term)
 {
-    return esi_is_box(term.w, ESI_BIN) || esi_is_box(term.w, ESI_BIN_LENT) ||
-           esi_is_box(term.w, ESI_BIN_SHARED);
+    uint64_t header;
+    if (esi_tag(term.w) != ESI_TAG_BOX || term.w == 0)
+        return false;
+    header = *esi_box(term.w);
+    return (esi_header_kind(header) >= ESI_BIN && esi_header_kind(header) <= ESI_BIN_SEGMENTS) ||
+           esi_is_other(term.w, header);
 }
 
 /* Returns whether both are the same atom. Atoms with the same text are the same. */
@@ -515,9 +524,16 @@ static inline bool es_get_port(es_term term, es_port *out)
 static inline bool es_get_bits(es_term term, const uint8_t **bytes, uint64_t *bit_count)
 {
     const uint64_t *box;
-    if (!es_is_bitstring(term))
+    if (esi_tag(term.w) != ESI_TAG_BOX || term.w == 0)
         return false;
     box = esi_box(term.w);
+    if (esi_header_kind(box[0]) < ESI_BIN || esi_header_kind(box[0]) > ESI_BIN_SHARED) {
+#ifndef ESI_RUNTIME
+        if (esi_header_kind(box[0]) == ESI_BIN_SEGMENTS)
+            esi_segments_were_read();
+#endif
+        return esi_is_other(term.w, box[0]);
+    }
     *bit_count = box[1];
     *bytes =
         esi_header_kind(box[0]) == ESI_BIN ? (const uint8_t *)(box + 2) : (const uint8_t *)(uintptr_t)box[2];

@@ -15,6 +15,7 @@
 #include "supervise/spec.h"
 #include "behaviour/retry.h"
 #include "proc/process/memory.h"
+#include "term/binary.h"
 
 es_err esi_partition_name(const es_behaviour *supervisor, int64_t number, es_atom *out)
 {
@@ -56,12 +57,15 @@ void esi_partitions_renew(struct esi_supervisor *s, const es_behaviour *behaviou
 
 /* ------------------------------------------------------------ from a key to a partition */
 
-static uint64_t hash_bytes(const void *data, size_t size)
+static uint64_t hash_binary(es_term binary)
 {
-    const uint8_t *bytes = data;
+    uint8_t bytes[64];
     uint64_t hash = 14695981039346656037u; /* FNV-1a */
-    for (size_t i = 0; i < size; i++)
-        hash = (hash ^ bytes[i]) * 1099511628211u;
+    for (size_t i = 0, size = esi_binary_size(binary.w); i < size; i++) {
+        if (i % sizeof bytes == 0)
+            esi_binary_read(binary.w, i, bytes, size - i < sizeof bytes ? size - i : sizeof bytes);
+        hash = (hash ^ bytes[i % sizeof bytes]) * 1099511628211u;
+    }
     return hash ^ hash >> 32;
 }
 
@@ -73,12 +77,12 @@ static bool hash(es_term key, uint64_t *out)
     es_pid pid;
     if (es_get_int64(key, &number))
         *out = (uint64_t)number;
-    else if (es_get_bin(key, &bytes))
-        *out = hash_bytes(bytes.data, (size_t)bytes.size);
+    else if (es_get_bin(key, &bytes) || esi_is_box(key.w, ESI_BIN_SEGMENTS))
+        *out = hash_binary(key);
     else if (es_get_atom(key, &atom))
-        *out = hash_bytes(es_atom_text(atom), strlen(es_atom_text(atom)));
+        *out = hash_binary(es_lend(es_atom_text(atom)));
     else if (es_get_pid(key, &pid))
-        *out = hash_bytes(&pid.id, sizeof pid.id);
+        *out = hash_binary(es_lend(es_bytes(&pid.id, sizeof pid.id)));
     else
         return false;
     return true;

@@ -5,6 +5,7 @@
 #include <stdatomic.h>
 #include "base/assert.h"
 #include "term/atom.h"
+#include "term/binary.h"
 #include "term/copy.h"
 #include "term/stale.h"
 #include "term/work.h"
@@ -206,14 +207,28 @@ static int order_ports(uint64_t a, uint64_t b)
 
 /* ---- bitstrings ---- */
 
+/* As order_bits(), if one of them is a literal of ES_BINARY(). */
+__attribute__((noinline)) static int order_segments(uint64_t a, uint64_t b)
+{
+    uint64_t a_bits = esi_box(a)[1], b_bits = esi_box(b)[1], both = a_bits < b_bits ? a_bits : b_bits;
+    int order = esi_binary_compare(a, b, (size_t)(both / 8));
+    if (order == 0 && both % 8 != 0) {
+        uint8_t p, q;
+        esi_binary_read(a, (size_t)(both / 8), &p, 1);
+        esi_binary_read(b, (size_t)(both / 8), &q, 1);
+        order = order_u64(p >> (8 - both % 8), q >> (8 - both % 8));
+    }
+    return order != 0 ? (order > 0) - (order < 0) : order_u64(a_bits, b_bits);
+}
+
 static int order_bits(uint64_t a, uint64_t b)
 {
     es_term x = {a}, y = {b};
     const uint8_t *p = NULL, *q = NULL;
     uint64_t p_bits = 0, q_bits = 0, both, rest;
     int order;
-    es_get_bits(x, &p, &p_bits);
-    es_get_bits(y, &q, &q_bits);
+    if (!es_get_bits(x, &p, &p_bits) || !es_get_bits(y, &q, &q_bits))
+        return order_segments(a, b);
     both = p_bits < q_bits ? p_bits : q_bits;
     order = both >= 8 ? memcmp(p, q, (size_t)(both / 8)) : 0;
     rest = both % 8;
@@ -229,10 +244,12 @@ enum rank { NONE, NUMBER, ATOM, REF, FUN, EXPORT, PORT, PID, TUPLE, RECORD, MAP,
 static enum rank rank_of(uint64_t word)
 {
     static const uint8_t of_box[32] = {
-        [ESI_TUPLE] = TUPLE,     [ESI_MAP] = MAP,          [ESI_MAP_LITERAL] = MAP, [ESI_FLOAT] = NUMBER,
-        [ESI_BIG_PLUS] = NUMBER, [ESI_BIG_MINUS] = NUMBER, [ESI_BIN] = BITS,        [ESI_BIN_LENT] = BITS,
-        [ESI_BIN_SHARED] = BITS, [ESI_PID] = PID,          [ESI_REF] = REF,         [ESI_PORT] = PORT,
-        [ESI_FUN] = FUN,         [ESI_EXPORT] = EXPORT,    [ESI_RECORD] = RECORD};
+        [ESI_TUPLE] = TUPLE,      [ESI_MAP] = MAP,         [ESI_MAP_LITERAL] = MAP,
+        [ESI_FLOAT] = NUMBER,     [ESI_BIG_PLUS] = NUMBER, [ESI_BIG_MINUS] = NUMBER,
+        [ESI_BIN] = BITS,         [ESI_BIN_LENT] = BITS,   [ESI_BIN_SHARED] = BITS,
+        [ESI_PID] = PID,          [ESI_REF] = REF,         [ESI_PORT] = PORT,
+        [ESI_FUN] = FUN,          [ESI_EXPORT] = EXPORT,   [ESI_RECORD] = RECORD,
+        [ESI_BIN_SEGMENTS] = BITS};
     switch (esi_tag(word)) {
     case ESI_TAG_INT:
         return NUMBER;

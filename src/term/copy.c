@@ -2,6 +2,7 @@
 #include "term/copy.h"
 
 #include "base/assert.h"
+#include "term/binary.h"
 #include "term/stale.h"
 #include "term/work.h"
 
@@ -22,6 +23,7 @@ static size_t box_words(const uint64_t *box)
     case ESI_BIN:
     case ESI_BIN_LENT:
     case ESI_BIN_SHARED:
+    case ESI_BIN_SEGMENTS:
         return is_inline(box[1]) ? 2 + words_of_bytes(box[1]) : ESI_SHARED_WORDS;
     default:
         return 1 + (size_t)esi_box_body(box[0]);
@@ -130,6 +132,28 @@ size_t esi_term_find_invalid(es_term term)
     return 0;
 }
 
+/* As copy_bits(), for a literal of ES_BINARY(). */
+__attribute__((noinline)) static size_t copy_segments(const uint64_t *box, uint64_t *to,
+                                                      struct esi_offheap **chain)
+{
+    uint64_t word = esi_word_of_box(box), bit_count = box[1];
+    if (is_inline(bit_count)) {
+        size_t count = words_of_bytes(bit_count);
+        to[1 + count] = 0;
+        to[0] = ESI_HEADER(ESI_BIN, count);
+        to[1] = bit_count;
+        esi_binary_read(word, 0, (uint8_t *)(to + 2), esi_binary_size(word));
+        return 2 + count;
+    }
+    struct esi_shared *shared = esi_shared_new(esi_binary_size(word));
+    if (shared == NULL)
+        return 0;
+    esi_binary_read(word, 0, esi_shared_bytes(shared), esi_binary_size(word));
+    esi_shared_seal(shared);
+    esi_shared_box(to, shared, esi_shared_bytes(shared), bit_count, chain);
+    return ESI_SHARED_WORDS;
+}
+
 /* Copies a bitstring to `to`: the bytes if it is short, a reference otherwise. Returns 0 if there is no
  * memory. */
 static size_t copy_bits(const uint64_t *box, uint64_t *to, struct esi_offheap **chain)
@@ -138,7 +162,8 @@ static size_t copy_bits(const uint64_t *box, uint64_t *to, struct esi_offheap **
     const uint8_t *bytes = NULL;
     uint64_t bit_count = 0;
     struct esi_shared *shared;
-    es_get_bits(term, &bytes, &bit_count);
+    if (!es_get_bits(term, &bytes, &bit_count))
+        return copy_segments(box, to, chain);
     if (is_inline(bit_count)) {
         size_t count = words_of_bytes(bit_count), size = (size_t)((bit_count + 7) / 8);
         to[0] = ESI_HEADER(ESI_BIN, count);
@@ -179,7 +204,7 @@ static inline uint64_t copy_shallow(uint64_t word, uint64_t **to, struct esi_off
         const uint64_t *box = esi_box(word);
         unsigned kind = esi_header_kind(box[0]);
         size_t count;
-        if (kind == ESI_BIN || kind == ESI_BIN_LENT || kind == ESI_BIN_SHARED) {
+        if (kind >= ESI_BIN && kind <= ESI_BIN_SEGMENTS) {
             count = copy_bits(box, at, chain);
             if (count == 0)
                 return 0;

@@ -4,6 +4,7 @@
 #include <string.h>
 #include "base/alloc.h"
 #include "term/atom.h"
+#include "term/binary.h"
 #include "term/compare.h"
 #include "term/copy.h"
 #include "term/cover.h"
@@ -192,6 +193,17 @@ static uint8_t *put_bits(struct esi_encoder *e, uint8_t *at, uint64_t word)
     return put_bytes(e, at, bytes, count);
 }
 
+/* Leaves all bytes for put_rest(). */
+static uint8_t *put_segments(struct esi_encoder *e, uint8_t *at, uint64_t word)
+{
+    if (esi_binary_size(word) > UINT32_MAX)
+        return encode_fail(e, at, ES_ELIMIT);
+    e->bytes = NULL;
+    e->byte_count = esi_binary_size(word);
+    e->segments = word;
+    return put_u32(put_u8(at, ESI_EXT_BINARY), (uint32_t)e->byte_count);
+}
+
 static uint8_t *put_big(struct esi_encoder *e, uint8_t *at, const uint64_t *box)
 {
     uint64_t bytes = magnitude_bytes(box + 1, esi_header_count(box[0]));
@@ -258,6 +270,8 @@ static uint8_t *put_leaf(struct esi_encoder *e, uint8_t *at, uint64_t word)
     case ESI_BIN_LENT:
     case ESI_BIN_SHARED:
         return put_bits(e, at, word);
+    case ESI_BIN_SEGMENTS:
+        return put_segments(e, at, word);
     case ESI_PID:
         return put_pid_of(e, at, word);
     case ESI_REF:
@@ -534,7 +548,12 @@ static uint8_t *put_rest(struct esi_encoder *e, uint8_t *at, const uint8_t *end)
         at = put_some(at, end, e->head + e->head_at, &head_left);
         e->head_at = e->head_count - head_left;
     }
-    if (head_left == 0 && e->byte_count > 0) {
+    if (head_left == 0 && e->byte_count > 0 && e->bytes == NULL) {
+        size_t count = e->byte_count < (size_t)(end - at) ? e->byte_count : (size_t)(end - at);
+        esi_binary_read(e->segments, esi_binary_size(e->segments) - e->byte_count, at, count);
+        e->byte_count -= count;
+        at += count;
+    } else if (head_left == 0 && e->byte_count > 0) {
         at = put_some(at, end, e->bytes, &e->byte_count);
         e->bytes += bytes_before - e->byte_count;
     }
@@ -596,7 +615,7 @@ const uint8_t *esi_encode_lend(struct esi_encoder *e, size_t size, size_t *count
 {
     enum { FEW = 4096 };
     const uint8_t *bytes = e->bytes;
-    if (e->error != ES_OK || e->head_at < e->head_count || e->byte_count < FEW || size < FEW)
+    if (e->error != ES_OK || e->head_at < e->head_count || e->byte_count < FEW || size < FEW || !bytes)
         return NULL;
     *count = size < e->byte_count ? size : e->byte_count;
     e->bytes += *count;

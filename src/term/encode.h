@@ -24,6 +24,7 @@ struct esi_encoder {
     struct esi_work work;      /* the terms that follow behind those */
     const uint8_t *bytes;      /* what remains of a long binary or integer */
     uint64_t byte_count;
+    uint64_t segments;          /* if `bytes` is NULL: the literal of ES_BINARY() whose end remains */
     size_t head_count, head_at; /* what remains of `head` */
     uint64_t *fun_sizes; /* the sizes of a fun and of the funs in it, in the order in which they begin */
     size_t fun_count, fun_room, fun_next;

@@ -5,8 +5,10 @@
 #include <engset/match.h>
 
 #include "base/assert.h"
+#include "term/binary.h"
 #include "term/build.h"
 #include "term/compare.h"
+#include "term/integer.h"
 #include "term/stale.h"
 
 /* A deeper pattern can only be a term inside a pattern. Such terms are compared without recursion. */
@@ -16,6 +18,13 @@ typedef int32_t __attribute__((may_alias)) any_i32;
 typedef int64_t __attribute__((may_alias)) any_i64;
 typedef uint32_t __attribute__((may_alias)) any_u32;
 typedef uint64_t __attribute__((may_alias)) any_u64;
+
+/* Not inline: the other kinds would pay for its frame. */
+__attribute__((noinline)) static bool bind_narrow(uint64_t word, uint64_t kind, void *variable)
+{
+    struct esi_integer number;
+    return esi_integer_of_term(word, &number) && esi_integer_store(number, kind, variable);
+}
 
 bool esi_bind(uint64_t word, uint64_t kind, void *variable)
 {
@@ -60,6 +69,13 @@ bool esi_bind(uint64_t word, uint64_t kind, void *variable)
             return false;
         *(any_u64 *)variable = u;
         return true;
+    case ESI_BIND_I8:
+    case ESI_BIND_U8:
+    case ESI_BIND_I16:
+    case ESI_BIND_U16:
+        return bind_narrow(word, kind, variable);
+    case ESI_BIND_SEGMENTS:
+        return esi_binary_match(word, variable);
     default:
         esi_panic(__FILE__, __LINE__, "a binder is of a known kind");
     }

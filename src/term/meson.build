@@ -1,6 +1,7 @@
 module_sources = files(
   'analyze.c',
   'atom.c',
+  'binary.c',
   'build.c',
   'builder.c',
   'compare.c',

@@ -7,6 +7,7 @@
 #include "base/alloc.h"
 #include "base/utf8.h"
 #include "term/atom.h"
+#include "term/binary.h"
 #include "term/decimal.h"
 #include "term/name.h"
 #include "term/stale.h"
@@ -249,6 +250,22 @@ static void put_bits(struct sink *sink, es_term term)
     print_put_text(sink, ">>");
 }
 
+/* Prints a literal of ES_BINARY(); without memory only its beginning. */
+__attribute__((noinline)) static void put_segments(struct sink *sink, uint64_t word)
+{
+    const struct esi_print_limits limits = sink->limits;
+    size_t size = esi_binary_size(word);
+    uint8_t few[128], *many = size > sizeof few && sink->may_allocate ? esi_alloc(size) : NULL;
+    uint8_t *bytes = many ? many : few;
+    if (!many && limits.bytes > sizeof few)
+        sink->limits.bytes = sizeof few;
+    esi_binary_read(word, 0, bytes, size < sink->limits.bytes ? size : sink->limits.bytes);
+    put_bits(sink, es_lend(es_bytes(bytes, size)));
+    sink->limits = limits;
+    if (many)
+        esi_free(many);
+}
+
 /* ---- names of processes and the like ---- */
 
 static void print_put_pid(struct sink *sink, es_term term)
@@ -370,6 +387,9 @@ static void put_leaf(struct sink *sink, uint64_t word)
         return;
     case ESI_EXPORT:
         put_export(sink, esi_box(word));
+        return;
+    case ESI_BIN_SEGMENTS:
+        put_segments(sink, word);
         return;
     default:
         put_bits(sink, term);

@@ -6,6 +6,7 @@
 
 #include <engset/match.h>
 #include <math.h>
+#include "term/binary.h"
 #include "term/build.h"
 #include "term/stale.h"
 #include "term/work.h"
@@ -69,6 +70,27 @@ ESI_INLINE void scan_bits(struct sip *s, const uint8_t *bytes, uint64_t bit_coun
         sip_add(s, bytes[whole] >> (8 - bit_count % 8));
 }
 
+/* Adds the same words as scan_bits(), for a literal of ES_BINARY(). */
+__attribute__((noinline)) static void scan_segments(struct sip *s, uint64_t literal)
+{
+    const size_t size = esi_binary_size(literal);
+    uint64_t chunk[32];
+    if (size <= sizeof chunk) {
+        esi_binary_read(literal, 0, (uint8_t *)chunk, size);
+        scan_bits(s, (const uint8_t *)chunk, 8 * size);
+        return;
+    }
+    sip_add(s, ESI_HEADER(ESI_BIN, 8 * size));
+    for (size_t at = 0; at + 8 < size; at += 8) {
+        if (at % sizeof chunk == 0)
+            esi_binary_read(literal, at, (uint8_t *)chunk,
+                            size - at < sizeof chunk ? size - at : sizeof chunk);
+        sip_add(s, chunk[at % sizeof chunk / 8]);
+    }
+    esi_binary_read(literal, size - 8, (uint8_t *)chunk, 8);
+    sip_add(s, chunk[0]);
+}
+
 /* Scans a box that is no bitstring, and returns the terms in it that remain to be scanned. It hashes only what
  * term/compare.c compares. */
 static struct esi_work_frame scan_box(struct sip *s, const uint64_t *box, size_t *words)
@@ -111,6 +133,9 @@ static es_err scan_nested(struct sip *s, struct esi_work *work, es_term root, si
         } else if (es_get_bits(term, &bytes, &bit_count)) {
             scan_bits(s, bytes, bit_count);
             *words += esi_bits_words(bit_count);
+        } else if (esi_is_box(term.w, ESI_BIN_SEGMENTS)) {
+            scan_segments(s, term.w);
+            *words += esi_bits_words(esi_box(term.w)[1]);
         } else if (esi_term_is_freed(term.w)) {
             esi_work_fini(work);
             esi_work_init(work, true);

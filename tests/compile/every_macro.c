@@ -35,6 +35,19 @@ es_term terms(es_term term, es_builder *builder)
     return es_keep(ES_TUPLE());
 }
 
+int64_t binaries(es_bin bytes, es_queue *queue, char buffer[8])
+{
+    uint8_t count;
+    int16_t number;
+    es_bin body;
+    if (!es_match_bytes(bytes, ES_UINT(8, &count), ES_INT(16, &number), ES_BYTES(&count, &body),
+                        ES_REST(ES_ANY)))
+        return es_unpack(bytes, "ID", ES_SIZED(ES_VARINT, &body));
+    es_queue_push(queue, ES_BINARY(ES_SIZED_LE(16, body), bytes));
+    es_queue_push_front(queue, ok);
+    return es_pack(buffer, 8, ES_UINT_LE(32, count), ES_INT_LE(32, number));
+}
+
 static void idles(void)
 {
     es_exit(ok);

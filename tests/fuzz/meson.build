@@ -62,6 +62,13 @@ fuzz_of += {'resp': {
   'dependencies': threads,
   'seconds': 3,
 }}
+fuzz_of += {'binary': {
+  'sources': [],
+  'include': [public_include, source_include],
+  'dependencies': threads,
+  'modules': 'term',
+  'seconds': 3,
+}}
 if jansson.found()
   fuzz_of += {'observe': {
     'sources': target_codec_files + files('../../src/observe/request.c'),

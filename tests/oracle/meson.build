@@ -8,3 +8,9 @@ oracle_player = executable('oracle_player',
 test('oracle/erlang', import('python').find_installation(),
   args: [files('compare.py'), oracle_player],
   suite: 'oracle', env: test_env, timeout: 900)
+
+test('oracle/bit_syntax', find_program('sh'),
+  args: ['-c', 'command -v escript || { echo "escript is not installed"; exit 77; }; escript "$0" 5000 | "$1"', files('bit_syntax.escript'),
+    executable('oracle_bit_syntax', 'bit_syntax.c', dependencies: module_dependencies[module_names[-1]],
+      c_args: consumer_cflags, override_options: unoptimized)],
+  suite: 'oracle', env: test_env, timeout: 300)

@@ -8,6 +8,7 @@ Every tests/compile/*/*.c opens with lines of these forms and is tried with each
     // expect-gcc: REGEX       the same for one compiler, which then overrides `expect`
     // expect-clang: clean
     // flags: -O2 ...          added for both; also flags-gcc, flags-clang
+    // lines: 12               it is the first error, of at most so many lines in all with the source quoted; also lines-gcc
 
 The error or warning must be about the line with /* here */. REGEX holds names, never a compiler's wording.
 
@@ -28,7 +29,7 @@ import source_tree
 def expectations(text: str) -> dict[str, str]:
     found = {}
     for line in text.splitlines():
-        said = re.match(r'// (expect|flags)(-gcc|-clang)?: *(.*?) *$', line)
+        said = re.match(r'// (expect|flags|lines)(-gcc|-clang)?: *(.*?) *$', line)
         if said:
             found[said.group(1) + (said.group(2) or '')] = said.group(3)
         elif not line.startswith('//'):
@@ -44,17 +45,22 @@ def fault_of(root: pathlib.Path, file: pathlib.Path, compiler: compilers.Compile
     if expect is None:
         return f'{file}: says nowhere what to expect of {compiler.family}'
     flags = shlex.split(wanted.get('flags', '')) + shlex.split(wanted.get(f'flags-{compiler.family}', ''))
+    lines = wanted.get(f'lines-{compiler.family}', wanted.get('lines'))
+    if lines:
+        flags.append('-fdiagnostics-show-caret' if compiler.family == 'gcc' else '-fcaret-diagnostics')
     status, said = compiler.run('-std=gnu17', '-O1', '-Wall', '-Wextra', '-Werror', *source_tree.consumer_cflags(root), *flags,
                                 '-I', root / 'include', '-S', file, '-o', '/dev/null')
     if expect == 'clean':
         return f'{file}: {compiler} should compile it without a word, but says:\n{said}' if status or said else ''
     if line is None:
         return f'{file}: no line has {compilers.MARK}'
+    if lines and len(said.splitlines()) > int(lines):
+        return f'{file}: {compiler} should say at most {lines} lines, but says:\n{said}'
     severity = 'warning' if expect.startswith('warning: ') else 'error'
     names = expect.removeprefix('warning: ')
     if bool(status) == (severity == 'error') and any(
             report.severity == severity and report.is_at(file, line) and re.search(names, report.message)
-            for report in compilers.reports(said)):
+            for report in compilers.reports(said)[:1 if lines else None]):
         return ''
     return f'{file}:{line}: {compiler} should give the {severity} "{names}", but says:\n{said or "nothing"}'
 
@@ -67,7 +73,7 @@ def seeded(root: pathlib.Path, compiler: compilers.Compiler) -> list[str]:
         ('// expect: clean\n' + wrong, True), ('// expect: missing\n' + right, True), ('// expect: banana\n' + wrong, True),
         (right, True), (f'// expect: clean\n// expect-{compiler.family}: missing\n' + right, True),
         ('// expect: missing\n/* here */\n' + wrong, True), ('// expect: warning: missing\n' + wrong, True),
-        ('// expect: missing\n' + wrong.replace(compilers.MARK, ''), True),
+        ('// expect: missing\n' + wrong.replace(compilers.MARK, ''), True), ('// expect: missing\n// lines: 1\n' + wrong, True),
     ]
     faults = []
     for text, is_fault in trials:

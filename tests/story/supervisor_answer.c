@@ -170,6 +170,7 @@ LOGGED_STORY(keys_of_each_kind_reach_all_partitions_whose_number_init_cannot_cha
                 reached[kind] |= (unsigned)es_pid_equal(found[kind], es_partition(&parted_sup, number))
                                  << number;
         EXPECT(!es_pid_is_none(found[0]));
+        EXPECT(es_pid_equal(found[1], es_partition(&parted_sup, ES_BINARY("k", ES_UINT(8, text[1])))));
     }
     EXPECT(reached[0] == 7 && reached[1] == 7 && reached[2] == 7 && reached[3] == 7);
 }

@@ -200,6 +200,53 @@ SWEEP(esi_bind, TAKES_NOTHING)
     EXPECT(TRY(esi_bind(es_lend(ES_T(7)).w, ESI_BIND_I64, &number)) && number == 7);
 }
 
+/* The copy allocates. */
+SWEEP(esi_binary, MAY_END)
+{
+    static const char bytes[100];
+    es_term kept = TRY(es_keep(ES_BINARY(ES_SIZED(8, es_bytes(bytes, sizeof bytes)))));
+    EXPECT(es_match(kept, ES_BINARY(ES_BYTES(101, ES_ANY))));
+    es_drop(kept);
+}
+
+SWEEP(esi_pack, TAKES_NOTHING)
+{
+    char buffer[2];
+    EXPECT(TRY(es_pack(buffer, sizeof buffer, ES_UINT(16, 1))) == 2);
+}
+
+SWEEP(esi_unpack, TAKES_NOTHING)
+{
+    EXPECT(TRY(es_unpack(es_bytes("ab", 2), "a")) == 1);
+}
+
+SWEEP(esi_segments_were_read, ENDS_ITSELF)
+{
+    TRY_VOID(esi_segments_were_read());
+}
+
+SWEEP(es_realloc, MAY_END)
+{
+    void *bytes = es_alloc(10);
+    es_free(TRY(es_realloc(bytes, 5000)));
+}
+
+/* `call` gets a queue whose ring is full, and leaves `length` terms in it. */
+#define QUEUE(name, how, call, length)               \
+    SWEEP(name, how)                                 \
+    {                                                \
+        es_queue queue = {0};                        \
+        for (int i = 0; i < 8; i++)                  \
+            es_queue_push(&queue, ES_TUPLE(i));      \
+        TRY_VOID(call);                              \
+        EXPECT(es_queue_length(&queue) == (length)); \
+    }
+QUEUE(esi_queue_push, MAY_END, es_queue_push(&queue, "text"), 9)
+QUEUE(es_queue_pop, TAKES_NOTHING, es_drop(es_queue_pop(&queue)), 7)
+QUEUE(es_queue_pop_back, TAKES_NOTHING, es_drop(es_queue_pop_back(&queue)), 7)
+QUEUE(es_queue_get, TAKES_NOTHING, es_queue_get(&queue, 1), 8)
+QUEUE(es_queue_clear, TAKES_NOTHING, es_queue_clear(&queue), 0)
+
 SWEEP(esi_map_sort, TAKES_NOTHING)
 {
     uint64_t words[] = {ESI_HEADER(ESI_MAP, 2), esi_word_of_small(2), esi_word_of_small(20),
@@ -236,6 +283,10 @@ BINDER(esi_br, es_ref, es_make_ref(), x.id != 0)
 BINDER(esi_bo, es_port, ((es_port){7, 3, 1}), x.id == 7)
 BINDER(esi_by, es_bin, "bytes", x.size == 5)
 BINDER(esi_bb, bool, true, x)
+BINDER(esi_bc, int8_t, 7, x == 7)
+BINDER(esi_bC, uint8_t, 7, x == 7)
+BINDER(esi_bs, int16_t, 7, x == 7)
+BINDER(esi_bS, uint16_t, 7, x == 7)
 BINDER(esi_bi, int, 7, x == 7)
 BINDER(esi_bl, long, 7, x == 7)
 BINDER(esi_bL, long long, 7, x == 7)

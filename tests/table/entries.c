@@ -1,4 +1,5 @@
 /* entries.c - what the comparison with ETS leaves out: literals, patterns, loops beside changes, and growth. */
+#include <engset/binary.h>
 #include "support.h"
 #include "table/catalog.h"
 
@@ -13,6 +14,14 @@ STORY(a_literal_and_its_copy_are_one_key, "")
         put(table, es_tuple_get(keys, i), i);
     for (size_t i = 0; i < es_tuple_size(keys); i++)
         EXPECT(es_table_lookup(table, es_tuple_get(copies, i), i));
+    uint8_t bytes[600];
+    for (size_t size = 1; size <= sizeof bytes; size++) {
+        bytes[size - 1] = (uint8_t)(size % 251);
+        const es_literal segments = ES_BINARY(ES_UINT(8, 1), es_bytes(bytes + 1, size - 1));
+        put(table, segments, segments);
+        EXPECT(es_table_lookup(table, es_bytes(bytes, size), es_bytes(bytes, size)));
+        EXPECT(es_table_take(table, segments, ES_BINARY(ES_BYTES(size, ES_ANY))));
+    }
 }
 
 STORY(patterns_choose_among_entries_and_take_leaves_the_others, "")

@@ -12,7 +12,8 @@ import gdb
 from .memory import WORD, integer, layout, read, string, unpack
 
 TAG_BOX, TAG_INT, TAG_ATOM, TAG_PID, TAG_CONS, TAG_BINDER, TAG_CONST, TAG_HEADER = range(8)
-TUPLE, MAP, MAP_LITERAL, FLOAT, BIG_PLUS, BIG_MINUS, BIN, BIN_LENT, BIN_SHARED, PID, REF, PORT, FUN, EXPORT, RECORD = range(15)
+(TUPLE, MAP, MAP_LITERAL, FLOAT, BIG_PLUS, BIG_MINUS, BIN, BIN_LENT, BIN_SHARED, BIN_SEGMENTS,
+ PID, REF, PORT, FUN, EXPORT, RECORD) = range(16)
 NIL, FREED = TAG_CONST, 0xffffffffdeadbeef
 INDEX_BITS = 28
 
@@ -170,6 +171,8 @@ class Formatter:
             return f'{"-" if kind == BIG_MINUS else ""}{magnitude}'
         if kind in (BIN, BIN_LENT, BIN_SHARED):
             return self.bitstring(body + WORD if kind == BIN else integer(body + WORD), integer(body))
+        if kind == BIN_SEGMENTS:
+            return f'<ES_BINARY of {integer(body) // 8} bytes>'
         if kind == PID:
             return pid_text(*unpack('QI', body))
         if kind == REF:

@@ -13,6 +13,7 @@
 #include "proc/mailbox/block.h"
 #include "proc/process/memory.h"
 #include "proc/schedule/schedule.h"
+#include "term/binary.h"
 #include "term/tag.h"
 
 /* ---- patterns that bind parts of the answer ----
@@ -29,7 +30,9 @@ static inline bool binds_parts(uint64_t word, int depth)
     switch (esi_tag(word)) {
     case ESI_TAG_BINDER: {
         uint64_t kind = *(const uint64_t *)(uintptr_t)(word - ESI_TAG_BINDER);
-        return kind == ESI_BIND_TERM || kind == ESI_BIND_BIN;
+        if (__builtin_expect(kind != ESI_BIND_TERM && kind < ESI_BIND_BIN, 1))
+            return false;
+        return kind != ESI_BIND_SEGMENTS || esi_segments_of(word)->binds_bytes;
     }
     case ESI_TAG_BOX:
     case ESI_TAG_CONS:

@@ -323,6 +323,28 @@ void es_free(void *memory)
     esi_leave();
 }
 
+void *es_realloc(void *memory, size_t size_bytes)
+{
+    struct esi_message *old = memory ? esi_message_of(memory) : NULL;
+    struct seen seen = old ? memory_look_at(old) : (struct seen){0};
+    struct esi_process *self = esi_enter();
+    if (!self)
+        esi_needs_process("es_realloc");
+    if (!old)
+        return new_block(self, size_bytes, NULL);
+    check_owned(self, seen, memory);
+    if (!seen.is_typed)
+        misuse(self, es_am_not_owner, memory);
+    if (old->type)
+        esi_badarg(self, "realloc");
+    size_t old_bytes = old->size_bytes - sizeof *old;
+    /* The copy is made outside the runtime: a long one then holds neither its scheduler nor a kill. */
+    void *moved = new_block(self, size_bytes, NULL);
+    memcpy(moved, memory, old_bytes < size_bytes ? old_bytes : size_bytes);
+    es_free(memory);
+    return moved;
+}
+
 /* Frees `block`, a struct of `self`. Returns a copy without an owner, which contains its terms. */
 static __attribute__((noinline)) struct esi_message *
 memory_pack(struct esi_process *self, struct esi_message *block, const char *function)

@@ -1,5 +1,5 @@
-/* stale.c - ends a process that uses a term whose memory is freed. The exit reason says what to do
- * instead. */
+/* stale.c - ends a process that uses a term whose memory is freed, or an invalid ES_BINARY(). The exit
+ * reason says what to do instead. */
 #include "proc/process/stale.h"
 
 #include <pthread.h>
@@ -9,6 +9,7 @@
 #include "proc/process/process.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/worker.h"
+#include "term/binary.h"
 #include "term/stale.h"
 
 static ES_NORETURN void end_user(es_atom what, const char *why)
@@ -77,8 +78,14 @@ static void freed(uint64_t word)
                                    "es_keep() makes a copy that stays");
 }
 
+static void binary_misused(const char *reason)
+{
+    end_user(es_am_badarg, reason);
+}
+
 void esi_stale_register(void)
 {
     esi_stale_literal = check_literal;
     esi_stale_freed = freed;
+    esi_binary_misused = binary_misused;
 }

@@ -1,4 +1,5 @@
 // expect: 'pong'
+// lines-gcc: 14
 #include <engset.h>
 bool g(es_term t)
 {

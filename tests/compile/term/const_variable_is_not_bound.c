@@ -1,4 +1,5 @@
-// expect: [Gg]eneric
+// expect: a term takes a number
+// lines: 12
 #include <engset.h>
 bool f(es_term t, const int64_t *n)
 {

@@ -1,4 +1,5 @@
-// expect: [Gg]eneric
+// expect: a term takes a number
+// lines: 12
 #include <engset.h>
 struct foo {
     int x;

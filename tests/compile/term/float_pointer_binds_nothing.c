@@ -1,6 +1,7 @@
-// expect: [Gg]eneric
+// expect: a term takes a number
+// lines: 12
 #include <engset.h>
-bool f(es_term t, short *n)
+bool f(es_term t, float *n)
 {
     return es_match(t, ES_TUPLE(1, n)); /* here */
 }

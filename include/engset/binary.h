@@ -1,0 +1,163 @@
+/* engset/binary.h - integers, bits and bytes in patterns and literals: Erlang's bit syntax.
+ *
+ *     if (es_match(packet, ES_BINARY(ES_UINT(4, 3), ES_UINT(4, &flags), ES_SIZED(16, &topic), ES_REST(&body))))
+ *         es_send(to, ES_TUPLE(out, ES_BINARY("ACK", ES_SIZED(16, topic))));
+ *
+ * A binary is a sequence of segments. As in engset/match.h, a value is written or compared, a pointer binds a
+ * variable, and ES_ANY skips the segment.
+ *
+ *   segment                      Erlang
+ *   ES_UINT(16, x)               X:16
+ *   ES_INT(16, x)                X:16/signed
+ *   ES_UINT_LE(), ES_INT_LE()    the same with /little
+ *   "text", an es_bin            "text", X/binary
+ *   ES_BYTES(4, x)               X:4/binary
+ *   ES_SIZED(16, x)              N:16, X:N/binary
+ *   ES_SIZED_LE(16, x)           N:16/little, X:N/binary
+ *   ES_REST(x)                   X/binary
+ *
+ * An integer has 1 to 64 bits, and may begin at any bit. It binds a variable of any integer type but `char`;
+ * if it does not fit into the variable, the pattern does not match. Bytes are a string, an es_bin, a term that
+ * is a binary, or another ES_BINARY(). They bind an es_bin, which is lent from the input. Bytes and ES_VARINT
+ * begin at a whole byte, and a binary ends at one.
+ *
+ * Segments that break these rules end the calling process with {badarg, Why}. So does a value that does not fit
+ * into its segment, where Erlang drops the high bits. In a thread that is not a process both end the program.
+ * The input never causes that. Nothing here allocates. Any thread. C only. */
+#ifndef ENGSET_BINARY_H
+#define ENGSET_BINARY_H
+
+#include <engset/match.h>
+
+ES_BEGIN_DECLS
+
+/* In place of the bits of ES_UINT() or ES_SIZED(): 7 bits a byte, the lowest first, and the high bit is set in
+ * all bytes but the last. This is LEB128, as in MQTT and Protocol Buffers. A value has its shortest
+ * form; a variable accepts any form of up to 10 bytes. */
+#define ES_VARINT INT64_MIN
+
+/* The kind of a segment is one of the first four, and flags. */
+enum {
+    ESI_SEGMENT_INTEGER,
+    ESI_SEGMENT_SIZED,
+    ESI_SEGMENT_BYTES,
+    ESI_SEGMENT_REST, /* with a value: as many bytes as the value has */
+    ESI_SEGMENT_TYPE_MASK = 3,
+    ESI_SEGMENT_SIGNED = 4,
+    ESI_SEGMENT_LITTLE = 8
+};
+
+typedef struct esi_segment {
+    unsigned kind;
+    int64_t bits;     /* of the integer, or of the length of ES_SIZED() */
+    es_literal count; /* of ES_BYTES(): an integer, or the binder of its variable */
+    es_literal value;
+} esi_segment;
+
+/* Makes the literal or the pattern in the four `words`. */
+ES_API es_literal esi_binary(uint64_t *words, const esi_segment *segments, size_t count);
+ES_API ES_CHECKED int64_t esi_pack(void *buffer, size_t size, const esi_segment *segments, size_t count);
+ES_API int64_t esi_unpack(es_bin bytes, const esi_segment *segments, size_t count);
+
+ES_END_DECLS
+
+#ifndef __cplusplus
+
+/* Writes the segments to `buffer`, which they must not overlap, and returns the number of bytes. If `buffer`
+ * is NULL it only counts them. After an error nothing is written.
+ *   ES_ELIMIT  they need more than `size` bytes
+ *   ES_ERANGE  a value does not fit into its segment. In a nested ES_BINARY() it ends the process */
+#define es_pack(buffer, size, ...) ESI_WATCHED(esi_pack)((buffer), (size), ESI_SEGMENTS(__VA_ARGS__))
+
+/* Matches the beginning of `bytes`, an es_bin, and returns the number of bytes that the segments cover.
+ *   ES_ETRUNCATED  `bytes` ends before the segments do: try again when more have arrived
+ *   ES_EPROTO      they do not match */
+#define es_unpack(bytes, ...) esi_unpack((bytes), ESI_SEGMENTS(__VA_ARGS__))
+
+ESI_INLINE esi_segment esi_segment_itself(esi_cell *cell, esi_segment segment)
+{
+    (void)cell;
+    return segment;
+}
+
+#define ESI_SEGMENT_OF(letter, type)                                            \
+    ESI_INLINE esi_segment esi_segment_##letter(esi_cell *cell, type x)         \
+    {                                                                           \
+        return (esi_segment){ESI_SEGMENT_REST, 0, {0}, esi_t##letter(cell, x)}; \
+    }
+ESI_SEGMENT_OF(s, const char *)
+ESI_SEGMENT_OF(y, es_bin)
+ESI_SEGMENT_OF(z, es_shared_bin)
+ESI_SEGMENT_OF(t, es_term)
+ESI_SEGMENT_OF(l, es_literal)
+
+ESI_REFUSAL(esi_segment, esi_not_a_segment,
+            "write a number in a binary as ES_UINT(bits, x), and a variable for "
+            "bytes as ES_BYTES(count, &x), ES_SIZED(bits, &x) or ES_REST(&x)");
+ESI_REFUSAL(es_literal, esi_not_an_integer,
+            "this segment takes an integer, the address of one that is neither "
+            "const nor char, or ES_ANY");
+ESI_REFUSAL(es_literal, esi_not_bytes,
+            "this segment takes a string, es_bytes(data, size), ES_BINARY(), the "
+            "address of an es_bin, or ES_ANY");
+
+#if ESI_HIDES_MACROS
+#pragma GCC system_header
+#endif
+
+/* <<A, B, ...>>, as a pattern or a literal: 1 to 32 segments, nested at most 16 deep. A pattern
+ * must cover the whole binary.
+ *
+ * The literal refers to its segments, and its bytes are joined when it is sent, kept or stored. Before that it
+ * can be compared, printed and encoded, but has no bytes to lend: es_get_bin() of it, or a pattern that binds
+ * its bytes, ends the process with {badarg, Why}. Use es_keep() in place of es_lend() for those. */
+#define ES_BINARY(...) esi_binary((uint64_t[4]){0}, ESI_SEGMENTS(__VA_ARGS__))
+
+/* Returns whether the segments match all of `bytes`, an es_bin. */
+#define es_match_bytes(bytes, ...) \
+    esi_match_any(esi_ty(&(esi_cell){{0}}, (bytes)).w, ES_BINARY(__VA_ARGS__).w)
+
+/* An integer of `bits` bits, unsigned or in two's complement: big-endian, or with _LE little-endian. */
+#define ES_UINT(bits, x)    ESI_INTEGER_SEGMENT(0, bits, x)
+#define ES_INT(bits, x)     ESI_INTEGER_SEGMENT(ESI_SEGMENT_SIGNED, bits, x)
+#define ES_UINT_LE(bits, x) ESI_INTEGER_SEGMENT(ESI_SEGMENT_LITTLE, bits, x)
+#define ES_INT_LE(bits, x)  ESI_INTEGER_SEGMENT(ESI_SEGMENT_SIGNED | ESI_SEGMENT_LITTLE, bits, x)
+
+/* Exactly `count` bytes. In a pattern `count` may be the address of a variable that an earlier segment binds:
+ * ES_UINT(8, &n), ES_UINT(8, &type), ES_BYTES(&n, &body). With a negative count no variable matches. */
+#define ES_BYTES(count, x) ((esi_segment){ESI_SEGMENT_BYTES, 0, ESI_T_INTEGER(count), ESI_T_BYTES(x)})
+
+/* Bytes with their number before them, an unsigned integer of `bits` bits. */
+#define ES_SIZED(bits, x) ((esi_segment){ESI_SEGMENT_SIZED, (int64_t)(bits), {0}, ESI_T_BYTES(x)})
+#define ES_SIZED_LE(bits, x) \
+    ((esi_segment){ESI_SEGMENT_SIZED | ESI_SEGMENT_LITTLE, (int64_t)(bits), {0}, ESI_T_BYTES(x)})
+
+/* All bytes that remain, perhaps none. It is the last segment. */
+#define ES_REST(x) ((esi_segment){ESI_SEGMENT_REST, 0, {0}, ESI_T_BYTES(x)})
+
+#define ESI_INTEGER_SEGMENT(flags, bits, x) \
+    ((esi_segment){ESI_SEGMENT_INTEGER | (flags), (int64_t)(bits), {0}, ESI_T_INTEGER(x)})
+#define ESI_SEGMENTS(...) (const esi_segment[]){ESI_EACH(ESI_SEGMENT, ~, __VA_ARGS__)}, ESI_COUNT(__VA_ARGS__)
+
+/* clang-format off */
+#define ESI_SEGMENT(c, x)                                                                                \
+    _Generic((x), esi_segment: esi_segment_itself, char *: esi_segment_s, const char *: esi_segment_s,   \
+        es_bin: esi_segment_y, es_shared_bin: esi_segment_z, es_term: esi_segment_t,                     \
+        es_literal: esi_segment_l, default: esi_not_a_segment)(&(esi_cell){{0}}, (x)),
+
+#define ESI_T_INTEGER(x)                                                                                 \
+    _Generic((x), char: esi_ti, signed char: esi_ti, short: esi_ti, int: esi_ti, long: esi_ti,           \
+        long long: esi_ti, _Bool: esi_tu, uint8_t: esi_tu, uint16_t: esi_tu, unsigned: esi_tu,           \
+        unsigned long: esi_tu, unsigned long long: esi_tu, es_literal: esi_tl, es_term: esi_tt,          \
+        _Bool *: esi_bb, signed char *: esi_bc, unsigned char *: esi_bC, short *: esi_bs,                \
+        unsigned short *: esi_bS, int *: esi_bi, unsigned *: esi_bu, long *: esi_bl,                     \
+        unsigned long *: esi_bm, long long *: esi_bL, unsigned long long *: esi_bM,                      \
+        default: esi_not_an_integer)(&(esi_cell){{0}}, (x))
+
+#define ESI_T_BYTES(x)                                                                                   \
+    _Generic((x), char *: esi_ts, const char *: esi_ts, es_bin: esi_ty, es_shared_bin: esi_tz,           \
+        es_term: esi_tt, es_literal: esi_tl, es_bin *: esi_by, default: esi_not_bytes)(&(esi_cell){{0}}, (x))
+/* clang-format on */
+
+#endif
+#endif
