@@ -58,7 +58,7 @@ static es_answer session_call(session *self, es_term request, es_from from)
     if (es_is(request, resume))
         es_connection_pause(false);
     if (es_is_bitstring(request))
-        es_connection_write("<", request, ES_T(">"));
+        es_connection_write("<", request, ES_BINARY(ES_UINT(8, '>')));
     while (es_is(request, flood) && error == ES_OK)
         error = es_connection_write(es_bytes(big, BIG));
     return es_reply(error == ES_OK ? self->packets : (int)error);
