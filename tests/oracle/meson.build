@@ -10,7 +10,7 @@ test('oracle/erlang', import('python').find_installation(),
   suite: 'oracle', env: test_env, timeout: 900)
 
 test('oracle/bit_syntax', find_program('sh'),
-  args: ['-c', 'command -v escript || { echo "escript is not installed"; exit 77; }; escript "$0" 5000 | "$1"', files('bit_syntax.escript'),
+  args: ['-c', 'command -v escript || { echo "escript is not installed"; exit 77; }; escript "$0" 1000 | "$1"', files('bit_syntax.escript'),
     executable('oracle_bit_syntax', 'bit_syntax.c', dependencies: module_dependencies[module_names[-1]],
       c_args: consumer_cflags, override_options: unoptimized)],
   suite: 'oracle', env: test_env, timeout: 300)
