@@ -208,7 +208,7 @@ static int order_ports(uint64_t a, uint64_t b)
 /* ---- bitstrings ---- */
 
 /* As order_bits(), if one of them is a literal of ES_BINARY(). */
-__attribute__((noinline)) static int order_segments(uint64_t a, uint64_t b)
+__attribute__((noinline, cold)) static int order_segments(uint64_t a, uint64_t b)
 {
     uint64_t a_bits = esi_box(a)[1], b_bits = esi_box(b)[1], both = a_bits < b_bits ? a_bits : b_bits;
     int order = esi_binary_compare(a, b, (size_t)(both / 8));

@@ -158,12 +158,13 @@ __attribute__((noinline)) static size_t copy_segments(const uint64_t *box, uint6
  * memory. */
 static size_t copy_bits(const uint64_t *box, uint64_t *to, struct esi_offheap **chain)
 {
-    es_term term = {esi_word_of_box(box)};
-    const uint8_t *bytes = NULL;
-    uint64_t bit_count = 0;
+    const uint8_t *bytes = (const uint8_t *)(box + 2);
+    uint64_t bit_count = box[1];
     struct esi_shared *shared;
-    if (!es_get_bits(term, &bytes, &bit_count))
+    if (esi_header_kind(box[0]) == ESI_BIN_SEGMENTS)
         return copy_segments(box, to, chain);
+    if (esi_header_kind(box[0]) != ESI_BIN)
+        bytes = (const uint8_t *)(uintptr_t)box[2];
     if (is_inline(bit_count)) {
         size_t count = words_of_bytes(bit_count), size = (size_t)((bit_count + 7) / 8);
         to[0] = ESI_HEADER(ESI_BIN, count);
