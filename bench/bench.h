@@ -28,6 +28,9 @@ benchmark server_call, server_cast, server_memory, statem_functions, statem_hand
 
 benchmark rendezvous, channel_call, commstime, choice8, give5, contract_call; /* channels.c */
 
+benchmark table_lookup, table_lookup_bin, table_lookup_1m, table_overwrite, table_insert, table_insert_bin,
+    table_memory, table_memory_bin; /* tables.c */
+
 /* Steps of a work that nobody can shorten. */
 void work(int64_t iterations);
 

@@ -16,6 +16,7 @@ models = {
   'restart': ['BUG=1', 'BUG=2', 'BUG=3', 'BUG=4', 'BUG=5'],
   'sleep': ['BUG=1', 'BUG=2', 'BUG=3'],
   'steal': ['BUG=1', 'BUG=2', 'BUG=3', 'BUG=4', 'BUG=5', 'BUG=6'],
+  'table_lock': ['BUG=1', 'BUG=2', 'BUG=3'],
 }
 model_check = find_program('check.sh')
 foreach name, bugs : models

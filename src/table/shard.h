@@ -9,7 +9,7 @@
  *     announcements. All four are seq_cst, so at least one of the two sees the other.
  *
  * A holder is in the runtime, where it keeps its scheduler and is not killed. It may allocate, and may lock later
- * shards of the table. Model: tests/model/table_lock.pml. Source: Dice and Kogan, "BRAVO" (2019). */
+ * shards of the table. Model: models/table_lock.pml. Source: Dice and Kogan, "BRAVO" (2019). */
 #ifndef TABLE_SHARD_H
 #define TABLE_SHARD_H
 

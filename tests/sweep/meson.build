@@ -3,7 +3,7 @@
 counted_env = environment()
 counted_env.set('ES_ROUNDS_DIVISOR', get_option('rounds').to_string())
 counted_env.set('ES_POOL', 'malloc')
-sweep_names = ['cluster', 'upgrade', 'term', 'proc', 'link', 'chan', 'log', 'port', 'file', 'node', 'behaviour', 'event', 'request', 'statem', 'supervise', 'pool', 'application', 'sys', 'task', 'terms', 'thread', 'sweep']
+sweep_names = ['cluster', 'upgrade', 'term', 'proc', 'link', 'chan', 'table', 'log', 'port', 'file', 'node', 'behaviour', 'event', 'request', 'statem', 'supervise', 'pool', 'application', 'sys', 'task', 'terms', 'thread', 'sweep']
 sweep_names += 'registry'
 sweep_names += 'listener'
 if openssl.found()

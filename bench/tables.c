@@ -1,0 +1,117 @@
+/* tables.c - how fast are lookups and inserts in a public set that one process on each core uses, and how large is
+ * an entry? */
+#include "bench.h"
+
+ES_ATOMS(done);
+
+enum { FEW_KEYS = 10000 };
+
+static struct job {
+    int64_t keys, passes;
+    bool is_binary, inserts;
+} job;
+static es_table table;
+static es_pid starter;
+
+/* Each key is its own value. */
+static inline void use_key(int64_t number)
+{
+    const uint32_t integer = (uint32_t)number * 2654435761u;
+    const uint64_t words[2] = {integer, integer};
+    const es_bin binary = es_bytes(words, sizeof words);
+    int64_t value;
+    es_bin bytes;
+    if (job.inserts)
+        expect((job.is_binary ? es_table_insert(table, binary, binary)
+                              : es_table_insert(table, integer, integer)) == ES_OK);
+    else if (job.is_binary)
+        expect(es_table_lookup(table, binary, &bytes) && bytes.size == sizeof words);
+    else
+        expect(es_table_lookup(table, integer, &value) && value == integer);
+}
+
+static void user(es_term share)
+{
+    int64_t first, step;
+    expect(es_match(share, ES_TUPLE(&first, &step)));
+    for (int64_t pass = 0; pass < job.passes; pass++)
+        for (int64_t number = first; number < job.keys; number += step)
+            use_key(number);
+    es_send(starter, done);
+}
+
+static double run(struct job what)
+{
+    es_node_info node;
+    es_node_info_get(&node);
+    job = what;
+    starter = es_self();
+    const int64_t start_ns = es_now_ns();
+    for (int i = 0; i < node.schedulers; i++)
+        es_spawn_link(user, ES_TUPLE(i, node.schedulers));
+    for (int i = 0; i < node.schedulers; i++)
+        es_receive
+            es_case(done) {
+            }
+    expect(es_table_size(table) == job.keys);
+    return since(start_ns, job.keys * job.passes);
+}
+
+static double fill(int64_t keys, bool is_binary)
+{
+    expect(es_table_new(&(es_table_options){.access = ES_TABLE_PUBLIC}, &table) == ES_OK);
+    return run((struct job){keys, 1, is_binary, true});
+}
+
+static double fill_and_run(struct job what)
+{
+    fill(what.keys, what.is_binary);
+    return run(what);
+}
+
+double table_insert(int64_t count)
+{
+    return fill(count, false);
+}
+
+double table_insert_bin(int64_t count)
+{
+    return fill(count, true);
+}
+
+double table_overwrite(int64_t count)
+{
+    return fill_and_run((struct job){FEW_KEYS, count / FEW_KEYS, false, true});
+}
+
+double table_lookup(int64_t count)
+{
+    return fill_and_run((struct job){FEW_KEYS, count / FEW_KEYS, false, false});
+}
+
+double table_lookup_bin(int64_t count)
+{
+    return fill_and_run((struct job){FEW_KEYS, count / FEW_KEYS, true, false});
+}
+
+double table_lookup_1m(int64_t count)
+{
+    return fill_and_run((struct job){count, 1, false, false});
+}
+
+static double entry_bytes(int64_t count, bool is_binary)
+{
+    const int64_t before = resident_bytes();
+    fill(count, is_binary);
+    return (double)(resident_bytes() - before) / (double)count;
+}
+
+double table_memory(int64_t count)
+{
+    return entry_bytes(count, false);
+}
+
+double table_memory_bin(int64_t count)
+{
+    return entry_bytes(count, true);
+}
