@@ -405,3 +405,21 @@ int opens(const es_address *at)
     return es_udp_open(at);
 }
 #pragma GCC diagnostic pop
+
+int64_t uses_table(es_table table, es_pid heir)
+{
+    es_table_info info;
+    int64_t n = 0;
+    if (es_table_insert(table, 1, "a") || es_table_insert_new(table, 2, 2) ||
+        es_table_replace(table, 2, 2, 3) || es_table_increment(table, 2, 1, &n) ||
+        es_table_set_heir(table, heir) || es_table_give_away(table, heir))
+        es_table_clear(table);
+    es_table_each(table, &n, ES_ANY)
+        es_table_range(table, n, ES_ANY, ES_ANY, "a")
+            es_table_values(table, 1, &n)
+                es_drop(es_table_get(table, n));
+    if (es_table_lookup(table, 1, &n) || es_table_take(table, 1, &n) || es_table_delete(table, 1) ||
+        es_table_next(table, 1, &n, ES_ANY) || es_table_previous(table, 1, &n, ES_ANY))
+        es_table_free(table);
+    return es_table_info_get(table, &info) ? es_table_size(table) : n;
+}

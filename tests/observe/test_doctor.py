@@ -79,6 +79,13 @@ class Doctor(unittest.TestCase):
         with start('registry leaker') as node:
             self.expect(node, at('memory', 'leaker'))
 
+    def test_a_table_is_no_leak_but_counts_for_the_limit_of_its_owner(self):
+        with start('cache leaker table_limit') as node:
+            self.expect(node, at('memory', 'leaker'), at('limit', 'table_limit', 'healthy'), first_ms=2000)
+            shown = node.engset(ENGSET, 'inspect', 'table_limit').stdout
+        self.assertRegex(shown, r'memory +88\d KiB: .*tables 88\d KiB')
+        self.assertRegex(shown, r'tables +\d+: protected set, size 1, 88\d KiB')
+
     def test_slow_troubles_are_found_and_a_victim_is_not_named(self):
         with start('laggard hoarder slow_leaker cycle victim') as node:
             self.expect(node, at('mailbox', 'laggard'), at('mailbox', 'hoarder', 'healthy'), at('memory', 'slow_leaker'),
