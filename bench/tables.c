@@ -14,29 +14,32 @@ static es_table table;
 static es_pid starter;
 
 /* Each key is its own value. */
-static inline void use_key(int64_t number)
+static inline void use_integer(uint32_t key, bool inserts)
 {
-    const uint32_t integer = (uint32_t)number * 2654435761u;
-    const uint64_t words[2] = {integer, integer};
-    const es_bin binary = es_bytes(words, sizeof words);
     int64_t value;
-    es_bin bytes;
-    if (job.inserts)
-        expect((job.is_binary ? es_table_insert(table, binary, binary)
-                              : es_table_insert(table, integer, integer)) == ES_OK);
-    else if (job.is_binary)
-        expect(es_table_lookup(table, binary, &bytes) && bytes.size == sizeof words);
-    else
-        expect(es_table_lookup(table, integer, &value) && value == integer);
+    expect(inserts ? es_table_insert(table, key, key) == ES_OK
+                   : es_table_lookup(table, key, &value) && value == key);
+}
+
+static inline void use_binary(uint32_t integer, bool inserts)
+{
+    const uint64_t words[2] = {integer, integer};
+    es_bin key = es_bytes(words, sizeof words), value;
+    expect(inserts ? es_table_insert(table, key, key) == ES_OK
+                   : es_table_lookup(table, key, &value) && value.size == key.size);
 }
 
 static void user(es_term share)
 {
+    const struct job own = job;
     int64_t first, step;
     expect(es_match(share, ES_TUPLE(&first, &step)));
-    for (int64_t pass = 0; pass < job.passes; pass++)
-        for (int64_t number = first; number < job.keys; number += step)
-            use_key(number);
+    for (int64_t pass = 0; pass < own.passes; pass++) {
+        for (int64_t number = first; own.is_binary && number < own.keys; number += step)
+            use_binary((uint32_t)number * 2654435761u, own.inserts);
+        for (int64_t number = first; !own.is_binary && number < own.keys; number += step)
+            use_integer((uint32_t)number * 2654435761u, own.inserts);
+    }
     es_send(starter, done);
 }
 

@@ -3,8 +3,8 @@
 #define TABLE_ENTRY_H
 
 #include <engset/match.h>
+#include "term/build.h"
 #include "term/compare.h"
-#include "term/copy.h"
 
 struct esi_entry {
     es_term key, value;
@@ -28,10 +28,13 @@ static inline int64_t esi_entry_bytes(const struct esi_entry *entry)
                      (entry->offheap ? esi_offheap_bytes(entry->offheap, NULL) : 0));
 }
 
+/* Inline functions pass no pointer into it to other functions, so that it stays in registers. */
 struct esi_search {
     es_term key;
     /* In a set: the key if it is one word, else its digest with ESI_TAG_HEADER. `hash` is made from it and `seed`. */
     uint64_t word, hash, seed[2];
+    es_bin bytes;    /* in a set: of a key that is a short binary. Otherwise `data` is NULL */
+    bool is_word;    /* the key is one word */
     bool has_failed; /* a comparison had no memory: what was found means nothing */
 };
 
@@ -43,7 +46,10 @@ ESI_INLINE int esi_search_compare(struct esi_search *search, es_term a, es_term 
     es_bin x, y;
     if (es_get_bin(a, &x) && es_get_bin(b, &y) && x.size == y.size && x.size)
         return memcmp(x.data, y.data, x.size);
-    return esi_compare_try(a, b, is_exact, &search->has_failed);
+    bool has_failed = false;
+    const int order = esi_compare_try(a, b, is_exact, &has_failed);
+    search->has_failed |= has_failed;
+    return order;
 }
 
 #endif

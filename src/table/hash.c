@@ -3,7 +3,7 @@
 
 #include "proc/mailbox/message.h"
 
-enum { BITS_MIN = 2, BITS_MAX = 8, MERGED_COUNT_MAX = (1 << BITS_MAX) / 4 };
+enum { BITS_MIN = 2, BITS_MAX = 8, DENSE_DEPTH = 3, MERGED_COUNT_MAX = (1 << BITS_MAX) / 4 };
 
 /* ---- segments ---- */
 
@@ -12,9 +12,18 @@ static size_t segment_bytes(const struct esi_hash_segment *segment)
     return sizeof(struct esi_hash_slot) << segment->bits;
 }
 
+/* A set that fits the cache stays sparse: there a further probe is a large part of a lookup. */
+static size_t segment_count_max(const struct esi_hash_segment *segment)
+{
+    return esi_hash_capacity(segment) * (segment->depth < DENSE_DEPTH ? 3 : 6) / 8;
+}
+
 static bool segment_init(struct esi_hash_segment *segment, unsigned depth, unsigned bits, int64_t *bytes)
 {
-    *segment = (struct esi_hash_segment){.depth = (uint8_t)depth, .bits = (uint8_t)bits};
+    *segment = (struct esi_hash_segment){.depth = (uint8_t)depth,
+                                         .bits = (uint8_t)bits,
+                                         .shift = (uint8_t)(64 - ESI_SHARD_BITS - depth - bits),
+                                         .mask = (uint8_t)((1 << bits) - 1)};
     segment->slots = esi_block_alloc_zeroed(segment_bytes(segment));
     if (segment->slots)
         *bytes += (int64_t)segment_bytes(segment);
@@ -206,7 +215,7 @@ struct esi_hash_slot *esi_hash_add(struct esi_hash *set, const struct esi_search
         return NULL;
     for (;;) {
         struct esi_hash_segment *segment = &set->directory[directory_first(set, search->hash)];
-        if (segment->count < esi_hash_capacity(segment) / 4 * 3) {
+        if (segment->count < segment_count_max(segment)) {
             struct esi_hash_slot *slot = segment_add(segment, search->hash);
             slot->word = search->word;
             return slot;

@@ -24,9 +24,10 @@ struct esi_hash_slot {
 /* An element of the directory. A segment has 2^(the directory's depth - its own) adjacent ones. */
 struct esi_hash_segment {
     struct esi_hash_slot *slots;
-    uint8_t depth;  /* the number of bits that all its hashes share, after those of the shard */
-    uint8_t bits;   /* it has 2^bits slots */
-    uint16_t count; /* of used slots; valid in the first of its elements */
+    uint8_t depth;       /* the number of bits that all its hashes share, after those of the shard */
+    uint8_t bits;        /* it has 2^bits slots */
+    uint8_t shift, mask; /* follow from these two: for esi_hash_home() */
+    uint16_t count;      /* of used slots; valid in the first of its elements */
 };
 
 /* All zero: empty. */
@@ -46,7 +47,49 @@ ESI_INLINE uint64_t esi_hash_fold(uint64_t a, uint64_t b)
  * factors leave. */
 ESI_INLINE uint64_t esi_hash_of(const struct esi_search *search, uint64_t word)
 {
-    return esi_hash_fold(esi_hash_fold(word ^ search->seed[0], search->seed[1]), 0x9e3779b97f4a7c15);
+    return esi_hash_fold(word ^ search->seed[0], search->seed[1]) * 0x9e3779b97f4a7c15;
+}
+
+ESI_INLINE uint64_t esi_hash_load(const uint8_t *bytes, size_t size)
+{
+    uint64_t word = 0;
+    memcpy(&word, bytes, size);
+    return word;
+}
+
+/* The digest of a short binary, for which SipHash would be a third of a lookup. Both factors of each product are
+ * secret, as in the maps of Go. Loads overlap where the size is odd. */
+ESI_INLINE uint64_t esi_hash_bytes(es_bin key, const uint64_t secret[2])
+{
+    const uint8_t *at = key.data;
+    uint64_t a = 0, b = 0, state = secret[1];
+    if (key.size >= 8) {
+        const uint8_t *end = at + key.size;
+        for (; end - at > 16; at += 16)
+            state += esi_hash_fold(esi_hash_load(at, 8) ^ secret[0], esi_hash_load(at + 8, 8) ^ state);
+        a = esi_hash_load(key.size > 16 ? end - 16 : at, 8);
+        b = esi_hash_load(end - 8, 8);
+    } else if (key.size >= 4) {
+        a = esi_hash_load(at, 4);
+        b = esi_hash_load(at + key.size - 4, 4);
+    } else if (key.size) {
+        a = (uint64_t)(at[0] | at[key.size / 2] << 8 | at[key.size - 1] << 16);
+    }
+    return esi_hash_fold(a ^ secret[0], b ^ state) + (key.size << 3);
+}
+
+ESI_INLINE bool esi_hash_has_key(const struct esi_entry *entry, struct esi_search *search)
+{
+    if (!search->bytes.data)
+        return esi_search_compare(search, search->key, entry->key, true) == 0;
+    const uint8_t *own = (const uint8_t *)(entry->words + 2), *other = search->bytes.data;
+    const size_t size = search->bytes.size;
+    if (entry->words[0] != ESI_HEADER(ESI_BIN, (size + 7) / 8) || entry->words[1] != 8 * size)
+        return false;
+    if (size < 8 || size > 16)
+        return memcmp(own, other, size) == 0;
+    return esi_hash_load(own, 8) == esi_hash_load(other, 8) &&
+           esi_hash_load(own + size - 8, 8) == esi_hash_load(other + size - 8, 8);
 }
 
 ESI_INLINE struct esi_entry *esi_hash_slot_entry(const struct esi_hash_slot *slot)
@@ -71,7 +114,7 @@ ESI_INLINE size_t esi_hash_index(const struct esi_hash *set, uint64_t hash)
 
 ESI_INLINE size_t esi_hash_home(const struct esi_hash_segment *segment, uint64_t hash)
 {
-    return hash << (ESI_SHARD_BITS + segment->depth) >> (64 - segment->bits);
+    return hash >> segment->shift & segment->mask;
 }
 
 ESI_INLINE size_t esi_hash_capacity(const struct esi_hash_segment *segment)
@@ -85,11 +128,9 @@ ESI_INLINE struct esi_hash_slot *esi_hash_find(const struct esi_hash *set, struc
     if (!set->directory)
         return NULL;
     const struct esi_hash_segment *segment = &set->directory[esi_hash_index(set, search->hash)];
-    for (size_t i = esi_hash_home(segment, search->hash);; i = (i + 1) & (esi_hash_capacity(segment) - 1)) {
+    for (size_t i = esi_hash_home(segment, search->hash);; i = (i + 1) & segment->mask) {
         struct esi_hash_slot *slot = &segment->slots[i];
-        if (slot->word == search->word &&
-            (esi_tag(search->word) != ESI_TAG_HEADER ||
-             esi_search_compare(search, search->key, slot->entry->key, true) == 0))
+        if (slot->word == search->word && (search->is_word || esi_hash_has_key(slot->entry, search)))
             return slot;
         if (!slot->word)
             return NULL;

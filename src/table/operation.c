@@ -1,4 +1,4 @@
-/* operation.c - ends the caller of a table's function. See operation.h. */
+/* operation.c - see operation.h. */
 #include "table/operation.h"
 
 /* The caller may be in the runtime already. relaxed: this thread's own. */
@@ -27,4 +27,16 @@ void esi_table_refuse(const char *function, es_table handle, const char *cause)
 void esi_table_no_memory(const char *function)
 {
     esi_end_with(operation_enter(function), es_from_atom(es_am_system_limit));
+}
+
+void esi_table_op_set_key(struct esi_table_op *op, es_term key)
+{
+    if (op->kind != ES_TABLE_SET) {
+        op->search.key = key;
+        op->key_words = esi_table_op_measure(op, key);
+        return;
+    }
+    es_bin bytes = {0};
+    const enum esi_key_form form = esi_key_form(key, &bytes);
+    esi_table_op_hash_key(op, key, form, bytes);
 }

@@ -83,25 +83,45 @@ ESI_INLINE size_t esi_table_op_measure(struct esi_table_op *op, es_term term)
     return words;
 }
 
-/* Checks the key likewise, and chooses the shard. */
-ESI_INLINE void esi_table_op_set_key(struct esi_table_op *op, es_term key)
+/* The forms of a key of a set. The first two have fast paths. */
+enum esi_key_form { ESI_KEY_WORD, ESI_KEY_BYTES, ESI_KEY_OTHER };
+
+/* Writes `*bytes` for ESI_KEY_BYTES: a binary that is stored in its entry. */
+ESI_INLINE enum esi_key_form esi_key_form(es_term key, es_bin *bytes)
+{
+    if (esi_term_is_word(key))
+        return ESI_KEY_WORD;
+    return es_get_bin(key, bytes) && bytes->size <= ESI_BIN_INLINE_MAX ? ESI_KEY_BYTES : ESI_KEY_OTHER;
+}
+
+ESI_INLINE void esi_table_op_hash_key(struct esi_table_op *op, es_term key, enum esi_key_form form,
+                                      es_bin bytes)
 {
     op->search.key = key;
     op->search.word = key.w;
+    op->search.is_word = form == ESI_KEY_WORD;
+    op->search.bytes = form == ESI_KEY_BYTES ? bytes : (es_bin){0};
     op->key_words = 0;
-    if (op->kind != ES_TABLE_SET) {
-        op->key_words = esi_table_op_measure(op, key);
-        return;
-    }
-    if (!esi_term_is_word(key)) {
+    if (form != ESI_KEY_WORD) {
         const uint64_t secret[2] = {atomic_load_explicit(&op->table->secret[2], memory_order_relaxed),
                                     atomic_load_explicit(&op->table->secret[3], memory_order_relaxed)};
-        esi_table_op_check_scan(op, esi_scan_digest(key, secret, &op->key_words, &op->search.word));
-        op->search.word |= ESI_TAG_HEADER;
+        if (form == ESI_KEY_BYTES) {
+            op->key_words = esi_bits_words(8 * bytes.size);
+            op->search.word = esi_hash_bytes(bytes, secret) | ESI_TAG_HEADER;
+        } else {
+            size_t words;
+            uint64_t digest;
+            esi_table_op_check_scan(op, esi_scan_digest(key, secret, &words, &digest));
+            op->key_words = words;
+            op->search.word = digest | ESI_TAG_HEADER;
+        }
     }
     op->search.hash = esi_hash_of(&op->search, op->search.word);
     op->shard = &op->table->shards[op->search.hash >> (64 - ESI_SHARD_BITS)];
 }
+
+/* Checks the key as esi_table_op_measure(), and chooses the shard. */
+void esi_table_op_set_key(struct esi_table_op *op, es_term key);
 
 /* For calls that return no error: ends the caller, which holds no lock, if the search has failed. */
 ESI_INLINE void esi_table_op_require_memory(const struct esi_table_op *op)

@@ -6,11 +6,15 @@
 
 /* ---- the copies into which the variables of patterns point ---- */
 
+enum { SHORT_WORDS = 14 };
+
 struct loans {
     struct esi_attachment attachment;
     struct esi_message *newest;
     struct esi_message
         *former; /* of the call before, which the arguments of the newest call may point into */
+    uint64_t buffers[2][SHORT_WORDS]; /* for short values of sets, in turns */
+    bool newest_buffer;
 };
 
 static void loans_ended(struct esi_process *self, struct esi_attachment *attachment, es_term reason)
@@ -26,13 +30,27 @@ static void loans_ended(struct esi_process *self, struct esi_attachment *attachm
     esi_attachment_free(loans, sizeof *loans);
 }
 
-static struct loans *loans_get(struct esi_process *self)
+static struct loans *loans_search(struct esi_process *self)
 {
     static const struct esi_attachment_kind kind = {"table_loans", ESI_ATTACHMENT_TABLE_LOANS, loans_ended};
     struct loans *loans = (struct loans *)esi_attachment_find(self, kind.order, 0);
     if (!loans && (loans = esi_attachment_new(sizeof *loans)))
         esi_attachment_insert(self, &loans->attachment, &kind, 0);
     return loans;
+}
+
+/* Each scheduler remembers the loans of its last reader. No id of a process is used twice. */
+ESI_INLINE struct loans *loans_get(struct esi_process *self, int scheduler)
+{
+    static struct {
+        _Alignas(128) uint64_t process;
+        struct loans *loans;
+    } last[ESI_SCHEDULERS_MAX];
+    if (__builtin_expect(last[scheduler].process != esi_process_pid(self).id, 0)) {
+        last[scheduler].loans = loans_search(self);
+        last[scheduler].process = last[scheduler].loans ? esi_process_pid(self).id : 0;
+    }
+    return last[scheduler].loans;
 }
 
 /* ---- one step ---- */
@@ -74,7 +92,7 @@ static void reader_require_order(const struct reader *reader)
 
 static void reader_lend(struct reader *reader, struct esi_message *copy)
 {
-    struct loans *loans = loans_get(reader->op.self);
+    struct loans *loans = loans_get(reader->op.self, reader->op.scheduler);
     if (!loans) {
         esi_message_free(copy);
         esi_table_no_memory(reader->op.function);
@@ -181,7 +199,12 @@ static es_term reader_next_entry(struct reader *reader, bool is_forward, bool wa
 
 ESI_INLINE bool value_matches(es_term value, es_term pattern)
 {
-    return es_match(value, pattern);
+    const uint64_t *binder = esi_box(pattern.w - ESI_TAG_BINDER);
+    if (__builtin_expect(esi_tag(pattern.w) == ESI_TAG_BINDER, 1) && binder[0] == ESI_BIND_I64)
+        return es_match(value, (int64_t *)(uintptr_t)binder[1]);
+    if (esi_tag(pattern.w) == ESI_TAG_BINDER && binder[0] == ESI_BIND_BIN)
+        return es_get_bin(value, (es_bin *)(uintptr_t)binder[1]);
+    return pattern.w == ESI_ANY_WORD || esi_match_any(value.w, pattern.w);
 }
 
 static bool entry_matches(es_term entry, es_term key_pattern, es_term value_pattern)
@@ -199,20 +222,98 @@ static es_term reader_next_match(struct reader *reader, es_term pattern)
     return value;
 }
 
-/* ---- the public functions ---- */
+/* ---- the fast path: a lookup in a set ---- */
 
-bool esi_table_lookup(es_table table, es_term key, es_term pattern)
+static __attribute__((noinline)) es_term set_lend_block(struct esi_process *self, int scheduler,
+                                                        es_term value)
+{
+    struct reader reader = {.op = {.function = "es_table_lookup", .self = self, .scheduler = scheduler}};
+    return reader_copy_and_unlock(&reader, value);
+}
+
+/* Lends the value of `entry`, and releases the lock. A short one needs no block, unless freed memory is poisoned. */
+ESI_INLINE es_term set_lend(struct esi_process *self, int scheduler, const struct esi_entry *entry)
+{
+    const uint64_t *first = esi_box(entry->value.w & ~(uint64_t)7);
+    const size_t words = (size_t)((const uint64_t *)entry + entry->block_bytes / 8 - first);
+    struct loans *loans =
+        words <= SHORT_WORDS && !entry->offheap && !esi_quarantine_is_on ? loans_get(self, scheduler) : NULL;
+    if (!loans)
+        return set_lend_block(self, scheduler, entry->value);
+    loans->newest_buffer = !loans->newest_buffer;
+    uint64_t *buffer = loans->buffers[loans->newest_buffer];
+    es_term copy = {esi_word_of_box(buffer)};
+    if (esi_is_box(entry->value.w, ESI_BIN)) {
+        for (size_t i = 0; i + 2 < words; i += 2)
+            memcpy(buffer + i, first + i, 16);
+        memcpy(buffer + words - 2, first + words - 2, 16);
+    } else {
+        copy = esi_term_copy(entry->value, buffer, &(struct esi_offheap *){NULL});
+    }
+    esi_shard_read_unlock(scheduler);
+    return copy;
+}
+
+ESI_INLINE bool set_lookup(struct esi_table_op *op, es_term pattern)
+{
+    esi_table_op_enter(op);
+    esi_table_op_read_lock(op, false);
+    struct esi_hash_slot *slot = esi_hash_find(&op->shard->contents.set, &op->search);
+    es_term value = slot ? *esi_hash_slot_value(slot) : es_nil();
+    if (esi_tag(value.w) % ESI_TAG_CONS == ESI_TAG_BOX &&
+        pattern.w != ESI_ANY_WORD) /* a box or a list cell */
+        value = set_lend(op->self, op->scheduler, slot->entry);
+    else
+        esi_shard_read_unlock(op->scheduler);
+    esi_table_op_require_memory(op);
+    esi_table_op_leave(op);
+    return slot && value_matches(value, pattern);
+}
+
+static __attribute__((noinline)) bool lookup_any(es_table table, es_term key, es_term pattern)
 {
     struct reader reader;
     reader_begin(&reader, "es_table_lookup", table);
     reader_set_key(&reader, key);
-    if (reader.op.kind == ES_TABLE_BAG && pattern.w != ESI_ANY_WORD)
+    if (reader.op.kind == ES_TABLE_SET)
+        return set_lookup(&reader.op, pattern);
+    if (pattern.w != ESI_ANY_WORD)
         return !es_is_none(reader_next_match(&reader, pattern));
     esi_table_op_enter(&reader.op);
     esi_table_op_read_lock(&reader.op, false);
-    const es_term *stored = esi_table_op_find(&reader.op);
-    const es_term value = reader_finish(&reader, stored && pattern.w != ESI_ANY_WORD ? *stored : es_nil());
-    return stored && value_matches(value, pattern);
+    return es_is_nil(reader_finish(&reader, esi_table_op_find(&reader.op) ? es_nil() : es_none()));
+}
+
+ESI_INLINE bool lookup_form(es_table table, es_term key, es_term pattern, enum esi_key_form form,
+                            es_bin bytes)
+{
+    struct esi_table_op op;
+    esi_table_op_begin(&op, "es_table_lookup", table);
+    if (op.kind != ES_TABLE_SET)
+        return lookup_any(table, key, pattern);
+    esi_table_op_hash_key(&op, key, form, bytes);
+    return set_lookup(&op, pattern);
+}
+
+static __attribute__((noinline)) bool lookup_word(es_table table, es_term key, es_term pattern)
+{
+    return lookup_form(table, key, pattern, ESI_KEY_WORD, (es_bin){0});
+}
+
+static __attribute__((noinline)) bool lookup_boxed(es_table table, es_term key, es_term pattern)
+{
+    es_bin bytes;
+    return esi_key_form(key, &bytes) == ESI_KEY_BYTES && bytes.data
+               ? lookup_form(table, key, pattern, ESI_KEY_BYTES, bytes)
+               : lookup_any(table, key, pattern);
+}
+
+/* ---- the public functions ---- */
+
+bool esi_table_lookup(es_table table, es_term key, es_term pattern)
+{
+    return esi_tag(key.w) - 1u < ESI_TAG_PID ? lookup_word(table, key, pattern)
+                                             : lookup_boxed(table, key, pattern);
 }
 
 es_term esi_table_get(es_table table, es_term key)

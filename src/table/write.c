@@ -1,8 +1,6 @@
 /* write.c - inserts, changes and removes entries. */
 #include "table/write.h"
 
-#include "term/build.h"
-
 enum condition { ALWAYS, IF_MISSING, IF_EXPECTED };
 
 static const uint8_t prefix_bytes[] = {[ES_TABLE_SET] = 0,
@@ -27,7 +25,8 @@ ESI_INLINE struct esi_entry *set_put(struct esi_table_op *op, struct esi_entry *
     if (op->search.has_failed)
         return entry;
     if (!slot) {
-        slot = esi_hash_add(&contents->set, &op->search, &contents->bytes);
+        const struct esi_search search = op->search;
+        slot = esi_hash_add(&contents->set, &search, &contents->bytes);
         op->search.has_failed = !slot;
         if (!slot)
             return entry;
@@ -41,9 +40,11 @@ ESI_INLINE struct esi_entry *set_put(struct esi_table_op *op, struct esi_entry *
     return old;
 }
 
-static struct esi_entry *tree_put(struct esi_table_op *op, struct esi_entry *entry)
+ESI_INLINE struct esi_entry *tree_put(struct esi_table_op *op, struct esi_entry *entry)
 {
-    struct esi_entry *old = esi_tree_put(&op->shard->contents.tree, &op->search, entry);
+    struct esi_search search = {.key = op->search.key, .has_failed = op->search.has_failed};
+    struct esi_entry *old = esi_tree_put(&op->shard->contents.tree, &search, entry);
+    op->search.has_failed = search.has_failed;
     op->shard->contents.size += !old;
     return old;
 }
@@ -170,11 +171,22 @@ static void write_refuse_bag(const struct esi_table_op *op)
                          "is a bag, and this function needs one value for each key");
 }
 
-es_err esi_table_insert(es_table table, es_term key, es_term value)
+static __attribute__((noinline)) es_err insert_any(es_table table, es_term key, es_term value)
 {
     struct esi_table_op op;
+    write_begin(&op, "es_table_insert", table, key);
+    return write_put(&op, value, ALWAYS, es_none());
+}
+
+es_err esi_table_insert(es_table table, es_term key, es_term value)
+{
+    if (!esi_term_is_word(key) || !esi_term_is_word(value))
+        return insert_any(table, key, value);
+    struct esi_table_op op;
     esi_table_op_begin(&op, "es_table_insert", table);
-    esi_table_op_set_key(&op, key);
+    if (op.kind != ES_TABLE_SET)
+        return insert_any(table, key, value);
+    esi_table_op_hash_key(&op, key, ESI_KEY_WORD, (es_bin){0});
     return write_put(&op, value, ALWAYS, es_none());
 }
 

@@ -53,6 +53,11 @@ STORY(a_lent_term_outlives_its_entry_and_may_be_the_next_argument, "")
     put(table, lent, lent);
     EXPECT(es_table_take(table, lent, lent));
     EXPECT(!es_table_lookup(table, "target", "target"));
+
+    table = new_table(.kind = ES_TABLE_SET);
+    put(table, 1, "one");
+    put(table, 2, "two");
+    EXPECT(es_table_lookup(table, 1, &lent) && !es_table_lookup(table, 2, lent));
 }
 
 STORY(a_loop_that_is_left_early_keeps_no_memory, "")

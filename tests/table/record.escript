@@ -38,7 +38,7 @@ term(Depth) ->
         1 -> N;
         2 -> N / 2;
         3 -> pick([a, b, true]);
-        4 -> <<N:(8 * pick([1, 7, 8, 9, 16, 64, 65, 200]))>>;
+        4 -> <<N:(8 * pick([1, 3, 7, 8, 9, 16, 17, 64, 65, 200]))>>;
         5 -> pick(get(rare));
         6 -> (1 bsl 60) - 3 + N;
         7 -> {term(Depth - 1)};
@@ -52,7 +52,7 @@ values(Table, Key) -> [Value || {_, Value} <- ets:lookup(Table, Key)].
 run(insert, T, K, V) -> ets:insert(T, {K, V});
 run(insert_new, T, K, V) -> ets:insert_new(T, {K, V});
 run(lookup, T, K, _) -> values(T, K);
-run(member, T, K, _) -> ets:member(T, K);
+run(member, T, K, _) -> {ets:member(T, K), hd(values(T, K) ++ [[]])};
 run(delete, T, K, _) -> ets:member(T, K) andalso ets:delete(T, K);
 run(take, T, K, _) -> [V || {_, V} <- ets:take(T, K)];
 run(delete_object, T, K, V) -> [ets:delete_object(T, Entry) || {_, W} = Entry <- ets:lookup(T, K), W =:= V] =/= [];

@@ -55,7 +55,8 @@ static es_term apply(es_term operation, es_table table, es_term key, es_term oth
     if (es_is(operation, replace))
         return es_keep((bool)(es_table_replace(table, key, other, ES_TUPLE(other)) == ES_OK));
     if (es_is(operation, member))
-        return es_keep(es_table_lookup(table, key, ES_ANY));
+        return es_keep(ES_TUPLE(es_table_lookup(table, key, ES_ANY),
+                                es_table_lookup(table, key, &other) ? other : es_nil()));
     if (es_is(operation, delete_))
         return es_keep(es_table_delete(table, key));
     if (es_is(operation, delete_object))
