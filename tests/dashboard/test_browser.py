@@ -109,6 +109,13 @@ class Browser(Served):
         self.click('.finding a')
         self.see('.lines', 'troubled.c:')
 
+    def test_a_process_shows_its_tables(self):
+        self.start_node(TROUBLED, 'table_limit')
+        self.serve(self.node.pid)
+        self.open('process?process=table_limit')
+        self.see('.lines', 'protected set, size 1')
+        self.check_page('tables')
+
     def test_a_node_with_a_name_shows_its_peers_and_its_trial(self):
         mapper = self.enterContext(socket.socket())  # reserves the port; it does not listen, so the node can
         mapper.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
