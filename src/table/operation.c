@@ -1,13 +1,10 @@
 /* operation.c - see operation.h. */
 #include "table/operation.h"
 
-/* The caller may be in the runtime already. relaxed: this thread's own. */
+/* The caller may be in the runtime already: with no lock held, a second entry does no harm. */
 static struct esi_process *operation_enter(const char *function)
 {
-    struct esi_worker *worker = esi_worker_now();
-    struct esi_process *self = worker && atomic_load_explicit(&worker->in_runtime, memory_order_relaxed)
-                                   ? atomic_load_explicit(&worker->current, memory_order_relaxed)
-                                   : esi_enter();
+    struct esi_process *self = esi_enter();
     if (!self)
         esi_needs_process(function);
     return self;

@@ -42,7 +42,7 @@ static void uses_all(void)
     for (unsigned i = 0;; i++) {
         use_once(*names[i % 3], &seed);
         if (i == 100)
-            es_send(tester, working);
+            es_send(tester, ES_TUPLE(working, es_self()));
         if (i % 64 == 0)
             es_yield();
     }
@@ -57,7 +57,7 @@ STORY(tables_stay_whole_while_users_and_owners_are_killed, "")
         new_table(.name = *names[kind], .kind = kind, .access = ES_TABLE_PUBLIC, .heir = es_self());
     for (int i = 0; i < USERS; i++)
         users[i] = es_spawn(uses_all);
-    for (long i = 0; i < rounds(10000) && EXPECT(got(working)); i++) {
+    for (long i = 0; i < rounds(10000) && EXPECT(got(ES_TUPLE(working, users[i % USERS]))); i++) {
         const es_pid victim = users[i % USERS];
         const es_ref monitor = es_monitor(victim);
         EXPECT_INT(es_table_give_away(*names[i % 3], victim), ES_OK);

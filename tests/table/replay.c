@@ -1,4 +1,4 @@
-/* replay.c COUNT FILE - applies the operations of record.escript to tables, and compares the results. */
+/* replay.c - applies the COUNT operations in a FILE of record.escript to tables, and compares the results. */
 #include <engset.h>
 #include <stdlib.h>
 
