@@ -1,6 +1,8 @@
 /* operation.c - see operation.h. */
 #include "table/operation.h"
 
+#include "term/binary.h"
+
 /* The caller may be in the runtime already: with no lock held, a second entry does no harm. */
 static struct esi_process *operation_enter(const char *function)
 {
@@ -31,6 +33,14 @@ void esi_table_op_set_key(struct esi_table_op *op, es_term key)
     if (op->kind != ES_TABLE_SET) {
         op->search.key = key;
         op->key_words = esi_table_op_measure(op, key);
+        return;
+    }
+    if (esi_is_box(key.w, ESI_BIN_SEGMENTS) && esi_box(key.w)[1] % 8 == 0 &&
+        esi_binary_size(key.w) <= ESI_BIN_INLINE_MAX) {
+        uint8_t joined[ESI_BIN_INLINE_MAX];
+        esi_binary_read(key.w, 0, joined, esi_binary_size(key.w));
+        esi_table_op_hash_key(op, key, ESI_KEY_BYTES, es_bytes(joined, esi_binary_size(key.w)));
+        op->search.bytes.data = NULL;
         return;
     }
     es_bin bytes = {0};
