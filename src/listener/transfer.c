@@ -6,18 +6,30 @@
 #include <stdio.h>
 #include "platform/os.h"
 #include "port/stream.h"
+#include "proc/process/memory.h"
 #include "proc/schedule/schedule.h"
 
-ES_ATOMS(connection, closed, bad_packet, max_queued_bytes, connection_write);
+ES_ATOMS(closed, bad_packet, max_queued_bytes, connection_write);
 
 enum { READ_MIN = 2048, BATCH_BYTES = 64 << 10, BYTES_A_REDUCTION = 1024 };
 enum { PIECES_MAX = 32 }; /* the limit of ESI_COUNT() */
+
+static ES_NORETURN void transfer_refuse_caller(void)
+{
+    struct esi_process *self = esi_enter();
+    if (!self)
+        esi_needs_process("es_connection_*");
+    esi_fail(self, ES_EINVAL,
+             "no listener has started this process: send a message to the connection's server");
+    esi_explain_end(self);
+    esi_badarg(self, "connection");
+}
 
 struct esi_connection *esi_connection_self(void)
 {
     struct esi_connection *c = esi_notifier_context();
     if (!c)
-        es_exit(ES_TUPLE(es_am_badarg, connection));
+        transfer_refuse_caller();
     return c;
 }
 

@@ -1,5 +1,6 @@
 /* connection.c - the input and output of a listener's servers. */
 #include "client.h"
+#include "outcome.h"
 
 /* A packet is "SIZE:" and so many bytes. */
 static int64_t counted_frame(session *self, es_bin bytes)
@@ -175,6 +176,17 @@ STORY(a_part_of_a_packet_does_not_end_the_idle_time, "")
     EXPECT(ends_with(server, ES_TUPLE(es_am_shutdown, es_am_timeout)));
 }
 
+static void writes_without_a_connection(void)
+{
+    es_connection_write("lost");
+}
+
+LOGGED_STORY(a_write_by_another_process_is_reported)
+{
+    es_spawn(writes_without_a_connection);
+    EXPECT(is_logged("{badarg,connection}") && is_logged("send a message to the connection's server"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -190,6 +202,7 @@ int main(void)
         cmocka_unit_test(a_paused_server_gets_no_packets),
         cmocka_unit_test(a_callback_may_be_left_or_receive_any_message),
         cmocka_unit_test(a_part_of_a_packet_does_not_end_the_idle_time),
+        cmocka_unit_test(a_write_by_another_process_is_reported),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
