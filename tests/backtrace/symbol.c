@@ -192,10 +192,10 @@ static void test_each_part_of_a_place_is_shown_if_it_is_known(void **state)
         struct esi_symbol symbol;
         const char *text;
     } rows[] = {
-        {{"f", 0x1c, false, "m", "a/b.c", 41}, "f+0x1c in m (a/b.c:41)"},
-        {{"f\n", 0, false, "m\n", "b\n", 1}, "f\\n+0x0 in m\\n (b\\n:1)"},
-        {{"", 0x1234, false, "m", "", 0}, "m+0x1234"},
-        {{"", 0x1234, false, "", "", 0}, "0xabc"},
+        {{"f", 0x1c, false, false, "m", "a/b.c", 41}, "f+0x1c in m (a/b.c:41)"},
+        {{"f\n", 0, false, false, "m\n", "b\n", 1}, "f\\n+0x0 in m\\n (b\\n:1)"},
+        {{"", 0x1234, false, false, "m", "", 0}, "m+0x1234"},
+        {{"", 0x1234, false, false, "", "", 0}, "0xabc"},
     };
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         char bytes[64];

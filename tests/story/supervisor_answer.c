@@ -1,4 +1,5 @@
 /* supervisor_answer.c - what a supervisor tells: its answers to requests, and its decisions in the log. */
+#include <engset/binary.h>
 #include "supervisor.h"
 #include "outcome.h"
 #include "supervise/proxied.h"
