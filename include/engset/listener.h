@@ -149,10 +149,13 @@ ESI_INLINE esi_piece esi_piece_of_literal(es_literal literal)
     return esi_piece_of_term(esi_lend(literal));
 }
 
-#define ESI_PIECE(unused, x)                                                                \
-    _Generic((x), ESI_WHEN(es_bin, esi_piece_of_bin), ESI_WHEN(es_term, esi_piece_of_term), \
-             ESI_WHEN(es_literal, esi_piece_of_literal), default                            \
-             : esi_piece_of_text)(x),
+esi_piece esi_not_a_piece(bool value)
+    __attribute__((error("a piece is a string, es_bytes(data, size) or a binary")));
+
+#define ESI_PIECE(unused, x)                                                                  \
+    _Generic((x), ESI_WHEN(es_bin, esi_piece_of_bin), ESI_WHEN(es_term, esi_piece_of_term),   \
+             ESI_WHEN(es_literal, esi_piece_of_literal), ESI_WHEN(char *, esi_piece_of_text), \
+             ESI_WHEN(const char *, esi_piece_of_text), ESI_WHEN(default, esi_not_a_piece))(x),
 
 /* Defines `const es_behaviour listener`. The other arguments are the fields of es_listener_spec. Write it at
  * file scope. If it cannot listen, its start fails with {listen, Text}. */
