@@ -39,7 +39,7 @@ class InFolder(unittest.TestCase):
 class Command(InFolder):
     def test_each_verb_is_listed_and_has_its_help(self) -> None:
         verbs = re.findall(r'^  (\w+) ', self.engset(0, 'help')[0].partition('Run and upgrade')[2], re.M)  # the others: tests/observe
-        self.assertEqual(sorted(verbs), 'admit certs contract load promote purge rollback run status test upgrade'.split())
+        self.assertEqual(sorted(verbs), 'admit certs contract load new promote purge rollback run status test upgrade'.split())
         for verb in verbs:
             self.assertTrue(self.engset(0, verb, '--help')[0].startswith(f'Usage: engset {verb} '), verb)
 
