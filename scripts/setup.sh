@@ -50,8 +50,8 @@ test-all|gcc-aarch64-linux-gnu|cmd aarch64-linux-gnu-gcc|optional|compiles the l
 test-all|libc6-dev-arm64-cross|file /usr/aarch64-linux-gnu/include/stdio.h|optional|the headers of the C library for aarch64
 test-all|qemu-user|cmd qemu-aarch64|optional|runs what was compiled for aarch64
 test-all|groff-base|cmd groff|optional|checks the man pages
-test-all|tmux|cmd tmux|optional|the terminal in the tests of engset top
-test-all|python3-prometheus-client|file /usr/lib/python3/dist-packages/prometheus_client|optional|must accept the output of engset metrics
+test|tmux|cmd tmux|optional|the terminal in the tests of engset top
+test|python3-prometheus-client|file /usr/lib/python3/dist-packages/prometheus_client|optional|must accept the output of engset metrics
 test-all|strace|cmd strace|optional|plays a kernel that has no pidfd for a thread
 test-all|zsh|cmd zsh|optional|runs its completion
 test-all|shellcheck|cmd shellcheck|optional|checks the scripts
