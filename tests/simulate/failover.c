@@ -122,6 +122,7 @@ static void runs_the_service(void *shared)
     es_pid service = ES_NO_PID;
     es_atom event, node;
     w = shared;
+    CHECK(es_now_ns() / 1000000 - w->seen[me].at_ms >= 1000); /* a power cut lasts, whatever arrives */
     memset(&w->seen[me], 0, sizeof w->seen[me]);
     totals->boots++;
     es_monitor_nodes(true);

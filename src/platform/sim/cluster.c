@@ -29,6 +29,7 @@ enum { CUT_MOST_S = 30, DOWN_MOST_S = 10, RETRANSMIT_MS = 200 };
 struct machine {
     uint64_t next_ns; /* it has nothing to do before */
     bool is_up;
+    bool is_off;                                  /* it has no power until `next_ns` */
     uint64_t cut_until_ns[ESI_SIM_MACHINES_MOST]; /* from this machine to another */
     uint64_t box_used;
 };
@@ -206,7 +207,7 @@ uint64_t esi_sim_post(int machine, const struct esi_sim_letter *head, const void
     if (head->size > 0)
         memcpy(letter->bytes, bytes, head->size);
     to->box_used += letter_bytes(head->size);
-    if (at < to->next_ns)
+    if (at < to->next_ns && !to->is_off)
         to->next_ns = at;
     return at;
 }
@@ -231,6 +232,7 @@ static _Noreturn void lose_power(void)
 {
     struct machine *me = &cluster->machines[self];
     me->next_ns = cluster->now_ns + (1 + esi_random_below(&cluster->random, DOWN_MOST_S)) * ESI_NS_PER_S;
+    me->is_off = true;
     give_turn(earliest());
     _exit(ESI_SIM_RESTARTS);
 }
@@ -242,6 +244,7 @@ void esi_sim_cluster_join(int machine)
     self = machine;
     await_turn();
     cluster->now_ns = cluster->machines[self].next_ns;
+    cluster->machines[self].is_off = false;
     cluster->machines[self].box_used = 0; /* sent while it was down */
 }
 

@@ -234,6 +234,21 @@ static void test_a_node_that_restarts_all_the_time_holds_up_no_other(void **stat
     CHECK(holder() == 2 && w.starts <= 2);
 }
 
+static void test_a_new_claim_needs_a_number_above_the_stored_one(void **state)
+{
+    const int64_t now_ns = 10 * MS * LEASE_MS;
+    struct esi_lease l = {.count = 3, .lease_ns = LEASE_MS * MS, .incarnation = 1, .highest = 7};
+    (void)state;
+    esi_lease_init(&l, false, 0);
+    for (int64_t claim = 6; claim <= 8; claim++) {
+        const struct esi_lease_status status = {
+            .incarnation = 2, .stamp_ns = claim, .echo_incarnation = 1, .echo_ns = now_ns, .claim = claim};
+        esi_lease_on_status(&l, 1, &status, now_ns);
+        const struct esi_lease_plan plan = esi_lease_decide(&l, now_ns, 0);
+        assert_int_equal(esi_lease_status_for(&l, &plan, 1).vote, claim == 8 ? 8 : 0);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -241,6 +256,7 @@ int main(void)
         cmocka_unit_test(test_the_next_node_follows_within_two_leases_and_hands_back),
         cmocka_unit_test(test_the_holder_keeps_a_state_that_its_successor_does_not_confirm),
         cmocka_unit_test(test_a_node_that_restarts_all_the_time_holds_up_no_other),
+        cmocka_unit_test(test_a_new_claim_needs_a_number_above_the_stored_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
