@@ -149,7 +149,7 @@ static bool all_find_the_preferred_node(void *shared)
     return running && w->holder == PREFERRED;
 }
 
-static void run_seeds(long count, uint32_t faults)
+static void run_seeds(uint64_t first, long last, uint32_t faults)
 {
     es_simulation how = {.faults = faults,
                          .faults_from_ms = 1000,
@@ -158,7 +158,7 @@ static void run_seeds(long count, uint32_t faults)
                          .settled = all_find_the_preferred_node};
     *totals = (struct totals){0};
     kills = faults & ES_FAULT_KILL;
-    for (how.seed = test_seed_or(1); how.seed <= test_seed_or((uint64_t)count); how.seed++) {
+    for (how.seed = test_seed_or(first); how.seed <= test_seed_or((uint64_t)last); how.seed++) {
         if (es_simulate_cluster(MACHINES, runs_the_service, sizeof(struct world), &how))
             fail_msg("seed %llu", (unsigned long long)how.seed);
         totals->boots -= MACHINES;
@@ -173,13 +173,22 @@ static void run_seeds(long count, uint32_t faults)
 static void test_one_copy_through_partitions_and_power_cuts(void **state)
 {
     (void)state;
-    run_seeds(rounds(2000), ES_FAULTS_CLUSTER | ES_FAULT_HAND_OVER | ES_FAULT_WAKE);
+    run_seeds(1, rounds(2000), ES_FAULTS_CLUSTER | ES_FAULT_HAND_OVER | ES_FAULT_WAKE);
+}
+
+/* In these seeds an announcement is lost, a node loses the name, and a call for a lock fails. */
+static void test_the_name_reaches_every_node_again(void **state)
+{
+    (void)state;
+    const int seeds[] = {761, 859, 1117};
+    for (size_t i = 0; i < sizeof seeds / sizeof *seeds; i++)
+        run_seeds((uint64_t)seeds[i], seeds[i], ES_FAULTS_CLUSTER | ES_FAULT_HAND_OVER | ES_FAULT_WAKE);
 }
 
 static void test_one_copy_while_processes_are_killed(void **state)
 {
     (void)state;
-    run_seeds(rounds(500), ES_FAULT_KILL | ES_FAULT_CRASH | ES_FAULT_CUT | ES_FAULT_HAND_OVER);
+    run_seeds(1, rounds(500), ES_FAULT_KILL | ES_FAULT_CRASH | ES_FAULT_CUT | ES_FAULT_HAND_OVER);
 }
 
 /* Machines 0 and 1 are a majority of their list, and the other three are one of the whole list. */
@@ -212,6 +221,7 @@ int main(void)
     totals = mmap(NULL, sizeof *totals, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_one_copy_through_partitions_and_power_cuts),
+        cmocka_unit_test(test_the_name_reaches_every_node_again),
         cmocka_unit_test(test_one_copy_while_processes_are_killed),
         cmocka_unit_test(test_no_copy_runs_while_two_lists_have_a_majority),
     };

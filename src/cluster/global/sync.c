@@ -20,9 +20,9 @@
 
 ES_ATOMS(global_name_server, init_connect, init_connect_ack, cancel_connect, locker, no_longer_a_pid,
          lock_is_set, lock_set, exchange, exchange_ops, resolved, unused, new_nodes, in_sync, lost_connection,
-         remove_connection, partner_, cancel, insert, delete_, vsn, lock_);
+         remove_connection, partner_, cancel, insert, delete_, vsn, lock_, check_known);
 
-enum { VERSION = 8, LOSS_KEPT_S = 3600 };
+enum { VERSION = 8, LOSS_KEPT_S = 3600, ANNOUNCEMENT_MS = 30000 };
 
 struct esi_partner {
     struct esi_partner *next;
@@ -456,6 +456,26 @@ static void take_removal(const struct esi_sync *s, struct esi_partner *partner)
     partner_remove(s, partner);
 }
 
+/* The peer has learned of this node from a third one, whose announcement to this node may be lost. */
+static void take_in_sync(const struct esi_sync *s, struct esi_partner *partner)
+{
+    cancel_lock(s, partner->node, partner->local_tag, ES_T(es_am_none), es_nil());
+    partner_reset(partner);
+    if (!partner->is_known)
+        es_send_after(ANNOUNCEMENT_MS, es_self(), ES_TUPLE(check_known, partner->node, partner->connection));
+}
+
+/* The peer takes part in no further exchange on this connection. */
+static void partner_check_known(const struct esi_sync *s, struct esi_partner *partner)
+{
+    if (partner->is_known || partner->local_tag || partner->is_removing)
+        return;
+    es_log(ES_LOG_WARNING, "disconnects from %s, whose global names have not arrived",
+           es_atom_text(partner->node));
+    es_disconnect_node(partner->node);
+    partner_remove(s, partner);
+}
+
 /* ---- all messages ---- */
 
 /* A message of an exchange ends with the tag of this node. Returns the partner; NULL: the exchange is an old
@@ -515,10 +535,11 @@ void esi_sync_take(struct esi_sync *s, es_term message)
             apply(s, ops);
         }
     } else if (es_match(message, ES_TUPLE(in_sync, &node, ES_ANY))) {
-        if ((partner = partner_of(s, node)) && partner->local_tag) {
-            cancel_lock(s, node, partner->local_tag, ES_T(es_am_none), es_nil());
-            partner_reset(partner);
-        }
+        if ((partner = partner_of(s, node)) && partner->local_tag)
+            take_in_sync(s, partner);
+    } else if (es_match(message, ES_TUPLE(check_known, &node, &pid))) {
+        if ((partner = partner_of(s, node)) && es_pid_equal(partner->connection, pid))
+            partner_check_known(s, partner);
     } else if (es_match(message, ES_TUPLE(remove_connection, &node))) {
         if ((partner = partner_of(s, node)))
             take_removal(s, partner);

@@ -43,6 +43,9 @@ static bool lock_all(es_term id, es_literal nodes)
             es_build(locked, es_tuple_get(reply, 0));
         else
             is_set = false;
+    /* A request whose call has failed may still have arrived, over a new connection. */
+    for (rest = es_tuple_get(both, 1); es_get_cons(rest, &reply, &rest);)
+        es_build(locked, reply);
     es_build_end(locked);
     es_term those = es_builder_finish(locked);
     if (!is_set)
