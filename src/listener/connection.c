@@ -4,6 +4,7 @@
  * from the input buffer. The callbacks are looked up for each turn, so they follow an upgrade. */
 #include "listener/connection.h"
 
+#include <stdio.h>
 #include <engset/receive.h>
 #include "behaviour/gen.h"
 #include "behaviour/part.h"
@@ -284,7 +285,8 @@ static void connection_shake_hands(struct esi_connection *c)
     const struct esi_connection_options *o = &c->options;
     if (o->transport->accept(o->fd, o->tls_context, es_deadline_in_ms(o->handshake_ms), &c->tls) == ES_OK)
         return;
-    const char *cause = es_last_detail();
+    char cause[ESI_DETAIL_BYTES]; /* a copy: no address of a thread's own is kept over esi_enter() */
+    snprintf(cause, sizeof cause, "%s", es_last_detail());
     esi_enter();
     esi_log_limited(1, ESI_LOG_NOTICE, "%s: %s", o->server->name, cause);
     esi_leave();
