@@ -101,7 +101,7 @@ def check_python(root: pathlib.Path, lines: dict[str, list[tuple[int, int]]]) ->
     if not shutil.which('mypy'):
         print('mypy is not installed: types in new scripts are not checked')
         return faults, len(new)
-    for folder in sorted({os.path.dirname(f) for f in new if 'tests' not in f.split('/')}):  # scripts of one folder import each other
+    for folder in sorted({os.path.dirname(f) for f in new if not {'test', 'tests'} & set(f.split('/'))}):  # scripts of one folder import each other
         files = [os.path.basename(f) for f in new if os.path.dirname(f) == folder]
         status, said = source_tree.run('mypy', '--cache-dir=/dev/null', '--follow-imports=silent', '--ignore-missing-imports',
                                  '--disallow-untyped-defs', '--disallow-incomplete-defs', '--check-untyped-defs', *files, cwd=root / folder)
