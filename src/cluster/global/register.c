@@ -15,7 +15,7 @@
 #include "platform/clock.h"
 
 ES_ATOMS(global, global_name_server, global_registrar, register_, unregister, where, random_exit_name,
-         withdraw, renew, await_sync, node_discovery);
+         withdraw, await_sync, node_discovery);
 
 /* ---- the process global_registrar ---- */
 
@@ -45,10 +45,7 @@ static bool change(es_term request, int64_t deadline_ns, bool *is_made)
     if (!begin(es_lend(id), deadline_ns, &nodes))
         return false;
     *is_made = true;
-    if (es_match(request, ES_TUPLE(renew, &request)))
-        *is_made = es_match(request, ES_TUPLE(register_, &name, &pid, ES_ANY)) &&
-                   es_pid_equal(esi_global_whereis(name), pid);
-    else if (es_match(request, ES_TUPLE(register_, &name, &pid, ES_ANY)))
+    if (es_match(request, ES_TUPLE(register_, &name, &pid, ES_ANY)))
         es_ask(global_name_server, ES_TUPLE(where, name, pid), ES_INFINITY, is_made);
     if (*is_made)
         es_drop(es_multi_call(nodes, global_name_server, request, ES_INFINITY));
@@ -146,14 +143,6 @@ es_err esi_global_register(es_term name, es_pid pid, const es_global_options *op
     return error == ES_OK && !may
                ? es_fail(ES_ETAKEN, "global names: the name is taken, or the process has another one")
                : error;
-}
-
-es_err esi_global_renew(es_term name, es_pid pid, es_atom module, es_atom function)
-{
-    const uint64_t method[] = {ESI_HEADER(ESI_EXPORT, 3), module.w, function.w, esi_word_of_small(3)};
-    es_literal request = ES_TUPLE(register_, name, pid, (es_term){esi_word_of_box(method)});
-    bool may;
-    return ask(global_registrar, es_lend(ES_TUPLE(renew, request)), INT64_MAX, &may);
 }
 
 es_err esi_global_unregister(es_term name)

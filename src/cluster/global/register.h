@@ -8,8 +8,4 @@
  * time. */
 void esi_global_registrar_main(es_term unused);
 
-/* Sends a registration to all nodes again, if `pid` still has the name here. The name is never free meanwhile.
- * Process only. */
-es_err esi_global_renew(es_term name, es_pid pid, es_atom module, es_atom function);
-
 #endif

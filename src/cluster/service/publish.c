@@ -5,12 +5,10 @@
 #include <engset/global.h>
 #include <engset/process.h>
 #include "behaviour/retry.h"
-#include "cluster/global/register.h"
 
 ES_ATOMS(engset_service, resolve);
 
-/* After partitions another node may lack a name that this one has, so the name is renewed. */
-enum { CHECK_MS = 1000, CHECKS_PER_RENEWAL = 30 };
+enum { CHECK_MS = 1000 };
 
 /* The default method would kill one of the two processes, perhaps the holder's. Here both lose the name, and
  * the holder registers it again. */
@@ -28,12 +26,10 @@ static void publisher_main(es_term argument)
     es_pid pid;
     if (!es_match(argument, ES_TUPLE(&name, &pid)))
         es_exit(es_am_badarg);
-    for (int64_t checks = 1;; checks++, es_sleep(CHECK_MS)) {
+    for (;; es_sleep(CHECK_MS)) {
         const es_pid found = es_global_whereis(name);
         if (!es_pid_equal(found, pid) && (es_pid_is_none(found) || es_global_unregister(name) == ES_OK))
             (void)es_global_register(name, pid, &options); /* the next check repeats it */
-        else if (checks % CHECKS_PER_RENEWAL == 0)
-            (void)esi_global_renew(es_from_atom(name), pid, engset_service, resolve); /* likewise */
     }
 }
 
