@@ -168,6 +168,7 @@ static const char *shake_hands(struct connection *c, const char *wanted)
 static void connection_run(struct connection *c)
 {
     es_trap_exit(true);
+    esi_failure_history_log_next(es_atom_text(c->node));
     esi_conn_table_set_flags(c->node, c->flags);
     esi_node_events_up(c->node, c->flags & ESI_NODE_PUBLISHED);
     es_pid reader =
@@ -313,9 +314,11 @@ static void connect_main(es_term node)
         connection_run(&c);
         return;
     }
-    esi_failure_history_add(es_atom_text(c.node), error);
+    const bool is_new = esi_failure_history_add_attempt(es_atom_text(c.node), error);
     esi_conn_table_drop(c.node, es_self());
-    es_log(ES_LOG_WARNING, "cannot connect to %s: %s", es_atom_text(c.node), error);
+    /* A hidden node may be a command, which shows each warning as the cause of its failure. */
+    es_log(is_new || esi_self()->is_hidden ? ES_LOG_WARNING : ES_LOG_DEBUG, "cannot connect to %s: %s",
+           es_atom_text(c.node), error);
     es_exit(es_am_noconnection);
 }
 

@@ -25,13 +25,37 @@ static struct esi_peer_failure *failure_slot(const char *name)
     return &failures[failure_count < ESI_FAILURES_KEPT ? failure_count++ : oldest];
 }
 
-void esi_failure_history_add(const char *name, const char *reason)
+/* Returns whether this failure was logged before. */
+static bool failure_add(const char *name, const char *reason, bool logs)
 {
     const uint32_t before = esi_uninterrupted_lock(&failures_lock);
     struct esi_peer_failure *failure = failure_slot(name);
+    const bool was_logged =
+        failure->is_logged && strcmp(failure->name, name) == 0 && strcmp(failure->reason, reason) == 0;
+    failure->is_logged = was_logged || logs;
     (void)snprintf(failure->name, sizeof failure->name, "%s", name);
     (void)snprintf(failure->reason, sizeof failure->reason, "%s", reason);
     failure->at_ns = (int64_t)esi_clock_now_ns();
+    esi_uninterrupted_unlock(&failures_lock, before);
+    return was_logged;
+}
+
+void esi_failure_history_add(const char *name, const char *reason)
+{
+    failure_add(name, reason, false);
+}
+
+bool esi_failure_history_add_attempt(const char *name, const char *reason)
+{
+    return !failure_add(name, reason, true);
+}
+
+void esi_failure_history_log_next(const char *name)
+{
+    const uint32_t before = esi_uninterrupted_lock(&failures_lock);
+    for (size_t i = 0; i < failure_count; i++)
+        if (strcmp(failures[i].name, name) == 0)
+            failures[i].is_logged = false;
     esi_uninterrupted_unlock(&failures_lock, before);
 }
 
@@ -47,6 +71,7 @@ size_t esi_failure_history_read(struct esi_peer_failure out[ESI_FAILURES_KEPT])
 static void failure_history_clear(void)
 {
     pthread_mutex_lock(&failures_lock);
+    memset(failures, 0, failure_count * sizeof *failures);
     failure_count = 0;
     pthread_mutex_unlock(&failures_lock);
 }

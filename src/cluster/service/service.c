@@ -124,8 +124,7 @@ static void service_send_status(const struct service *s, es_atom node, struct es
     service_send(s, node, ES_TUPLE(status, STATUS_FIELDS(fields.), published));
 }
 
-/* Each failed connection is logged. So a node that is down is tried seldom while the service runs: it
- * connects by itself when it is back. */
+/* A node that is down is tried seldom while the service runs: it connects by itself when it is back. */
 static bool service_may_send(struct service *s, int to, int64_t now_ns)
 {
     const int64_t leases = esi_lease_holder(&s->lease, now_ns) == ESI_LEASE_NO_NODE ? 1 : REPEAT_LEASES;

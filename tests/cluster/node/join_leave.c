@@ -129,6 +129,21 @@ SHORT_STORY(a_monitor_of_a_node_counts_its_calls)
     EXPECT(es_monitor_node(hello, true) == ES_OK && times_notified(es_am_nodedown, hello) == 1);
 }
 
+SHORT_STORY(a_node_that_stays_down_is_logged_once_until_it_was_connected)
+{
+    join();
+    for (int outages = 1; outages <= 2; outages++) {
+        for (int i = 0; i < 3; i++)
+            EXPECT(es_monitor_node(absent_name, true) == ES_OK &&
+                   times_notified(es_am_nodedown, absent_name) == 1);
+        EXPECT(times_logged("cannot connect to absent") == outages);
+        const int fd = connect_as(absent_name, 0);
+        EXPECT(es_disconnect_node(absent_name) == ES_OK && is_closed_within(fd, 10));
+        es_close(fd);
+        settle();
+    }
+}
+
 SHORT_STORY(a_monitor_of_all_nodes_hears_once_of_each_visible_one)
 {
     join();
@@ -276,6 +291,7 @@ int main(void)
         cmocka_unit_test(a_disconnect_comes_after_what_was_sent),
         cmocka_unit_test(a_node_is_visible_if_neither_side_is_hidden),
         cmocka_unit_test(a_monitor_of_a_node_counts_its_calls),
+        cmocka_unit_test(a_node_that_stays_down_is_logged_once_until_it_was_connected),
         cmocka_unit_test(a_monitor_of_all_nodes_hears_once_of_each_visible_one),
         cmocka_unit_test(a_monitor_of_all_nodes_that_is_switched_off_leaves_the_others_on),
         cmocka_unit_test(a_node_that_connects_again_takes_the_place_of_its_old_connection),
