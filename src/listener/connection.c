@@ -232,7 +232,7 @@ static void connection_linger(const struct esi_connection *c, es_pid listener)
 static void connection_terminate(struct esi_gen *gen, es_term reason)
 {
     struct esi_connection *c = esi_connection_self();
-    if (c->failure.w == bad_packet.w || c->failure.w == max_packet_bytes.w)
+    if ((c->failure.w == bad_packet.w && !c->has_lost_packet) || c->failure.w == max_packet_bytes.w)
         c->failure = (es_atom){0};
     if (gen->phase != ESI_GEN_NEW)
         esi_server_kind.terminate(gen, reason);

@@ -181,6 +181,7 @@ es_err es_connection_writev(const es_bin *pieces, size_t count)
         return error;
     if (c->header_bytes && size >> 8 * c->header_bytes) {
         c->failure = bad_packet;
+        c->has_lost_packet = true;
         return es_fail(ES_ERANGE, "connection_write: %zu bytes do not fit behind a length of %zu", size,
                        c->header_bytes);
     }

@@ -29,10 +29,11 @@ struct esi_connection {
     size_t header_bytes;             /* of each packet that is written */
     es_atom failure;                 /* the server stops with {shutdown, Failure}; w 0: none */
     bool is_paused;
-    bool is_held_back; /* input may wait, for which no event comes */
-    bool is_at_end;    /* the client sends no more */
-    bool is_closed;    /* the server knows that */
-    bool is_blocked;   /* the socket has not taken all output */
+    bool is_held_back;    /* input may wait, for which no event comes */
+    bool is_at_end;       /* the client sends no more */
+    bool is_closed;       /* the server knows that */
+    bool is_blocked;      /* the socket has not taken all output */
+    bool has_lost_packet; /* a write did not fit its header, so no later one may follow */
 };
 
 /* The caller's connection. A process without one ends with {badarg, connection}. */

@@ -99,6 +99,7 @@ STORY(the_pieces_of_a_write_get_one_header, "")
     es_call(server, "x", PATIENCE_MS);
     EXPECT(hears(fd, "\3<x>"));
     EXPECT_INT(es_try_ask(server, flood, PATIENCE_MS, (int)ES_ERANGE), ES_OK);
+    EXPECT_INT(rest_of(fd), 0); /* not even what terminate writes */
 }
 
 STORY(a_server_may_write_after_the_end_of_its_input, "")
