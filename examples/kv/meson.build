@@ -11,6 +11,9 @@ endforeach
 kv_test = executable('kv_test', 'test/test.c', kv_sources, 'src/application.c', include_directories: 'src',
   c_args: '-DVERSION="1"', dependencies: engset_dep)
 test('examples/kv/simulated', engset_command, args: ['test', '--seeds', '20', kv_test], suite: 'examples', timeout: 300)
+kv_failover = executable('kv_failover', 'test/failover.c', kv_sources, 'cluster/application.c', include_directories: 'src',
+  c_args: '-DVERSION="1"', dependencies: engset_dep)
+test('examples/kv/failover', engset_command, args: ['test', '--seeds', '20', kv_failover], suite: 'examples', timeout: 300)
 
 if jansson.found()
   foreach name, cases : {'one_node': 'OneNode', 'three_nodes': 'ThreeNodes'}

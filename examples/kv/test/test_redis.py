@@ -196,10 +196,8 @@ class ThreeNodes(Case):
         began = time.monotonic()
         successor = self.await_answer('bc')
         elapsed_s = time.monotonic() - began
-        print(f'{successor} answers {elapsed_s:.1f} s after SIGKILL')
+        print(f'{successor} answers {elapsed_s:.1f} s after SIGKILL')  # failover.c checks the bound
         self.assertEqual(self.cli(successor, '--csv', 'MGET', 'saved', 'later', 'soon'), '"1","1",NULL')
-        if os.getloadavg()[0] < 2 * len(os.sched_getaffinity(0)):  # an overloaded machine keeps no time
-            self.assertLess(elapsed_s, 6)
 
     def test_a_paused_holder_does_not_undo_the_writes_of_its_successor(self):
         self.join('abc', 100)
