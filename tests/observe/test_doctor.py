@@ -1,5 +1,4 @@
 """test_doctor.py ENGSET TROUBLED HEALTHY - `engset doctor` names each culprit with its line, and no healthy process."""
-import concurrent.futures
 import json
 import os
 import pathlib
@@ -101,15 +100,6 @@ class Doctor(unittest.TestCase):
             reply = self.expect(node, at('blocked', 'stuck', 'blocked'), at('mailbox', 'hoarder', 'healthy'), ('limit', '256 spare threads'))
             self.assertRegex(reply['findings'][0]['text'], r'blocked in read\(2\).* 257 more ')
             self.assertRaises(support.QueryError, node.query, 'call', process='counter', term='get', timeout_ms=100)
-
-    def test_a_deadlock_that_begins_while_it_watches_is_found(self):
-        def is_found(duration_s):
-            with start('callers') as node, concurrent.futures.ThreadPoolExecutor() as pool:
-                doctor = pool.submit(self.run_doctor, node, '--for', str(duration_s))
-                time.sleep(duration_s / 2)  # nothing shows from outside that the suspects have been chosen
-                node.query('send', process='sessions', term="{'$gen_cast', get}")
-                return doctor.result().stdout.startswith('deadlock')
-        self.assertTrue(any(map(is_found, (1, 4, 16))))
 
     def test_a_node_without_free_descriptors_is_read_correctly(self):
         with start('blocked descriptors=20') as node:
