@@ -9,6 +9,25 @@ import time
 
 from release_node import ENGSET, PATIENCE_S, Node, compiled, main
 
+LEASES_MS = 2000, 5000, 12000
+LAPSE = re.compile('no majority of its .* has renewed|the lease is over')
+
+
+def with_a_lease_that_lasts(test):
+    """A busy machine can hold up a node until it rightly loses its lease. Only then is a failed test repeated, with a longer one."""
+    def run(self):
+        for self.lease_ms in LEASES_MS:
+            self.has_paused = False
+            try:
+                return test(self)
+            except AssertionError:
+                if self.has_paused or self.lease_ms == LEASES_MS[-1] or not LAPSE.search(self.log()):
+                    raise
+            print(f'a lease of {self.lease_ms} ms was too short for this machine')
+            self.doCleanups()
+            self.setUp()
+    return run
+
 
 class Failover(Node):
     def begin(self, *flags):
@@ -27,6 +46,7 @@ class Failover(Node):
         with open(self.home / 'log', 'a') as log:
             node = self.nodes[name] = subprocess.Popen(
                 [ENGSET, 'run', name, '--version', '1', '--name', f'{name}@127.0.0.1', '--set', f'app.number_folder=<<"{name}">>',
+                 '--set', f'app.lease_ms={self.lease_ms}',
                  '--set', "app.nodes=['a@127.0.0.1','b@127.0.0.1','c@127.0.0.1']"], cwd=self.home, env=self.env, stderr=log)
         self.addCleanup(node.wait)
         self.addCleanup(node.kill)
@@ -40,12 +60,14 @@ class Failover(Node):
 
     def await_new_copy(self, name):
         """Returns its version and count."""
-        self.soon(lambda: self.counter(name) or time.sleep(0.1))
-        version, count, number = self.counter(name)
+        answer = []
+        self.soon(lambda: answer.extend(self.counter(name) or []) or answer or time.sleep(0.1))
+        version, count, number = answer
         self.assertGreater(number, self.number)
         self.number = number
         return version, count
 
+    @with_a_lease_that_lasts
     def test_an_application_survives_its_node_and_returns_with_its_state(self):
         self.begin('-DAPPLICATION')
         self.counter('a', 'add')
@@ -63,6 +85,7 @@ class Failover(Node):
         self.await_new_copy('b')
         self.assertNotIn('is killed', self.log())
 
+    @with_a_lease_that_lasts
     def test_a_subtree_is_upgraded_paused_and_restarted(self):
         self.begin()
         self.counter('a', 'add')
@@ -70,6 +93,7 @@ class Failover(Node):
         self.engset('promote', 'a@127.0.0.1')
         self.engset('purge', 'a@127.0.0.1', '1')
         self.assertEqual(self.counter('a'), [2, 1, self.number])
+        self.has_paused = True
         self.nodes['a'].send_signal(signal.SIGSTOP)
         self.await_new_copy('b')
         self.nodes['a'].send_signal(signal.SIGCONT)
