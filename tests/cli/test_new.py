@@ -119,6 +119,17 @@ class Server(Installed):
         self.make_run()
         self.assertIn('Welcome', self.shell('engset call web_shop counter hello'))
 
+    @unittest.skipUnless(shutil.which('erl'), 'needs Erlang')
+    def test_erlang_calls_the_project_as_in_the_tutorial(self):
+        page = (pathlib.Path(__file__).resolve().parents[2] / 'docs/tutorial/11-cluster.md').read_text()
+        calls, results = zip(*re.findall(r'^\(e1\S+> (.*)\.\n(.*)', page.replace('shop@', 'web_shop@'), re.M))
+        self.start('epmd -address 127.0.0.1', lambda _: self.attempt('epmd -names').returncode == 0)
+        self.make_project('web-shop')
+        self.make_run()
+        output = self.shell('erl -noshell -name e1@127.0.0.1 -dist_listen false '
+                            f'-eval "io:write([{", ".join(calls)}]), halt()."')
+        self.assertIn(','.join(results).split('<')[0], output)
+
 
 class Tcp(Installed):
     def test_the_readme_holds_and_a_connection_outlives_the_upgrade(self):
