@@ -188,6 +188,14 @@ LOGGED_STORY(a_write_by_another_process_is_reported)
     EXPECT(is_logged("{badarg,connection}") && is_logged("send a message to the connection's server"));
 }
 
+LOGGED_STORY(a_packet_that_the_frame_function_refuses_is_logged)
+{
+    es_sleep(5000); /* virtual time. Earlier worlds have used the log's limit for their first second */
+    say(connected(&counted), "?");
+    EXPECT(ends_with(server, ES_TUPLE(es_am_shutdown, bad_packet)));
+    EXPECT(is_logged("closed with bad_packet: .frame has refused its input"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -204,6 +212,7 @@ int main(void)
         cmocka_unit_test(a_callback_may_be_left_or_receive_any_message),
         cmocka_unit_test(a_part_of_a_packet_does_not_end_the_idle_time),
         cmocka_unit_test(a_write_by_another_process_is_reported),
+        cmocka_unit_test(a_packet_that_the_frame_function_refuses_is_logged),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
