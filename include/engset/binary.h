@@ -19,7 +19,7 @@
  * An integer has 1 to 64 bits, and may begin at any bit. It binds a variable of any integer type but `char`;
  * if it does not fit into the variable, the pattern does not match. Bytes are a string, an es_bin, a term that
  * is a binary, or another ES_BINARY(). They bind an es_bin, which is lent from the input. Bytes and ES_VARINT
- * begin at a whole byte, and a binary ends at one.
+ * begin at a whole byte, and a binary ends at one. A string ends at its first NUL: write es_bytes("\0\1", 2).
  *
  * Segments that break these rules end the calling process with {badarg, Why}. So does a value that does not fit
  * into its segment, where Erlang drops the high bits. In a thread that is not a process both end the program.

@@ -104,7 +104,7 @@ typedef struct esi_piece {
 ES_API es_err esi_connection_write(const esi_piece *pieces, size_t count);
 #ifndef __cplusplus
 /* As es_connection_writev(). Each piece is a string, an es_bin, an ES_BINARY(), or a term that is a binary.
- * Another term ends the process with {badarg, connection_write}. */
+ * Another term ends the process with {badarg, connection_write}. A string ends at its first NUL: see es_bytes(). */
 #define es_connection_write(...) \
     esi_connection_write((const esi_piece[]){ESI_EACH(ESI_PIECE, ~, __VA_ARGS__)}, ESI_COUNT(__VA_ARGS__))
 #endif

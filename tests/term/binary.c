@@ -41,6 +41,8 @@ static void test_unpack_tells_a_short_input_from_a_wrong_one(void **state)
                                    ES_BYTES(&length, &body)),
                          size < 6 ? ES_ETRUNCATED : 6);
     assert_int_equal(es_unpack(BYTES("X"), "ID"), ES_EPROTO);
+    assert_int_equal(es_unpack(BYTES("I\0D"), "I\0D"), 1); /* a string ends at its first NUL */
+    assert_int_equal(es_unpack(BYTES("I\0D"), es_bytes("I\0D", 3)), 3);
     assert_int_equal(es_unpack(BYTES("\xff"), ES_INT(8, &length), ES_BYTES(&length, &body)), ES_EPROTO);
     assert_int_equal(es_unpack(BYTES("\1ab"), ES_SIZED(8, ES_BINARY(ES_UINT(16, &length)))), ES_EPROTO);
     assert_int_equal(es_unpack(BYTES("\x20\0\0\0\0\0\0\0"), ES_SIZED(64, &body)), ES_ETRUNCATED);
