@@ -4,6 +4,7 @@
 
 #include "behaviour/debug.h"
 #include "behaviour/gen.h"
+#include "proc/process/misuse.h"
 
 es_answer es_ok(void)
 {
@@ -28,7 +29,8 @@ es_answer esi_reply(es_term reply)
         return (es_answer){.what = ESI_ANSWER_REPLIED};
     }
     /* No call's callback runs, or the call was answered already */
-    es_exit(ES_TUPLE(es_am_badarg, es_am_reply));
+    esi_misuse("reply", "no call waits for an answer here. Answer once, in the call callback, or keep `from` "
+                        "for es_reply_to()");
 }
 
 es_answer esi_stop(es_term reason)

@@ -11,6 +11,7 @@
 #include "behaviour/why.h"
 #include "proc/call/call.h"
 #include "proc/node/hooks.h"
+#include "proc/process/misuse.h"
 
 /* ------------------------------------------------------------ the handlers of the program */
 
@@ -205,7 +206,8 @@ es_answer esi_with_swap(es_answer answer, es_term old_args, es_event_which by, e
 {
     es_term name;
     if (which_term(by, &name) != ES_OK)
-        es_exit(ES_TUPLE(es_am_badarg, swap_handler));
+        esi_misuse("swap_handler",
+                   "the name of the new handler is too long, or another handler has it. Rename the handler");
     answer.then = ESI_THEN_SWAP;
     answer.reply = es_keep(ES_TUPLE(old_args, name, args));
     es_drop(name);

@@ -9,6 +9,7 @@
 #include "proc/call/call.h"
 #include "proc/node/hooks.h"
 #include "proc/process/end.h"
+#include "proc/process/misuse.h"
 #include "proc/process/table.h"
 #include "proc/schedule/enter.h"
 #include "proc/schedule/schedule.h"
@@ -216,7 +217,7 @@ ES_NORETURN void es_answer_now(es_answer answer)
 {
     struct esi_gen *gen = esi_gen_self();
     if (!gen || gen->at == ESI_AT_NOTHING)
-        es_exit(ES_TUPLE(es_am_badarg, es_am_answer));
+        esi_misuse("answer", "call es_answer_now() only while a callback of a server runs");
     struct esi_process *self = esi_enter();
     esi_branches_end(self);
     esi_defers_run(self);

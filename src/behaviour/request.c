@@ -8,10 +8,9 @@
 #include "proc/mailbox/send.h"
 #include "proc/node/hooks.h"
 #include "proc/process/memory.h"
+#include "proc/process/misuse.h"
 #include "proc/process/process.h"
 #include "proc/schedule/schedule.h"
-
-ES_ATOMS(send_request, multi_call);
 
 /* ------------------------------------------------------------ one request */
 
@@ -26,7 +25,7 @@ static es_ref request_watch(es_term to)
         return esi_monitor_name(name, &options);
     if (es_match(to, ES_TUPLE(&name, &node)))
         return esi_monitor_at(ES_AT(name, node), &options);
-    es_exit(ES_TUPLE(es_am_badarg, send_request));
+    esi_misuse("send_request", "the receiver is not a process. Pass a pid or a name");
 }
 
 es_request esi_send_request(es_term to, es_term request)
@@ -142,13 +141,13 @@ es_term esi_multi_call(es_term nodes, es_atom name, es_term request, int64_t tim
         return es_none();
     int64_t count = es_list_length(nodes), i = 0;
     if (count < 0)
-        es_exit(ES_TUPLE(es_am_badarg, multi_call));
+        esi_misuse("multi_call", "the nodes must be a list of atoms");
     uint64_t deadline_ns = esi_deadline_in_ms(timeout_ms);
     es_atom *names = es_alloc((size_t)count * sizeof *names);
     es_request *requests = es_alloc((size_t)count * sizeof *requests);
     for (es_term head; es_get_cons(nodes, &head, &nodes); i++)
         if (!es_get_atom(head, &names[i]))
-            es_exit(ES_TUPLE(es_am_badarg, multi_call));
+            esi_misuse("multi_call", "the nodes must be a list of atoms");
     for (i = 0; i < count; i++)
         requests[i] = es_send_request(ES_TUPLE(name, names[i]), request);
     es_term both = request_collect(names, requests, count, deadline_ns);

@@ -14,12 +14,13 @@
 #include "behaviour/unknown.h"
 #include "link/exit_signal.h"
 #include "proc/process/memory.h"
+#include "proc/process/misuse.h"
 #include "proc/schedule/schedule.h"
 
 ES_ATOM(timeout_mark, "$gen_statem");
 ES_ATOMS(internal, next_event, next_state, postpone, ignore, repeat_state, bad_return_from_init,
          bad_return_from_state_function, bad_state_enter_return_from_state_function,
-         bad_action_from_state_function, bad_state_enter_action_from_state_function, statem);
+         bad_action_from_state_function, bad_state_enter_action_from_state_function);
 
 struct here {
     es_term state;
@@ -340,7 +341,7 @@ static es_next statem_handle(void *block, es_term message)
 static void statem_after(struct esi_gen *gen, es_answer answer)
 {
     (void)gen, (void)answer;
-    es_exit(ES_TUPLE(es_am_badarg, statem));
+    esi_misuse("statem", "es_answer_now() is for servers. Return from the callback");
 }
 
 /* ------------------------------------------------------------ for sys */
@@ -440,7 +441,7 @@ static struct esi_gen *machine_here(void)
 {
     struct esi_gen *gen = esi_gen_self();
     if (!gen || gen->kind != &statem_kind || gen->at == ESI_AT_NOTHING)
-        es_exit(ES_TUPLE(es_am_badarg, statem));
+        esi_misuse("statem", "call this function only in a callback of a state machine");
     return gen;
 }
 

@@ -7,10 +7,9 @@
 #include "behaviour/why.h"
 #include "link/monitor.h"
 #include "proc/process/memory.h"
+#include "proc/process/misuse.h"
 #include "proc/process/process.h"
 #include "proc/schedule/schedule.h"
-
-ES_ATOMS(task, task_each);
 
 enum { EACH_TIMEOUT_MS = 5000 };
 
@@ -67,7 +66,8 @@ es_task esi_task_async(work *function, es_term args, bool is_linked)
 static void check_owner(es_task t)
 {
     if (es_pid_is_none(t.pid) || !es_pid_equal(t.owner, es_self()))
-        es_exit(ES_TUPLE(es_am_badarg, task));
+        esi_misuse("task",
+                   "the caller has not started this task. Check its .pid, and use it only in its owner");
 }
 
 /* Also refuses a second request for the result, which would wait for ever. The first one removed the monitor,
@@ -85,7 +85,7 @@ static void check_first(es_task t)
         }
     }
     if (!may_come)
-        es_exit(ES_TUPLE(es_am_badarg, task));
+        esi_misuse("task", "the result was taken or given up before. Ask for it only once");
 }
 
 /* From now on neither a result nor a DOWN enters the mailbox. A result may be there already. */
@@ -401,7 +401,7 @@ es_term esi_task_each(es_term list, work *function, const es_task_options *optio
         return es_none();
     each.total = es_list_length(list);
     if (each.total < 0)
-        es_exit(ES_TUPLE(es_am_badarg, task_each));
+        esi_misuse("task_each", "the first argument must be a list");
     if (each.options.max_concurrency > each.total)
         each.options.max_concurrency = (int)each.total;
     each.is_linked = !each.options.is_unlinked;

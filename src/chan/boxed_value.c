@@ -6,6 +6,7 @@
 #include "proc/mailbox/typed.h"
 #include "proc/node/hooks.h"
 #include "proc/process/memory.h"
+#include "proc/process/misuse.h"
 #include "term/struct.h"
 
 ES_ATOMS(bad_layout, size_);
@@ -127,7 +128,7 @@ void *esi_value_box(struct esi_process *self, const struct es_struct_descriptor 
     struct esi_message *block;
     es_err error = esi_struct_copy(type, value, &block);
     if (error == ES_EINVAL)
-        esi_badarg(self, "chan_send");
+        esi_misuse_term(self, "chan_send");
     return error == ES_OK ? block->words : NULL;
 }
 

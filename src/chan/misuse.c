@@ -6,13 +6,6 @@
 #include "proc/process/process.h"
 #include "proc/schedule/schedule.h"
 
-void esi_misuse_badarg(struct esi_process *self, const char *function, const char *cause)
-{
-    esi_fail(self, ES_EINVAL, "%s: %s", function, cause);
-    esi_explain_end(self);
-    esi_badarg(self, function);
-}
-
 void esi_misuse_not_owner(struct esi_process *self, int end)
 {
     char name[96];

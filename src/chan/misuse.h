@@ -4,9 +4,7 @@
 #define CHAN_MISUSE_H
 
 #include "chan/chan.h"
-
-/* As esi_badarg(). The crash report includes `cause`. */
-ES_NORETURN void esi_misuse_badarg(struct esi_process *self, const char *function, const char *cause);
+#include "proc/process/misuse.h"
 
 /* Ends `self` with not_owner: it has used `end`, on which another process waits. */
 ES_NORETURN void esi_misuse_not_owner(struct esi_process *self, int end);

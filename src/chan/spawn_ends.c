@@ -3,6 +3,7 @@
 #include "chan/endpoint_hooks.h"
 #include "proc/node/hooks.h"
 #include "proc/process/memory.h"
+#include "proc/process/misuse.h"
 #include "proc/schedule/schedule.h"
 
 ES_ATOMS(not_an_end);
@@ -64,7 +65,9 @@ void *esi_ends_argument(const struct esi_ends *ends)
         for (size_t i = 0; is_valid && i < field->size / sizeof(void *); i++)
             is_valid = !ends_word(ends, field, i) || word_is_end(ends_word(ends, field, i));
         if (!is_valid)
-            es_exit(ES_TUPLE(es_am_badarg, ES_TUPLE(not_an_end, field->name)));
+            esi_misuse_with(
+                esi_enter(), es_lend(ES_TUPLE(es_am_badarg, ES_TUPLE(not_an_end, field->name))),
+                "ES_WITH_ENDS: name only fields that hold es_in(), es_out(), an endpoint or NULL");
     }
     return (void *)((uintptr_t)ends | ENDS_MARK);
 }

@@ -28,6 +28,7 @@
 #include "proc/mailbox/block.h"
 #include "proc/node/hooks.h"
 #include "proc/node/outside.h"
+#include "proc/process/misuse.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/wheel.h"
 
@@ -202,7 +203,7 @@ timer_send_later(es_term to, es_term message, int64_t time_ms, bool wrapped, boo
             esi_message_free_here(block);
     }
     if (error == ES_EINVAL)
-        esi_badarg(self, "start_timer");
+        esi_misuse_term(self, "start_timer");
     if (error == ES_ENOMEM && may_fail) {
         esi_leave_here();
         return (es_ref){0};

@@ -7,9 +7,10 @@
 #include "platform/os.h"
 #include "port/stream.h"
 #include "proc/process/memory.h"
+#include "proc/process/misuse.h"
 #include "proc/schedule/schedule.h"
 
-ES_ATOMS(closed, bad_packet, max_queued_bytes, connection_write);
+ES_ATOMS(closed, bad_packet, max_queued_bytes);
 
 enum { READ_MIN = 2048, BATCH_BYTES = 64 << 10, BYTES_A_REDUCTION = 1024 };
 enum { PIECES_MAX = 32 }; /* the limit of ESI_COUNT() */
@@ -208,7 +209,9 @@ es_err esi_connection_write(const esi_piece *pieces, size_t count)
             continue;
         copies[copy_count] = esi_keep(pieces[i].term);
         if (!es_get_bin(copies[copy_count++], &bytes[i]))
-            es_exit(ES_TUPLE(es_am_badarg, connection_write));
+            esi_misuse(
+                "connection_write",
+                "a term among the pieces is not a binary. Write it by es_connection_printf() or ES_BINARY()");
     }
     const es_err error = es_connection_writev(count ? bytes : NULL, count);
     while (copy_count > 0)
@@ -224,7 +227,7 @@ es_err es_connection_printf(const char *format, ...)
     const int length = vsnprintf(small, sizeof small, format, arguments);
     va_end(arguments);
     if (length < 0)
-        es_exit(ES_TUPLE(es_am_badarg, connection_write));
+        esi_misuse("connection_write", "vsnprintf() refuses the format or an argument");
     if ((size_t)length >= sizeof small) {
         large = es_alloc((size_t)length + 1);
         va_start(arguments, format);

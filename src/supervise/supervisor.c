@@ -10,6 +10,7 @@
 #include "behaviour/say.h"
 #include "proc/mailbox/message.h"
 #include "proc/process/memory.h"
+#include "proc/process/misuse.h"
 #include "proc/schedule/enter.h"
 #include "proc/schedule/schedule.h"
 #include "supervise/spec.h"
@@ -82,7 +83,7 @@ static void supervisor_terminate(struct esi_gen *gen, es_term reason)
 static void no_answer(struct esi_gen *gen, es_answer a)
 {
     (void)gen, (void)a;
-    es_exit(ES_TUPLE(es_am_badarg, es_am_answer));
+    esi_misuse("answer", "es_answer_now() cannot leave a start function. Return from it");
 }
 
 static es_term supervisor_state(struct esi_gen *gen, es_atom why)

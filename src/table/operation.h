@@ -68,7 +68,8 @@ ESI_INLINE void esi_table_op_check_scan(struct esi_table_op *op, es_err error)
 {
     if (error == ES_EINVAL)
         esi_table_refuse(op->function, op->handle,
-                         "takes no pattern, es_none(), infinity or NaN as a key or value");
+                         "takes no pattern, es_none(), infinity or NaN as a key or value. "
+                         "Write a uint8_t buffer as es_bytes(data, size)");
     if (error != ES_OK)
         op->search.has_failed = true;
 }

@@ -226,7 +226,7 @@ REPORTED(each_misuse_has_its_hint)
     crash(es_spawn(crashes_when_told));
     EXPECT_FIELD("hint", "an argument that makes no sense: see the function in the manual");
     wait_for_end(es_spawn(frees, es_new(parcel)));
-    EXPECT_FIELD("hint", "the memory belongs to another process, or was given away with es_give()");
+    EXPECT_FIELD("hint", "the memory is lent, belongs to another process, or was given away with es_give()");
     wait_for_end(es_spawn(frees_its_gift));
     EXPECT_IN(said, "crashed: {use_after_give,");
     EXPECT_FIELD("hint", "es_give() made it the receiver's: keep what is needed before");

@@ -16,6 +16,7 @@
 #include "proc/mailbox/block.h"
 #include "proc/mailbox/send.h"
 #include "proc/node/node.h"
+#include "proc/process/misuse.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/wait.h"
 #include "term/compare.h"
@@ -308,7 +309,7 @@ static ES_NORETURN __attribute__((noinline)) void end_caller(struct esi_process 
                                                              es_term to, const struct esi_call *call)
 {
     if (error == ES_EINVAL)
-        esi_badarg(self, "call");
+        esi_misuse_term(self, "call");
     say_failure(self, error, to, call);
     esi_explain_end(self);
     esi_end_with(self, error == ES_ECLOSED    ? call->answer

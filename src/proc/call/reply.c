@@ -1,5 +1,6 @@
 /* reply.c - es_reply_to(): the server answers a call. answer.c sends the answer. */
 #include "proc/call/call.h"
+#include "proc/process/misuse.h"
 #include "proc/schedule/enter.h"
 #include "proc/node/hooks.h"
 #include "proc/node/outside.h"
@@ -78,7 +79,9 @@ es_err esi_reply_to(es_term from, es_term term)
     }
     esi_enter_here(); /* es_send() has left the runtime */
     if (error == ES_EINVAL)
-        esi_badarg(self, "reply_to");
+        esi_misuse_badarg(self, "reply_to",
+                          "`from` is not that of a call, or the answer is not a valid term. "
+                          "Write a uint8_t buffer as es_bytes(data, size)");
     esi_charge(self, 1);
     esi_leave_here();
     return error;

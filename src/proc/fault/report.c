@@ -435,7 +435,7 @@ static const char *report_hint_for(es_term reason)
     if (es_is(head, es_am_use_after_give))
         return "es_give() made it the receiver's: keep what is needed before";
     if (es_is(head, es_am_not_owner))
-        return "the memory belongs to another process, or was given away with es_give()";
+        return "the memory is lent, belongs to another process, or was given away with es_give()";
     if (es_is(head, es_am_protocol))
         return "a step that the contract does not allow; stale_state: each step makes the old state invalid";
     if (es_is(head, es_am_message_limit))

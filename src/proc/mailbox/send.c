@@ -5,6 +5,7 @@
 #include "proc/mailbox/block.h"
 #include "proc/node/node.h"
 #include "proc/node/outside.h"
+#include "proc/process/misuse.h"
 #include "proc/process/process.h"
 #include "proc/mailbox/send.h"
 #include "proc/schedule/worker.h"
@@ -128,7 +129,7 @@ static __attribute__((noinline)) es_err send_local(struct esi_process *self, uin
     struct esi_message *message;
     es_err error = esi_message_copy_here(term, &message);
     if (error == ES_EINVAL && self)
-        esi_badarg(self, "send");
+        esi_misuse_term(self, "send");
     if (error != ES_OK)
         return esi_fail(self, error, "send: %s",
                         error == ES_EINVAL ? "a pattern cannot be sent" : es_strerror(error));
@@ -203,7 +204,7 @@ es_err esi_send_tagged(es_pid to, es_atom tag, es_term message)
     struct esi_message *block;
     es_err error = esi_message_copy_behind_here(WORDS * sizeof(uint64_t), message, &block);
     if (error == ES_EINVAL)
-        esi_badarg(self, "send");
+        esi_misuse_term(self, "send");
     if (error != ES_OK)
         return done(self, esi_fail(self, error, "send: %s", es_strerror(error)));
     block->words[0] = ESI_HEADER(ESI_TUPLE, PAIR);
@@ -297,7 +298,7 @@ static es_err send_ref(struct esi_process *self, es_ref to, es_term message, boo
     struct esi_message *block;
     es_err error = esi_message_copy_behind(sizeof(uint64_t), message, &block);
     if (error == ES_EINVAL && self)
-        esi_badarg(self, "send");
+        esi_misuse_term(self, "send");
     if (error != ES_OK)
         return esi_fail(self, error, "send: %s", es_strerror(error));
     esi_probe(POST, 0, to.pid, (uintptr_t)block);

@@ -9,6 +9,7 @@
 #include "proc/node/hooks.h"
 #include "proc/mailbox/room.h"
 #include "proc/mailbox/send.h"
+#include "proc/process/misuse.h"
 #include "proc/process/process.h"
 #include "proc/schedule/schedule.h"
 
@@ -145,7 +146,7 @@ static es_err send_wait_to(struct esi_process *self, es_term to, es_term term, i
     else if (esi_is_via(to))
         id = esi_id_by_via(to);
     else
-        return ES_EINVAL;
+        esi_badarg(self, "send_wait");
     return id ? send_wait(self, id, term, timeout_ms) : ES_ENAME;
 }
 
@@ -179,7 +180,7 @@ es_err esi_send_wait(es_term to, es_term message, int64_t timeout_ms)
         esi_badarg(self, "send_wait");
     es_err error = send_wait_to(self, to, message, timeout_ms);
     if (error == ES_EINVAL)
-        esi_badarg(self, "send_wait");
+        esi_misuse_term(self, "send_wait");
     if (error != ES_OK) {
         es_print(whom, sizeof whom, to);
         esi_fail(self, error, "send_wait: %s: %s", whom, why(error));

@@ -22,6 +22,7 @@
 #include "proc/node/hooks.h"
 #include "proc/mailbox/block.h"
 #include "proc/call/call.h"
+#include "proc/process/misuse.h"
 #include "proc/schedule/enter.h"
 #include "proc/schedule/thread_settings.h"
 #include "proc/schedule/hibernate.h"
@@ -167,8 +168,11 @@ ES_NORETURN void esi_exit(es_term reason)
     }
     size_t words;
     if (!esi_term_is_word(reason) && !esi_term_flat_words(reason) &&
-        esi_term_measure(reason, &words) == ES_EINVAL)
+        esi_term_measure(reason, &words) == ES_EINVAL) {
+        esi_fail(self, ES_EINVAL, "exit: " ESI_INVALID_TERM);
+        esi_explain_end(self);
         esi_badarg(self, "exit");
+    }
     esi_report_note_exit(self, reason, (uintptr_t)__builtin_return_address(0));
     esi_end_with(self, reason);
 }

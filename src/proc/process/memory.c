@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include "base/alloc.h"
+#include "proc/process/misuse.h"
 #include "proc/schedule/enter.h"
 #include "proc/call/held.h"
 #include "proc/mailbox/quarantine.h"
@@ -204,6 +205,8 @@ es_term esi_keep(es_term term)
     struct esi_process *self = esi_enter();
     es_term kept = es_none();
     es_err error = esi_keep_as(self, term, &kept);
+    if (error == ES_EINVAL && self)
+        esi_misuse_term(self, "keep");
     if (error != ES_OK)
         esi_no_term(self, "keep", error);
     if (self) {
@@ -433,6 +436,13 @@ static struct esi_message *find_by_term(struct esi_process *self, es_term term)
     return NULL;
 }
 
+static ES_NORETURN __attribute__((noinline)) void drop_refuse(struct esi_process *self, const void *root)
+{
+    esi_misuse_with(self, es_lend(ES_TUPLE(es_am_not_owner, (int64_t)(intptr_t)root)),
+                    "drop: the process does not own the term. What a pattern binds in a table or a message "
+                    "is only lent: do not drop it");
+}
+
 static void drop_own(struct esi_process *self, struct esi_message *block)
 {
     esi_held_remove(self, block);
@@ -465,7 +475,7 @@ void esi_memory_drop(struct esi_process *self, es_term term)
         return;
     struct esi_message *block = find_by_term(self, term);
     if (!block || block->state != ESI_BLOCK_OWNED)
-        misuse(self, es_am_not_owner, root_of(term));
+        drop_refuse(self, root_of(term));
     drop_own(self, block);
 }
 
@@ -480,6 +490,8 @@ void es_drop(es_term term)
     if (!self || (seen.term == term.w && seen.owner == OUTSIDE && seen.state == ESI_BLOCK_OWNED)) {
         drop_outside(block, seen, term);
     } else if (seen.term == term.w && !seen.is_typed) {
+        if (seen.state != ESI_BLOCK_OWNED && seen.state != ESI_BLOCK_FREED) /* es_give() takes no term */
+            drop_refuse(self, root);
         check_owned(self, seen, root);
         drop_own(self, block);
     } else {

@@ -8,6 +8,7 @@
 #include "platform/barrier.h"
 #include "platform/clock.h"
 #include "proc/process/end.h"
+#include "proc/process/misuse.h"
 #include "proc/schedule/enter.h"
 #include "proc/node/hooks.h"
 #include "proc/process/label.h"
@@ -313,7 +314,9 @@ static es_pid spawn(struct esi_process *self, const es_spawn_options *o, void (*
     if (error != ES_OK) {
         discard(p);
         if (self && error == ES_EINVAL)
-            esi_badarg(self, "spawn");
+            esi_misuse_badarg(self, "spawn",
+                              "an option or the argument is not valid. "
+                              "Write a uint8_t buffer in a term as es_bytes(data, size)");
         return spawn_refuse(self, error,
                             error == ES_ETAKEN    ? "the name is taken"
                             : error == ES_ECLOSED ? no_node
