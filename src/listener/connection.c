@@ -151,7 +151,7 @@ static ES_NORETURN void connection_fail(const struct esi_connection *c, struct e
         esi_enter();
         esi_log_limited(
             1, ESI_LOG_WARNING, "%s: a connection is closed with bad_packet: %s", gen->behaviour->name,
-            c->header_bytes ? "a write is too long for its .framing" : ".frame has refused its input");
+            c->has_lost_packet ? "a write is too long for its .framing" : ".frame has refused its input");
         esi_leave();
     }
     esi_gen_stop(gen, es_lend(ES_TUPLE(es_am_shutdown, c->failure)));
