@@ -309,9 +309,21 @@ static void never_comes_back(void)
         pause();
 }
 
+static _Atomic(pid_t) orphans_thread, enders_thread;
+static _Atomic(bool) is_one_thread;
+
+static void hangs_in_their_thread(void)
+{
+    is_one_thread = esi_thread_id() == orphans_thread && orphans_thread == enders_thread;
+    if (is_one_thread)
+        never_comes_back();
+    sem_post(&ready);
+}
+
 static void pins_and_waits(void)
 {
     es_pin();
+    orphans_thread = esi_thread_id();
     sem_post(&ready);
     waits();
 }
@@ -330,10 +342,12 @@ static void unpins(void *unused)
 static void pins_and_ends(void)
 {
     es_pin();
+    enders_thread = esi_thread_id();
     EXPECT(es_own(NULL, unpins) == ES_OK);
 }
 
-/* All processes run on one thread, until that thread hangs. */
+/* All processes run on one thread, until that thread hangs. On a busy machine the thread may lose its
+ * scheduler before that; the story is then played again. */
 static void hung_one(void)
 {
     es_ref enders_end;
@@ -345,9 +359,13 @@ static void hung_one(void)
     es_yield();
     while (sem_trywait(&ready))
         es_yield();
-    es_pid hung = es_spawn(never_comes_back);
+    es_pid hung = es_spawn(hangs_in_their_thread);
     while (sem_trywait(&ready))
         es_yield();
+    if (!is_one_thread) {
+        atomic_store(&may_unpin, true);
+        return;
+    }
     for (int i = 0; i < 3; i++)
         down[i] = es_monitor(hung);
     es_link(hung);
@@ -369,8 +387,12 @@ static void a_process_that_hangs_answers_signals_and_takes_along_processes_pinne
     sem_init(&ready, 0, 0);
     esi_report_configure();
     esi_report_set_sink(no_report);
-    story_begin(hung_one);
-    story_check(es_run(story_first, NULL, &(es_options){.schedulers = 1}), "real node", 0);
+    for (int tries = 0; !is_one_thread; tries++) {
+        assert_true(tries < 100);
+        atomic_store(&may_unpin, false);
+        story_begin(hung_one);
+        story_check(es_run(story_first, NULL, &(es_options){.schedulers = 1}), "real node", 0);
+    }
     esi_report_set_sink(NULL);
 }
 
