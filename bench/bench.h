@@ -31,6 +31,16 @@ benchmark rendezvous, channel_call, commstime, choice8, give5, contract_call; /*
 benchmark table_lookup, table_lookup_bin, table_lookup_1m, table_overwrite, table_insert, table_insert_bin,
     table_memory, table_memory_bin; /* tables.c */
 
+benchmark shape_pairs, shape_pipeline, shape_farm, shape_phases, shape_channels, shape_par; /* shapes.c */
+
+benchmark late_200us, late_50ms; /* lateness.c */
+
+/* The name of the benchmark that runs. */
+const char *benchmark_name(void);
+
+/* Sorts `values`, and returns the one below which `percent` of them lie. clock.c. */
+double percentile(int64_t *values, int64_t count, int percent);
+
 /* Steps of a work that nobody can shorten. */
 void work(int64_t iterations);
 

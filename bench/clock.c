@@ -58,6 +58,13 @@ static int by_size(const void *left, const void *right)
     return (a > b) - (a < b);
 }
 
+double percentile(int64_t *values, int64_t count, int percent)
+{
+    const int64_t rank = count * percent / 100;
+    qsort(values, (size_t)count, sizeof *values, by_size);
+    return (double)values[rank];
+}
+
 double wakeup_p99(int64_t count)
 {
     static share shares[SLEEPERS];
@@ -78,9 +85,9 @@ double wakeup_p99(int64_t count)
             es_case(stop) {
             }
     atomic_store(&is_over, true);
-    qsort(lateness_ns, (size_t)count, sizeof *lateness_ns, by_size);
+    const double figure = percentile(lateness_ns, count, 99);
     expect(lateness_ns[0] >= 0);
-    return (double)lateness_ns[count * 99 / 100];
+    return figure;
 }
 
 /* -------------------------------------------------------------------- idle */

@@ -17,6 +17,16 @@
 
 static const char NS[] = "ns_per_op", BYTES[] = "bytes";
 
+/* A shape has one row for each amount of work. */
+/* clang-format off */
+#define SHAPE_ROWS(shape)                                     \
+    {#shape "_0.3us", 640000, 32000, shape, NULL, NS, false}, \
+    {#shape "_1us", 320000, 16000, shape, NULL, NS, false},   \
+    {#shape "_3us", 96000, 4800, shape, NULL, NS, false},     \
+    {#shape "_10us", 32000, 1600, shape, NULL, NS, false},    \
+    {#shape "_40us", 8000, 400, shape, NULL, NS, false}
+/* clang-format on */
+
 static const struct {
     const char *name;
     int64_t count, quick_count;
@@ -51,6 +61,12 @@ static const struct {
     {"first_message", 1000000, 50000, first_message, first_message_react, NS, false},
     {"parallel", 1000, 200, parallel, NULL, NS, false},
     {"parallel_chatty", 1000000, 50000, parallel_chatty, NULL, NS, false},
+    SHAPE_ROWS(shape_pairs),
+    SHAPE_ROWS(shape_pipeline),
+    SHAPE_ROWS(shape_farm),
+    SHAPE_ROWS(shape_phases),
+    SHAPE_ROWS(shape_channels),
+    SHAPE_ROWS(shape_par),
     {"crash_restart", 200000, 10000, crash_restart, NULL, NS, false},
     {"fault_restart", 200000, 10000, fault_restart, NULL, NS, false},
     {"exit_restart", 200000, 10000, exit_restart, NULL, NS, false},
@@ -81,6 +97,8 @@ static const struct {
     {"isolated_write", 500000, 50000, isolated_write, NULL, NS, false},
     {"far_node", 1, 1, far_node, NULL, NS, true}, /* the other node of these */
     {"wakeup_p99", 2000, 500, wakeup_p99, NULL, NS, false},
+    {"late_200us", 400, 20, late_200us, NULL, NS, false},
+    {"late_50ms", 400, 20, late_50ms, NULL, NS, false},
     {"idle", 5000, 250, idle, NULL, "cores_used", false},
     {"server_call", 500000, 25000, server_call, NULL, NS, false},
     {"server_cast", 5000000, 250000, server_cast, NULL, NS, false},
@@ -106,6 +124,11 @@ static void list(bool is_on_demand)
     for (int i = 0; i < BENCHMARK_COUNT; i++)
         if (benchmarks[i].is_on_demand == is_on_demand)
             puts(benchmarks[i].name);
+}
+
+const char *benchmark_name(void)
+{
+    return benchmarks[asked.which].name;
 }
 
 static int64_t operations(void)

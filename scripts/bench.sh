@@ -129,7 +129,7 @@ if ! command -v go >/dev/null 2>&1; then
     go=
     say 'without Go: its columns stay empty'
 elif ! step 'compiling the Go peer' env GO111MODULE=off GOFLAGS= GOTOOLCHAIN=local \
-    GOCACHE="${GOCACHE:-${HOME:+$HOME/.cache/go-build}}" go build -o $go bench/peers/go/peers.go; then
+    GOCACHE="${GOCACHE:-${HOME:+$HOME/.cache/go-build}}" go build -o $go ./bench/peers/go; then
     go=
     failures=1
 fi
@@ -165,7 +165,7 @@ plan=$(for runner in $runners; do
     floor:1:*) "$program" --list --cores 1 ;;
     floor:2:*) "$program" --list --cores 2 ;;
     # Left out: what counts no time, runs without the node, or has more work with more schedulers.
-    engset:64:*) "$program" --list | grep -vE 'memory|^(idle|tcp_.*|isolated_write|wakeup_p99)$' ;;
+    engset:64:*) "$program" --list | grep -vE 'memory|^(idle|tcp_.*|isolated_write|wakeup_p99|late_.*)$' ;;
     *) "$program" --list ;;
     esac 2>>"$log" | sed "s/^/$runner /"
 done)

@@ -53,6 +53,8 @@ benchmarks() ->
      {"far_call",          20000,    1000, fun far_call/1},
      {"far_echo",        1000000,   50000, fun far_echo/1},
      {"wakeup_p99",         2000,     500, fun wakeup_p99/1},
+     {"late_200us",          400,      20, fun(Count) -> peer_lateness:run(Count, 2, 200000, "late_200us_median") end},
+     {"late_50ms",           400,      20, fun(Count) -> peer_lateness:run(Count, 8, 50000000, "late_50ms_median") end},
      {"idle",               5000,     250, fun idle/1},
      {"server_call",      500000,   25000, fun server_call/1},
      {"server_cast",     5000000,  250000, fun server_cast/1},
