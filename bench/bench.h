@@ -10,10 +10,9 @@
 typedef double benchmark(int64_t count);
 
 /* Waiting in a function, as a thread would; and without a stack, as es_react() does. */
-benchmark pingpong, pingpong_react, ring503, ring503_react, ring100k, ring100k_react, count1, count1_react,
-    count8, call, call_react;                                                            /* messages.c */
+benchmark ring100k, ring100k_react, count8, call, call_react;                            /* messages.c */
 benchmark spawn_seq, spawn, crash_restart, exit_restart, fault_restart, monitor_restart; /* processes.c */
-benchmark skynet, big, chameneos;                                                        /* crowd.c */
+benchmark skynet, big;                                                                   /* crowd.c */
 benchmark selective10k, selective10k_ref, selective0_ref;                                /* selective.c */
 benchmark timers, wakeup_p99, idle;                                                      /* clock.c */
 benchmark memory, memory_react, memory_hibernated, first_message, first_message_react,
@@ -40,6 +39,10 @@ const char *benchmark_name(void);
 
 /* Sorts `values`, and returns the one below which `percent` of them lie. clock.c. */
 double percentile(int64_t *values, int64_t count, int percent);
+
+benchmark savina_pingpong, savina_ring, savina_count, savina_chameneos;       /* savina/micro.c */
+benchmark savina_dictionary, savina_philosophers, savina_logmap, savina_bank; /* savina/concurrency.c */
+benchmark savina_radix, savina_bitonic, savina_sieve, savina_tree;            /* savina/parallelism.c */
 
 /* Steps of a work that nobody can shorten. */
 void work(int64_t iterations);

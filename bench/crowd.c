@@ -1,7 +1,7 @@
-/* crowd.c - many processes that all talk: a tree of them, all to all, and all to one. */
+/* crowd.c - many processes that all talk: a tree of them, and all to all. */
 #include "bench.h"
 
-ES_ATOMS(sum, begin, ping, pong, ready, stop, meet, met, done);
+ES_ATOMS(sum, begin, ping, pong, ready, stop, done);
 
 static es_pid starter;
 
@@ -108,73 +108,4 @@ double big(int64_t count)
     }
     expect(total == CROWD * pings);
     return figure;
-}
-
-/* --------------------------------------------------------------- chameneos */
-
-enum { CREATURES = 100 };
-
-/* What a creature becomes by meeting one of the `other` colour: itself if both are alike, else the third. */
-static int64_t complement(int64_t mine, int64_t other)
-{
-    return mine == other ? mine : 3 - mine - other;
-}
-
-static void creature(es_term argument)
-{
-    int64_t colour, other, meetings = 0;
-    es_pid mall, who;
-    expect(es_match(argument, ES_TUPLE(&mall, &colour)));
-    for (bool is_over = false; !is_over;) {
-        es_send(mall, ES_TUPLE(meet, es_self(), colour));
-        es_receive {
-            es_case(ES_TUPLE(met, &who, &other)) {
-                expect(!es_pid_equal(who, es_self()));
-                colour = complement(colour, other);
-                meetings++;
-            }
-            es_case(stop)
-                is_over = true;
-        }
-    }
-    es_send(starter, ES_TUPLE(done, meetings));
-}
-
-static void mall(es_term argument)
-{
-    int64_t left, first_colour = 0, second_colour = 0;
-    es_pid first, second;
-    expect(es_match(argument, &left));
-    for (; left > 0; left--) {
-        es_receive
-            es_case(ES_TUPLE(meet, &first, &first_colour)) {
-            }
-        es_receive
-            es_case(ES_TUPLE(meet, &second, &second_colour)) {
-            }
-        es_send(first, ES_TUPLE(met, second, second_colour));
-        es_send(second, ES_TUPLE(met, first, first_colour));
-    }
-    for (int i = 0; i < CREATURES; i++)
-        es_receive
-            es_case(ES_TUPLE(meet, &first, ES_ANY))
-                es_send(first, stop);
-}
-
-double chameneos(int64_t count)
-{
-    int64_t total = 0, meetings = 0;
-    starter = es_self();
-    int64_t start_ns = es_now_ns();
-    es_pid place = es_spawn(mall, count);
-    for (int i = 0; i < CREATURES; i++)
-        es_spawn(creature, ES_TUPLE(place, i % 3));
-    for (int i = 0; i < CREATURES; i++) {
-        es_receive
-            es_case(ES_TUPLE(done, &meetings)) {
-            }
-        total += meetings;
-    }
-    expect(total == 2 * count);
-    return since(start_ns, count);
 }

@@ -13,7 +13,8 @@ if ei.found()
 endif
 engset_bench = executable('engset-bench', question_contract,
   'engset_bench.c', 'messages.c', 'processes.c', 'crowd.c', 'selective.c', 'clock.c', 'memory.c', 'parallel.c', 'echo.c', 'terms.c',
-  'behaviours.c', 'channels.c', 'tables.c', 'cluster.c', 'shapes.c', 'lateness.c',
+  'behaviours.c', 'channels.c', 'tables.c', 'cluster.c',
+  'savina/micro.c', 'savina/concurrency.c', 'savina/parallelism.c', 'shapes.c', 'lateness.c',
   dependencies: [engset_dep, ei])
 
 # How many instructions a send, a receive, a spawn, a call and a switch take: instructions.tsv has the figures that were

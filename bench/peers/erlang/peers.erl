@@ -9,23 +9,30 @@
 
 -define(WATCHED, 100).
 -define(CROWD, 200).
--define(CREATURES, 100).
 -define(JUNK, 10000).
 -define(PAIRS, 200).
 -define(UNDER_WAY, 1000).
 
 %% Name, operations counted, operations with --quick.
 benchmarks() ->
-    [{"pingpong",        2000000,  100000, fun pingpong/1},
-     {"ring503",         5000000,  250000, fun(Count) -> ring(503, Count) end},
+    [{"savina_pingpong", 800000, 40000, fun savina_micro:pingpong/1},
+     {"savina_ring", 2000000, 100000, fun savina_micro:ring/1},
+     {"savina_count", 3000000, 150000, fun savina_micro:count/1},
+     {"savina_chameneos", 400000, 20000, fun savina_micro:chameneos/1},
+     {"savina_dictionary", 400000, 20000, fun savina_concurrency:dictionary/1},
+     {"savina_philosophers", 200000, 10000, fun savina_concurrency:philosophers/1},
+     {"savina_logmap", 500000, 250000, fun savina_concurrency:logmap/1},
+     {"savina_bank", 200000, 10000, fun savina_concurrency:bank/1},
+     {"savina_radix", 100000, 5000, fun savina_parallelism:radix/1},
+     {"savina_bitonic", 4096, 256, fun savina_parallelism:bitonic/1},
+     {"savina_sieve", 100000, 100000, fun savina_parallelism:sieve/1},
+     {"savina_tree", 200000, 10000, fun savina_parallelism:tree/1},
      {"ring100k",        5000000,  250000, fun(Count) -> ring(100000, Count) end},
-     {"count1",         10000000,  500000, fun(Count) -> count(1, Count) end},
      {"count8",         10000000,  500000, fun(Count) -> count(8, Count) end},
      {"spawn_seq",       1000000,   50000, fun spawn_seq/1},
      {"spawn",           1000000,   50000, fun spawn_all/1},
      {"skynet",          1000000,  100000, fun skynet/1},
      {"big",             2000000,  100000, fun big/1},
-     {"chameneos",       1000000,   50000, fun chameneos/1},
      {"call",             500000,   25000, fun call/1},
      {"selective10k",      20000,    1000, fun selective10k/1},
      {"selective10k_ref", 500000,   25000, fun(Count) -> selective_ref(?JUNK, Count) end},
@@ -107,29 +114,7 @@ now_ns() ->
 since(Start, Count) ->
     {"ns_per_op", (now_ns() - Start) / Count}.
 
-%% pingpong: {ping, From} there, pong back. One operation is the round trip.
-pingpong(Count) ->
-    Main = self(),
-    Ponger = spawn_link(fun ponger/0),
-    Start = now_ns(),
-    spawn_link(fun() -> pinger(Ponger, Count), Main ! done end),
-    receive done -> ok end,
-    Result = since(Start, Count),
-    Ponger ! stop,
-    Result.
-
-pinger(_, 0) -> ok;
-pinger(Ponger, Left) ->
-    Ponger ! {ping, self()},
-    receive pong -> pinger(Ponger, Left - 1) end.
-
-ponger() ->
-    receive
-        {ping, From} -> From ! pong, ponger();
-        stop -> ok
-    end.
-
-%% ring503, ring100k: processes in a ring pass one integer on. One operation is one hop; the first lap
+%% ring100k: processes in a ring pass one integer on. One operation is one hop; the first lap
 %% is not counted.
 ring(Size, Count) ->
     Main = self(),
@@ -149,7 +134,7 @@ ring_member(Next, Main) ->
         Left -> Next ! Left - 1, ring_member(Next, Main)
     end.
 
-%% count1, count8: producers send {item, I}, one consumer adds them up. One operation is one message.
+%% count8: producers send {item, I}, one consumer adds them up. One operation is one message.
 count(Producers, Count) ->
     Main = self(),
     Each = Count div Producers,
@@ -251,39 +236,6 @@ big_serve(Main, Served) ->
         {ping, From} -> From ! pong, big_serve(Main, Served + 1);
         stop -> Main ! {done, Served}
     end.
-
-%% chameneos: 100 creatures meet in pairs at one mall. One operation is one meeting: four messages.
-chameneos(Count) ->
-    Main = self(),
-    Start = now_ns(),
-    Mall = spawn_link(fun() -> mall(Count) end),
-    [spawn_link(fun() -> creature(Main, Mall, I rem 3, 0) end) || I <- lists:seq(0, ?CREATURES - 1)],
-    Total = 2 * Count,
-    Total = lists:sum([receive {done, Meetings} -> Meetings end || _ <- lists:seq(1, ?CREATURES)]),
-    since(Start, Count).
-
-mall(0) ->
-    [receive {meet, Who, _} -> Who ! stop end || _ <- lists:seq(1, ?CREATURES)];
-mall(Left) ->
-    receive {meet, First, FirstColour} ->
-        receive {meet, Second, SecondColour} ->
-            First ! {met, Second, SecondColour},
-            Second ! {met, First, FirstColour}
-        end
-    end,
-    mall(Left - 1).
-
-creature(Main, Mall, Colour, Meetings) ->
-    Mall ! {meet, self(), Colour},
-    receive
-        {met, Who, Other} when Who =/= self() ->
-            creature(Main, Mall, complement(Colour, Other), Meetings + 1);
-        stop ->
-            Main ! {done, Meetings}
-    end.
-
-complement(Colour, Colour) -> Colour;
-complement(Colour, Other) -> 3 - Colour - Other.
 
 %% terms_encode, terms_decode: an order as a shop would send it, to bytes and back.
 new_order() ->

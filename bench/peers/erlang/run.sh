@@ -32,7 +32,7 @@ done
 # find prints the sources that are newer than what was made of them.
 if [ ! -f "$out/peers.beam" ] || [ -n "$(find "$here" -name '*.erl' -newer "$out/peers.beam")" ]; then
     mkdir -p "$out"
-    erlc -o "$out" "$here"/peer_*.erl "$here/peers.erl" >&2
+    erlc -o "$out" "$here"/*.erl >&2
 fi
 [ "$what" != build ] || exit 0
 

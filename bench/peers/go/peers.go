@@ -28,7 +28,6 @@ const (
 	mailboxSize = 128
 	watched     = 100
 	crowd       = 200
-	creatures   = 100
 	pairs       = 200
 )
 
@@ -57,16 +56,24 @@ type benchmark struct {
 }
 
 var benchmarks = []benchmark{
-	{"pingpong", 2000000, 100000, pingpong},
-	{"ring503", 5000000, 250000, func(count int) result { return ring(503, mailboxSize, count) }},
+	{"savina_pingpong", 800000, 40000, repeated(savinaPingpong, 40000)},
+	{"savina_ring", 2000000, 100000, repeated(savinaRing, 100000)},
+	{"savina_count", 3000000, 150000, repeated(savinaCount, 1000000)},
+	{"savina_chameneos", 400000, 20000, repeated(savinaChameneos, 200000)},
+	{"savina_dictionary", 400000, 20000, savinaDictionary},
+	{"savina_philosophers", 200000, 10000, repeated(savinaPhilosophers, 200000)},
+	{"savina_logmap", 500000, 250000, repeated(savinaLogmap, 250000)},
+	{"savina_bank", 200000, 10000, repeated(savinaBank, 50000)},
+	{"savina_radix", 100000, 5000, repeated(savinaRadix, 100000)},
+	{"savina_bitonic", 4096, 256, repeated(savinaBitonic, 4096)},
+	{"savina_sieve", 100000, 100000, repeated(savinaSieve, 100000)},
+	{"savina_tree", 200000, 10000, repeated(savinaTree, 200000)},
 	{"ring100k", 5000000, 250000, func(count int) result { return ring(100000, 1, count) }},
-	{"count1", 10000000, 500000, func(count int) result { return countAll(1, count) }},
 	{"count8", 10000000, 500000, func(count int) result { return countAll(8, count) }},
 	{"spawn_seq", 1000000, 50000, spawnSeq},
 	{"spawn", 1000000, 50000, spawnAll},
 	{"skynet", 1000000, 100000, skynet},
 	{"big", 2000000, 100000, big},
-	{"chameneos", 1000000, 50000, chameneos},
 	{"call", 500000, 25000, call},
 	{"rendezvous", 2000000, 100000, func(count int) result { return thereAndBack(count, 0) }},
 	{"channel_call", 2000000, 100000, func(count int) result { return thereAndBack(count, 1) }},
@@ -95,29 +102,7 @@ func check(ok bool, what string) {
 	}
 }
 
-// pingpong: a ping that says who asks, a pong back. One operation is the round trip.
-func pingpong(count int) result {
-	done := make(chan bool)
-	ponger := newMailbox()
-	start := time.Now()
-	go func() {
-		for ping := range ponger {
-			ping.from <- message{value: ping.value}
-		}
-	}()
-	go func() {
-		self := newMailbox()
-		for i := 0; i < count; i++ {
-			ponger <- message{from: self}
-			<-self
-		}
-		done <- true
-	}()
-	<-done
-	return since(start, count)
-}
-
-// ring503, ring100k: goroutines in a ring pass one integer on. One operation is one hop; the first lap is
+// ring100k: goroutines in a ring pass one integer on. One operation is one hop; the first lap is
 // not counted. There is one token only: in ring100k a mailbox has room for one.
 func ring(size, room, count int) result {
 	done := make(chan bool)
@@ -147,7 +132,7 @@ func ring(size, room, count int) result {
 	return since(start, count)
 }
 
-// count1, count8: producers, and one consumer that adds the messages up. One operation is one message.
+// count8: producers, and one consumer that adds the messages up. One operation is one message.
 func countAll(producers, count int) result {
 	each := count / producers
 	total := make(chan int64)
@@ -276,50 +261,6 @@ func big(count int) result {
 		total += <-served
 	}
 	check(total == crowd*pings, "big: wrong total")
-	return took
-}
-
-// chameneos: 100 creatures meet in pairs at one mall. One operation is one meeting: four messages.
-func chameneos(count int) result {
-	mall := newMailbox()
-	done := make(chan int)
-	start := time.Now()
-	go func() {
-		for left := count; left > 0; left-- {
-			first := <-mall
-			second := <-mall
-			first.from <- message{second.value, second.from}
-			second.from <- message{first.value, first.from}
-		}
-		for i := 0; i < creatures; i++ {
-			close((<-mall).from)
-		}
-	}()
-	for i := 0; i < creatures; i++ {
-		go func(colour int64) {
-			self := newMailbox()
-			meetings := 0
-			for {
-				mall <- message{colour, self}
-				other, met := <-self
-				if !met {
-					break
-				}
-				check(other.from != self, "chameneos: met itself")
-				if other.value != colour {
-					colour = 3 - colour - other.value
-				}
-				meetings++
-			}
-			done <- meetings
-		}(int64(i % 3))
-	}
-	total := 0
-	for i := 0; i < creatures; i++ {
-		total += <-done
-	}
-	took := since(start, count)
-	check(total == 2*count, "chameneos: wrong total")
 	return took
 }
 
