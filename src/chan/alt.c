@@ -498,7 +498,7 @@ static __attribute__((noinline)) void alt_choose(struct esi_alt *alt, uintptr_t 
     const bool is_done = __builtin_expect(r.waiter->boxed != NULL, 0) && alt_unbox(self, alt);
     if (!is_done && chosen->kind == ESI_GUARD_RECV && alt->error == ES_OK && r.payload.kind)
         esi_value_unload(self, r.payload, chosen->value, alt->scope);
-    esi_charge(self, 1);
+    esi_charge(self, 1 + alt->count);
     esi_leave_here();
 }
 

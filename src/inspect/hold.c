@@ -109,8 +109,11 @@ static void attempt_awake(struct attempt *attempt, int64_t *steps)
             return;
         is_removed = worker_remove_pinned(w, p, steps);
     }
-    for (int i = 0; i < esi_node.scheduler_count && !is_removed && p->state == ES_STATE_RUNNABLE; i++)
-        is_removed = esi_runq_remove(&esi_node.schedulers[i].runq, p, steps);
+    for (int i = 0; i < esi_node.scheduler_count && !is_removed && p->state == ES_STATE_RUNNABLE; i++) {
+        struct esi_process *expected = p;
+        is_removed = atomic_compare_exchange_strong(&esi_node.schedulers[i].shared_next, &expected, NULL) ||
+                     esi_runq_remove(&esi_node.schedulers[i].runq, p, steps);
+    }
     if (is_removed) {
         attempt_visit(attempt, NULL, false);
         esi_make_runnable(p, false);

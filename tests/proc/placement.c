@@ -4,7 +4,8 @@
 #include "case.h"
 #include "proc/schedule/scheduler.h"
 
-enum { MS = 1000000, ALL = 64 };
+/* The time of a reduction in processes that talk, that compute a little, and that compute. */
+enum { MS = 1000000, TALK_NS = 10, BETWEEN_NS = 100, COMPUTE_NS = 1000 };
 
 static struct esi_scheduler here, there;
 static struct esi_worker worker_here = {.scheduler = &here}, worker_there;
@@ -21,114 +22,135 @@ static int set_up(void **state)
     esi_worker_become(&worker_here);
     atomic_store(&worker_there.holds, &there);
     receiver.last_worker = &worker_there;
-    esi_placement_rest(&here, now_ns);
+    esi_placement_init(&here, now_ns);
+    esi_placement_init(&there, now_ns);
+    esi_node.idle_count = esi_node.surplus_count = 0;
     return 0;
 }
 
-/* A millisecond passes, with a message to a process that is awake every `gap_ns`. */
-static void talk_for_a_millisecond(int gap_ns)
+/* Returns whether the scheduler shares afterwards. */
+static bool run_for_a_millisecond(uint32_t reduction_ns)
 {
-    for (int i = 0; i < MS / gap_ns; i++)
-        esi_placement_note_here(&receiver, 1);
-    esi_placement_judge(&here, now_ns += MS);
+    esi_placement_note_receiver(&receiver);
+    here.placement.reductions += MS / reduction_ns;
+    esi_placement_update(&here, now_ns += MS);
+    return esi_placement_state(&here) == ESI_PLACEMENT_SHARES;
+}
+
+static bool steal(void)
+{
+    const bool may_steal = esi_placement_may_steal(&there, &here, now_ns);
+    if (may_steal)
+        esi_placement_stole(&there, &here, now_ns);
+    return may_steal;
+}
+
+static bool wake_and_steal(void)
+{
+    esi_placement_was_idle(&there, now_ns, now_ns);
+    return steal();
+}
+
+/* Talks until the scheduler makes an offer, and takes that. */
+static int milliseconds_to_offer(void)
+{
+    int time_ms = 0;
+    do
+        run_for_a_millisecond(TALK_NS);
+    while (++time_ms < 1000 && !wake_and_steal());
+    return time_ms;
 }
 
 static void test_processes_that_compute_between_messages_are_shared(void **state)
 {
     (void)state;
-    talk_for_a_millisecond(2000);
+    assert_true(run_for_a_millisecond(COMPUTE_NS));
+    assert_true(wake_and_steal());
+    assert_true(wake_and_steal());
     assert_true(esi_scheduler_has_backlog(&here));
-    assert_int_equal(esi_placement_take_offer(&here, ALL), ALL);
-    assert_ptr_equal(esi_placement_of_sender(&here), &here);
+    assert_true(esi_scheduler_has_backlog(&there));
+    assert_ptr_equal(esi_placement_of_sender(&here, now_ns), &here);
 }
 
 static void test_processes_that_only_talk_are_kept_until_they_compute(void **state)
 {
     (void)state;
-    talk_for_a_millisecond(100);
+    milliseconds_to_offer();
     assert_false(esi_scheduler_has_backlog(&here));
-    assert_int_equal(esi_placement_take_offer(&here, ALL), 0);
-    talk_for_a_millisecond(2000);
-    assert_true(esi_scheduler_has_backlog(&here));
+    assert_false(esi_scheduler_has_backlog(&there));
+    assert_false(wake_and_steal());
+    assert_true(run_for_a_millisecond(COMPUTE_NS));
+    assert_true(wake_and_steal());
 }
 
-static void test_a_message_counts_once_where_it_is_sent_and_taken(void **state)
+static void test_a_time_that_cache_lines_may_cause_counts_only_on_one_core(void **state)
 {
     (void)state;
-    esi_placement_note_taken(MS / 1500);
-    talk_for_a_millisecond(1500);
-    assert_true(esi_scheduler_has_backlog(&here));
-    esi_placement_note_taken(MS / 1000);
-    esi_placement_judge(&here, now_ns += MS);
-    assert_false(esi_scheduler_has_backlog(&here));
-    esi_placement_judge(&here, now_ns += MS);
-    assert_true(esi_scheduler_has_backlog(&here));
+    for (int ms = 0; ms < 5; ms++)
+        assert_false(run_for_a_millisecond(BETWEEN_NS));
+    esi_node.idle_count = 1;
+    assert_false(run_for_a_millisecond(BETWEEN_NS));
+    for (int ms = 0; ms < 32; ms++)
+        assert_true(run_for_a_millisecond(BETWEEN_NS));
+    assert_false(run_for_a_millisecond(BETWEEN_NS)); /* to measure again */
+    assert_true(run_for_a_millisecond(BETWEEN_NS));
+    assert_false(run_for_a_millisecond(TALK_NS));
 }
 
-static void test_signals_count_and_their_sender_does_not_follow_them(void **state)
+static void test_idle_time_does_not_count_as_work(void **state)
 {
     (void)state;
-    esi_placement_note_here(NULL, MS / 1000);
-    esi_placement_judge(&here, now_ns += MS);
-    assert_false(esi_scheduler_has_backlog(&here));
-    assert_ptr_equal(esi_placement_of_sender(&here), &here);
+    now_ns += 100 * (uint64_t)MS;
+    esi_placement_was_idle(&here, now_ns - 100 * (uint64_t)MS, now_ns);
+    assert_false(run_for_a_millisecond(TALK_NS));
 }
 
-static void test_one_process_is_offered_every_20_ms(void **state)
+static void test_the_longer_processes_run_the_fewer_are_worth_a_wake_up(void **state)
 {
-    int taken = 0;
     (void)state;
-    for (int ms = 0; ms <= 100; ms++) {
-        talk_for_a_millisecond(100);
-        while (esi_scheduler_has_backlog(&here))
-            taken += esi_placement_take_offer(&here, ALL);
+    const uint32_t run_ns[] = {2000, 10000, 40000, 200000}, lengths[] = {64, 16, 4, 1};
+    for (int i = 0; i < 4; i++) {
+        here.picks += MS / run_ns[i];
+        assert_true(run_for_a_millisecond(run_ns[i]));
+        assert_int_equal(here.placement.wake_mask + 1, lengths[i]);
     }
-    assert_int_equal(taken, 5);
 }
 
-/* This scheduler steals from the other one, which is in `state` and then has no more work, or has. */
-static void take_from_there(enum esi_placement_state state, bool was_all)
-{
-    atomic_store(&there.placement.state, state);
-    esi_placement_stole(&here, &there, 1, now_ns);
-    atomic_store(&there.is_idle, was_all);
-}
-
-/* Talks until this scheduler makes an offer, and takes that. */
-static int milliseconds_to_offer(void)
-{
-    int time_ms = 0;
-    do
-        talk_for_a_millisecond(100);
-    while (++time_ms < 1000 && !esi_placement_take_offer(&here, ALL));
-    return time_ms;
-}
-
-static void test_a_group_that_has_moved_as_a_whole_stays_for_half_a_second(void **state)
+static void test_the_pause_between_offers_doubles_up_to_half_a_second(void **state)
 {
     (void)state;
-    take_from_there(ESI_PLACEMENT_KEEPS, false);
-    assert_int_equal(milliseconds_to_offer(), 21);
-    take_from_there(ESI_PLACEMENT_KEEPS, true);
-    assert_int_equal(milliseconds_to_offer(), 521);
-    assert_int_equal(milliseconds_to_offer(), 20);
-    take_from_there(ESI_PLACEMENT_SHARES, true); /* no offer */
-    assert_int_equal(milliseconds_to_offer(), 20);
-    take_from_there(ESI_PLACEMENT_KEEPS, true);
-    talk_for_a_millisecond(2000); /* it computes */
-    assert_int_equal(milliseconds_to_offer(), 21);
+    const int expected[] = {1, 1, 3, 7, 15, 31, 63, 127, 255, 511, 512, 512};
+    for (size_t i = 0; i < sizeof expected / sizeof *expected; i++)
+        assert_int_equal(milliseconds_to_offer(), expected[i]);
+    now_ns += 512 * (uint64_t)MS;
+    esi_placement_was_idle(&here, now_ns - 512 * (uint64_t)MS, now_ns);
+    assert_int_equal(milliseconds_to_offer(), 1);
+}
+
+static void test_a_thief_that_was_busy_for_a_turn_needs_no_offer(void **state)
+{
+    (void)state;
+    while (milliseconds_to_offer() < 100) {
+    }
+    now_ns += MS - 1;
+    assert_false(steal());
+    now_ns++;
+    assert_true(steal());
+    now_ns += MS;
+    assert_ptr_equal(esi_placement_of_sender(&here, now_ns), &there); /* they are one group after all */
+    assert_false(steal());
 }
 
 static void test_no_process_is_kept_behind_a_holder_that_does_not_come_back(void **state)
 {
     (void)state;
-    talk_for_a_millisecond(100);
+    milliseconds_to_offer();
     atomic_store(&here.is_starving, 1);
     assert_true(esi_scheduler_has_backlog(&here));
-    assert_int_equal(esi_placement_take_offer(&here, ALL), ALL);
+    assert_true(wake_and_steal());
     here.picks++; /* it is back, before the watchdog's next tick */
     assert_false(esi_scheduler_has_backlog(&here));
-    assert_int_equal(esi_placement_take_offer(&here, ALL), 0);
+    assert_false(wake_and_steal());
 }
 
 /* Another scheduler would try to steal, and never sleep, until the kernel runs that holder again. */
@@ -143,99 +165,43 @@ static void test_a_queue_that_stays_locked_by_its_holder_is_no_backlog(void **st
     assert_true(esi_scheduler_has_backlog(&here));
 }
 
-static void test_a_scheduler_that_has_slept_keeps_nothing(void **state)
-{
-    (void)state;
-    talk_for_a_millisecond(100);
-    esi_placement_rest(&here, now_ns);
-    assert_true(esi_scheduler_has_backlog(&here));
-}
-
-/* Another scheduler steals `count` processes, eight at a time. Each gives it work for `work_ns`. */
-static void steal(int count, uint64_t work_ns)
-{
-    for (int i = 0; i < count; i += 8) {
-        esi_placement_stole(&there, &here, 8, now_ns);
-        esi_placement_ran_out(&there, now_ns + 8 * work_ns);
-    }
-}
-
-/* A millisecond passes in turns of `turn_ns`, without a message to a process that is awake. */
-static bool shares_after_turns_of(uint32_t turn_ns)
-{
-    here.picks += MS / turn_ns;
-    esi_placement_judge(&here, now_ns += MS);
-    return esi_scheduler_has_backlog(&here);
-}
-
-static void test_processes_that_give_a_thief_little_work_are_kept_for_20_ms(void **state)
-{
-    (void)state;
-    steal(320, 2000);
-    assert_true(shares_after_turns_of(500));
-    steal(24, 1000);
-    assert_true(shares_after_turns_of(500));
-    steal(8, 1000);
-    for (int ms = 1; ms <= 20; ms++)
-        assert_false(shares_after_turns_of(500));
-    assert_true(shares_after_turns_of(500));
-}
-
-static void test_processes_that_begin_to_compute_are_shared_whatever_a_thief_has_found(void **state)
-{
-    (void)state;
-    steal(32, 1000);
-    assert_false(shares_after_turns_of(10000));
-    assert_true(shares_after_turns_of(20000));
-}
-
 static void test_a_sender_that_only_talks_follows_its_receiver(void **state)
 {
     (void)state;
-    talk_for_a_millisecond(100);
-    assert_ptr_equal(esi_placement_of_sender(&here), &there);
-    assert_ptr_equal(esi_placement_of_sender(&here), &here); /* the next one has sent nothing */
-    talk_for_a_millisecond(100);
+    run_for_a_millisecond(TALK_NS);
+    assert_ptr_equal(esi_placement_of_sender(&here, now_ns), &there);
+    assert_ptr_equal(esi_placement_of_sender(&here, now_ns), &here); /* the next one has sent nothing */
+    run_for_a_millisecond(TALK_NS);
     atomic_store(&worker_there.holds, NULL); /* the receiver has lost its scheduler */
-    assert_ptr_equal(esi_placement_of_sender(&here), &here);
+    assert_ptr_equal(esi_placement_of_sender(&here, now_ns), &here);
 }
 
 static void test_a_sender_does_not_follow_to_a_holder_that_does_not_come_back(void **state)
 {
     (void)state;
-    talk_for_a_millisecond(100);
+    run_for_a_millisecond(TALK_NS);
     atomic_store(&there.is_starving, 1);
-    assert_ptr_equal(esi_placement_of_sender(&here), &here);
+    assert_ptr_equal(esi_placement_of_sender(&here, now_ns), &here);
 }
 
 static void test_a_follower_is_not_stolen_back_until_its_new_scheduler_judges(void **state)
 {
     (void)state;
-    talk_for_a_millisecond(100);
+    run_for_a_millisecond(TALK_NS);
     assert_true(esi_scheduler_has_backlog(&there));
-    assert_ptr_equal(esi_placement_of_sender(&here), &there);
+    assert_ptr_equal(esi_placement_of_sender(&here, now_ns), &there);
     assert_false(esi_scheduler_has_backlog(&there));
-    esi_placement_judge(&there, now_ns += MS);
+    esi_placement_update(&there, now_ns += MS);
     assert_true(esi_scheduler_has_backlog(&there));
-}
-
-static void test_the_thief_of_an_offer_keeps_what_follows(void **state)
-{
-    (void)state;
-    esi_placement_stole(&there, &here, 2, now_ns);
-    assert_true(esi_scheduler_has_backlog(&there));
-    talk_for_a_millisecond(100);
-    esi_placement_stole(&there, &here, 1, now_ns);
-    assert_false(esi_scheduler_has_backlog(&there));
 }
 
 static void test_a_node_that_spreads_keeps_nothing(void **state)
 {
     (void)state;
     esi_node.spreads = true;
-    talk_for_a_millisecond(100);
+    const bool shares = run_for_a_millisecond(TALK_NS);
     esi_node.spreads = false;
-    assert_true(esi_scheduler_has_backlog(&here));
+    assert_true(shares);
 }
 
 static void test_no_more_schedulers_are_woken_than_there_are_cores(void **state)
@@ -246,8 +212,6 @@ static void test_no_more_schedulers_are_woken_than_there_are_cores(void **state)
     assert_true(esi_rouse_is_useful());
     esi_node.idle_count = 62;
     assert_false(esi_rouse_is_useful());
-    esi_node.surplus_count = 0;
-    esi_node.idle_count = 0;
 }
 
 int main(void)
@@ -255,22 +219,18 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(test_processes_that_compute_between_messages_are_shared, set_up),
         cmocka_unit_test_setup(test_processes_that_only_talk_are_kept_until_they_compute, set_up),
-        cmocka_unit_test_setup(test_one_process_is_offered_every_20_ms, set_up),
-        cmocka_unit_test_setup(test_a_group_that_has_moved_as_a_whole_stays_for_half_a_second, set_up),
+        cmocka_unit_test_setup(test_a_time_that_cache_lines_may_cause_counts_only_on_one_core, set_up),
+        cmocka_unit_test_setup(test_idle_time_does_not_count_as_work, set_up),
+        cmocka_unit_test_setup(test_the_longer_processes_run_the_fewer_are_worth_a_wake_up, set_up),
+        cmocka_unit_test_setup(test_the_pause_between_offers_doubles_up_to_half_a_second, set_up),
+        cmocka_unit_test_setup(test_a_thief_that_was_busy_for_a_turn_needs_no_offer, set_up),
         cmocka_unit_test_setup(test_no_process_is_kept_behind_a_holder_that_does_not_come_back, set_up),
         cmocka_unit_test_setup(test_a_queue_that_stays_locked_by_its_holder_is_no_backlog, set_up),
-        cmocka_unit_test_setup(test_a_scheduler_that_has_slept_keeps_nothing, set_up),
-        cmocka_unit_test_setup(test_processes_that_give_a_thief_little_work_are_kept_for_20_ms, set_up),
-        cmocka_unit_test_setup(test_processes_that_begin_to_compute_are_shared_whatever_a_thief_has_found,
-                               set_up),
         cmocka_unit_test_setup(test_a_sender_that_only_talks_follows_its_receiver, set_up),
-        cmocka_unit_test_setup(test_a_message_counts_once_where_it_is_sent_and_taken, set_up),
-        cmocka_unit_test_setup(test_signals_count_and_their_sender_does_not_follow_them, set_up),
         cmocka_unit_test_setup(test_a_sender_does_not_follow_to_a_holder_that_does_not_come_back, set_up),
         cmocka_unit_test_setup(test_a_follower_is_not_stolen_back_until_its_new_scheduler_judges, set_up),
-        cmocka_unit_test_setup(test_the_thief_of_an_offer_keeps_what_follows, set_up),
-        cmocka_unit_test_setup(test_no_more_schedulers_are_woken_than_there_are_cores, set_up),
         cmocka_unit_test_setup(test_a_node_that_spreads_keeps_nothing, set_up),
+        cmocka_unit_test_setup(test_no_more_schedulers_are_woken_than_there_are_cores, set_up),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

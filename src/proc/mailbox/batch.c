@@ -35,7 +35,7 @@ static __attribute__((noinline)) void batch_push(struct esi_process *p, const st
         esi_make_runnable(p, true);
         break;
     case ESI_PUSH_DONE:
-        esi_placement_note_here(p, (uint32_t)count);
+        esi_placement_note_receiver(p);
         break;
     }
 }

@@ -41,7 +41,7 @@ static inline bool push_to_inbox(struct esi_process *p, struct esi_message *bloc
     case ESI_PUSH_WAKE:
         return push_has_woken(p);
     default:
-        esi_placement_note_here(p, 1);
+        esi_placement_note_receiver(p);
         return true;
     }
 }
@@ -87,8 +87,6 @@ static bool push_signal(struct esi_process *p, uint64_t to, struct esi_message *
     atomic_fetch_or_explicit(&p->flags, flags, memory_order_seq_cst);
     if (pushed == ESI_PUSH_WAKE)
         esi_make_runnable(p, true);
-    else
-        esi_placement_note_here(NULL, 1);
     return true;
 }
 
@@ -314,7 +312,6 @@ bool esi_signals_take(struct esi_process *self, int budget)
     }
     if (self->turning) {
         int allowed = budget * TURNS_A_REDUCTION, steps = turn(self, allowed);
-        esi_placement_note_taken((uint32_t)(allowed - steps));
         if (allowed - steps >= BEHIND_FROM)
             note_behind(self);
         if (self->turning) {

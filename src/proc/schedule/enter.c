@@ -26,16 +26,35 @@ ES_NORETURN void esi_worker_stay_stranded(struct esi_worker *w)
         pause();
 }
 
+/* The process gives way at its next reduction. The reductions that it has left do not count as used. */
+static void enter_end_turn(struct esi_worker *w, struct esi_process *self)
+{
+    w->budget_given -= self->budget;
+    self->budget = 0;
+}
+
 struct esi_process *esi_enter_lost(struct esi_worker *w, struct esi_process *self)
 {
     esi_fork_check();
+    uint32_t expected = ESI_LOST_TURN;
+    /* acquire: as in esi_enter_here(). The watchdog may have meant the turn before. */
+    if (!esi_node.is_sim &&
+        atomic_compare_exchange_strong_explicit(&w->lost, &expected, ESI_LOST_NOT, memory_order_acquire,
+                                                memory_order_relaxed)) {
+        if (w->scheduler &&
+            atomic_load_explicit(&w->scheduler->turn_ticks, memory_order_relaxed) >= ESI_TICKS_A_TURN)
+            enter_end_turn(w, self);
+        return self;
+    }
     enum esi_lost lost = esi_lost_settle(w);
     if (lost == ESI_LOST_SIMULATED && !self->is_ending && !self->is_deferring && !self->is_doomed)
         esi_rules->at_call(self);
     if (lost == ESI_LOST_STRANDED)
         esi_worker_stay_stranded(w);
-    if (lost == ESI_LOST_SCHEDULER)
+    if (lost == ESI_LOST_SCHEDULER) {
+        enter_end_turn(w, self);
         esi_switch_out(self, ESI_REQUEST_YIELD); /* goes on in a thread that holds a scheduler */
+    }
     return self;
 }
 

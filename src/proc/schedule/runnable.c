@@ -10,8 +10,6 @@
 #include "proc/schedule/scheduler.h"
 #include "proc/schedule/worker.h"
 
-enum { ROUSE_LENGTH = 16 };
-
 /* ---- schedulers that sleep ---- */
 
 bool esi_scheduler_end_idle(struct esi_scheduler *s)
@@ -56,11 +54,11 @@ bool esi_rouse_is_useful(void)
 
 /* ---- queues ---- */
 
-/* The queue has grown by `count` to `length`. Wakes one scheduler if the length has reached a
- * multiple of ROUSE_LENGTH. */
+/* The queue has grown by `count` to `length`. Wakes one scheduler for each ESI_WAKE_NS of work. relaxed: a hint. */
 static void rouse_for(struct esi_scheduler *s, int32_t count, int32_t length)
 {
-    if ((uint32_t)length % ROUSE_LENGTH < (uint32_t)count && !esi_placement_keeps(s) && esi_rouse_is_useful())
+    const uint32_t mask = atomic_load_explicit(&s->placement.wake_mask, memory_order_relaxed);
+    if (((uint32_t)length & mask) < (uint32_t)count && esi_rouse_is_useful())
         esi_rouse_one();
 }
 
@@ -80,12 +78,27 @@ void esi_runq_push_all(struct esi_scheduler *s, struct esi_list *list)
 
 bool esi_scheduler_has_backlog(struct esi_scheduler *s)
 {
-    int32_t length = atomic_load_explicit(&s->runq.length, memory_order_seq_cst);
+    int32_t length = esi_scheduler_waiting(s);
     /* A holder may lose its core while it has the lock. No steal succeeds until it is back, so the others
      * sleep. The watchdog asks again at its next tick. */
     if (length > 0 && esi_scheduler_starves(s))
         return !esi_spin_is_held(&s->runq.lock);
-    return length > 1 && !esi_placement_keeps(s);
+    return length > 1 && esi_placement_state(s) != ESI_PLACEMENT_KEEPS;
+}
+
+void esi_scheduler_update_placement(struct esi_scheduler *s, uint64_t now_ns)
+{
+    const enum esi_placement_state before = esi_placement_state(s);
+    esi_placement_update(s, now_ns);
+    const enum esi_placement_state state = esi_placement_state(s);
+    s->bypasses_next = state == ESI_PLACEMENT_SHARES;
+    struct esi_process *left = s->bypasses_next ? NULL : esi_shared_next_take(s);
+    if (left && s->next)
+        esi_runq_push(s, left);
+    else if (left)
+        s->next = left;
+    if (state != before && esi_scheduler_has_backlog(s) && esi_rouse_is_useful())
+        esi_rouse_one();
 }
 
 /* ---- pinned processes ---- */
@@ -151,6 +164,22 @@ void esi_pin_end(struct esi_process *self)
 
 /* ---- all processes ---- */
 
+static __attribute__((noinline)) void runnable_bypass_next(struct esi_scheduler *s, struct esi_process *p)
+{
+    if (esi_node.is_sim) {
+        esi_runq_push(s, p);
+        return;
+    }
+    /* release: pairs with esi_shared_next_take(). This thread has put `before` there, or has got the scheduler since. */
+    struct esi_process *before = atomic_exchange_explicit(&s->shared_next, p, memory_order_release);
+    if (before && s->is_gathering)
+        esi_list_push_back(&s->woken, &before->in_queue);
+    else if (before)
+        esi_runq_push(s, before);
+    else if (!s->is_gathering)
+        rouse_for(s, 1, 1);
+}
+
 /* Queues a runnable process: on its thread if it is pinned, else on the caller's scheduler. A thread that
  * holds no scheduler uses the first one. */
 void esi_make_runnable(struct esi_process *p, bool is_next)
@@ -169,14 +198,17 @@ void esi_make_runnable(struct esi_process *p, bool is_next)
         return;
     }
     struct esi_process *before = s->next;
-    if (!is_next || esi_node.is_sim) {
+    if (!is_next) {
         esi_runq_push(s, p);
+        return;
+    }
+    if (s->bypasses_next) {
+        runnable_bypass_next(s, p);
         return;
     }
     s->next = p;
     if (!before)
         return;
-    s->placement.messages++; /* another core would take `before` with its message */
     if (s->is_gathering)
         esi_list_push_back(&s->woken, &before->in_queue);
     else
@@ -202,13 +234,46 @@ void esi_woken_queue(void)
     esi_runq_push_all(w->scheduler, &w->scheduler->woken);
 }
 
+void esi_events_gather(struct esi_gathering *saved)
+{
+    struct esi_worker *w = esi_worker_here();
+    struct esi_scheduler *s = w ? w->scheduler : NULL;
+    *saved = (struct esi_gathering){0};
+    if (!s || esi_node.is_sim)
+        return;
+    *saved = (struct esi_gathering){s, s->next, s->bypasses_next};
+    s->next = NULL;
+    s->bypasses_next = false;
+    esi_woken_gather();
+}
+
+void esi_events_queue(const struct esi_gathering *saved)
+{
+    struct esi_scheduler *s = saved->scheduler;
+    if (!s)
+        return;
+    if (s->next)
+        esi_list_push_back(&s->woken, &s->next->in_queue);
+    s->next = saved->next;
+    s->bypasses_next = saved->bypasses_next;
+    s->is_gathering = false;
+    if (esi_list_is_empty(&s->woken))
+        return;
+    s->has_given_turn = true;
+    int32_t count;
+    const int32_t length = esi_runq_put_events(&s->runq, &s->woken, &count);
+    rouse_for(s, count - 1, length - 1); /* the first one runs here */
+}
+
 void esi_make_runnable_after_turn(struct esi_process *p)
 {
-    struct esi_scheduler *s = esi_worker_here()->scheduler;
-    /* A scheduler from which all else is stolen picks rarely. It must judge before `p` is stolen, too. */
-    if (s && esi_node.scheduler_count > 1 && !esi_placement_keeps(s))
-        esi_placement_judge(s, esi_clock_now_ns());
-    struct esi_scheduler *there = s && !p->is_pinned ? esi_placement_of_sender(s) : s;
+    struct esi_scheduler *s = esi_worker_here()->scheduler, *there = s;
+    if (esi_node.scheduler_count > 1 && s && p->budget <= 0) {
+        /* A scheduler from which all else is stolen picks rarely. It must decide before `p` is stolen, too. */
+        const uint64_t now_ns = esi_clock_now_ns();
+        esi_scheduler_update_placement(s, now_ns);
+        there = p->is_pinned ? s : esi_placement_of_sender(s, now_ns);
+    }
     if (there == s) {
         esi_make_runnable(p, false);
         return;
@@ -223,8 +288,9 @@ void esi_make_runnable_new(struct esi_process *p)
 {
     struct esi_worker *w = esi_worker_here();
     struct esi_scheduler *s = w ? w->scheduler : NULL;
-    if (!s || !s->next || p->priority != ES_PRIORITY_NORMAL || esi_node.is_sim) {
-        esi_make_runnable(p, s && !s->next);
+    const bool is_next = s && !s->next && !atomic_load_explicit(&s->shared_next, memory_order_relaxed);
+    if (!s || is_next || p->priority != ES_PRIORITY_NORMAL || esi_node.is_sim) {
+        esi_make_runnable(p, is_next);
         return;
     }
     esi_process_show(p, ES_STATE_RUNNABLE);

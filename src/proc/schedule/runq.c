@@ -15,6 +15,7 @@ void esi_runq_init(struct esi_runq *q)
     for (int i = 0; i < ESI_PRIORITIES; i++)
         esi_list_init(&q->of[i]);
     esi_list_init(&q->young);
+    esi_list_init(&q->events);
 }
 
 /* Under the lock, when the lists have changed. */
@@ -71,6 +72,21 @@ int32_t esi_runq_put_all(struct esi_runq *q, struct esi_list *list, int32_t *cou
     return length;
 }
 
+int32_t esi_runq_put_events(struct esi_runq *q, struct esi_list *list, int32_t *count)
+{
+    *count = 0;
+    esi_spin_lock(&q->lock);
+    for (struct esi_list *node; (node = esi_list_pop_front(list)); ++*count) {
+        if (runq_process_of(node)->priority == ES_PRIORITY_NORMAL)
+            esi_list_push_back(&q->events, node);
+        else
+            runq_append(q, runq_process_of(node));
+    }
+    int32_t length = runq_count(q, *count);
+    esi_spin_unlock(&q->lock);
+    return length;
+}
+
 int32_t esi_runq_put_young(struct esi_runq *q, struct esi_process *p)
 {
     esi_assert(p->priority == ES_PRIORITY_NORMAL);
@@ -87,16 +103,28 @@ int32_t esi_runq_put_young(struct esi_runq *q, struct esi_process *p)
 
 /* ---------------------------------------------------------------- taking, under the lock */
 
-/* Chooses the line to take from: max and high before all others, low once for every LOW_EVERY normal ones. */
-static struct esi_list *choose(struct esi_runq *q)
+/* Chooses between the normal line and `events`. */
+static struct esi_list *runq_choose_normal(struct esi_runq *q)
 {
-    if (!esi_list_is_empty(&q->of[ES_PRIORITY_MAX]))
-        return &q->of[ES_PRIORITY_MAX];
-    if (!esi_list_is_empty(&q->of[ES_PRIORITY_HIGH]))
-        return &q->of[ES_PRIORITY_HIGH];
+    struct esi_list *line = &q->of[ES_PRIORITY_NORMAL];
+    if (__builtin_expect(!esi_list_is_empty(&q->events), 0)) {
+        const struct esi_process *first = runq_process_of(esi_list_first(line));
+        if (!first || q->events_ahead++ < (esi_has_used_up_turn(first) ? ESI_EVENTS_AHEAD : 1))
+            return &q->events;
+    }
+    q->events_ahead = 0;
+    return line;
+}
+
+/* Chooses the line to take from: max and high before all others, low once for every LOW_EVERY normal ones. */
+static inline struct esi_list *choose(struct esi_runq *q)
+{
+    if (!esi_runq_has_no_higher(q))
+        return &q->of[esi_list_is_empty(&q->of[ES_PRIORITY_MAX]) ? ES_PRIORITY_HIGH : ES_PRIORITY_MAX];
     struct esi_list *normal = &q->of[ES_PRIORITY_NORMAL], *low = &q->of[ES_PRIORITY_LOW];
-    if (esi_list_is_empty(low) || (!esi_list_is_empty(normal) && ++q->low_turn < LOW_EVERY))
-        return normal;
+    if (esi_list_is_empty(low) ||
+        (!(esi_list_is_empty(normal) && esi_list_is_empty(&q->events)) && ++q->low_turn < LOW_EVERY))
+        return runq_choose_normal(q);
     q->low_turn = 0;
     return low;
 }
@@ -245,8 +273,9 @@ bool esi_runq_remove(struct esi_runq *q, struct esi_process *p, int64_t *steps)
 {
     bool is_found = false;
     esi_spin_lock(&q->lock);
-    for (int i = 0; i <= ESI_PRIORITIES && !is_found; i++) {
-        struct esi_list *list = i < ESI_PRIORITIES ? &q->of[i] : &q->young, *it = list->next;
+    struct esi_list *const others[] = {&q->young, &q->events};
+    for (int i = 0; i < ESI_PRIORITIES + 2 && !is_found; i++) {
+        struct esi_list *list = i < ESI_PRIORITIES ? &q->of[i] : others[i - ESI_PRIORITIES], *it = list->next;
         while (it != list && it != &p->in_queue && --*steps > 0)
             it = it->next;
         is_found = it == &p->in_queue;

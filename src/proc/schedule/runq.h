@@ -8,7 +8,10 @@
  * it needs memory for its height, not its breadth: stacks and control blocks are used again while they are in
  * the cache. This is the order of Cilk (Blumofe, Leiserson, "Scheduling multithreaded computations by work
  * stealing", 1999). A scheduler that steals takes the oldest new processes, which have the most work before
- * them. */
+ * them.
+ *
+ * A process of normal priority that a timer or a descriptor has woken waits in a third list (`events`). That list
+ * alternates with the line, but up to ESI_EVENTS_AHEAD of it go before a process that has used up its turn. */
 #ifndef PROC_SCHEDULE_RUNQ_H
 #define PROC_SCHEDULE_RUNQ_H
 
@@ -19,10 +22,12 @@
 #include "platform/spin.h"
 #include "proc/process/process.h"
 
-enum { ESI_PRIORITIES = 4 };
+enum { ESI_PRIORITIES = 4, ESI_EVENTS_AHEAD = 64 };
 
 struct esi_runq {
     struct esi_spin lock;               /* guards the rest; taken last */
+    int events_ahead;                   /* taken from `events` since a process of the normal line */
+    struct esi_list events;             /* before `of`: out_of_line() compares addresses */
     struct esi_list of[ESI_PRIORITIES]; /* by es_priority */
     struct esi_list young;              /* new processes, of normal priority; the next to run is first */
     struct esi_list *last_born;         /* the next child of `parent` goes behind it */
@@ -33,6 +38,12 @@ struct esi_runq {
     bool was_young;                     /* the last turn that began here was a new process's */
 };
 
+/* For a process that is runnable. */
+static inline bool esi_has_used_up_turn(const struct esi_process *p)
+{
+    return p->budget <= 0 && p->last_worker;
+}
+
 /* Makes an empty queue of memory that is all zero. */
 void esi_runq_init(struct esi_runq *runq);
 
@@ -42,6 +53,9 @@ int32_t esi_runq_put(struct esi_runq *runq, struct esi_process *p);
 /* Puts all processes of `list`, which is empty afterwards, at the ends of their lines, under one lock.
  * Returns how many processes wait now, and in `count` how many it has put. Any thread. */
 int32_t esi_runq_put_all(struct esi_runq *runq, struct esi_list *list, int32_t *count);
+
+/* The same for processes that timers or descriptors have woken. */
+int32_t esi_runq_put_events(struct esi_runq *runq, struct esi_list *list, int32_t *count);
 
 /* Puts `p`, which has never run, among the new processes; returns how many processes wait now. The holder. */
 int32_t esi_runq_put_young(struct esi_runq *runq, struct esi_process *p);
@@ -76,7 +90,8 @@ static inline bool esi_runq_is_counted(const struct esi_runq *runq)
     bool has_higher =
         !esi_list_is_empty(&runq->of[ES_PRIORITY_MAX]) || !esi_list_is_empty(&runq->of[ES_PRIORITY_HIGH]);
     bool has_any = has_higher || !esi_list_is_empty(&runq->of[ES_PRIORITY_NORMAL]) ||
-                   !esi_list_is_empty(&runq->of[ES_PRIORITY_LOW]) || !esi_list_is_empty(&runq->young);
+                   !esi_list_is_empty(&runq->of[ES_PRIORITY_LOW]) || !esi_list_is_empty(&runq->young) ||
+                   !esi_list_is_empty(&runq->events);
     return (atomic_load_explicit(&runq->length, memory_order_relaxed) > 0) == has_any &&
            (atomic_load_explicit(&runq->higher, memory_order_relaxed) > 0) == has_higher;
 }

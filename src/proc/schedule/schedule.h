@@ -56,6 +56,16 @@ void esi_make_runnable_pinned(struct esi_process *p);
 void esi_woken_gather(void);
 void esi_woken_queue(void);
 
+/* The same for the processes that timers or descriptors wake. They leave the next slot as it is, and go before
+ * those that have used up a turn (runq.h). */
+struct esi_gathering {
+    struct esi_scheduler *scheduler;
+    struct esi_process *next;
+    bool bypasses_next;
+};
+void esi_events_gather(struct esi_gathering *saved);
+void esi_events_queue(const struct esi_gathering *saved);
+
 /* Switches away from the process's stack and asks the worker thread for `request`. Returns when the
  * process runs again. errno is kept. */
 void esi_switch_out(struct esi_process *self, enum esi_request request);

@@ -1,10 +1,8 @@
-/* scheduler.c - chooses the next process: the next slot, the queue, stealing, sleeping.
+/* scheduler.c - chooses the next process: the next slot, the queue, a stolen one; or sleeps.
  *
  * A woken process goes to the next slot of the scheduler whose process woke it, so that a request and its
  * answer stay in one core's cache. It inherits what is left of the slice, so two such processes cannot keep
- * the queue waiting for ever. A second core is woken only for a backlog: a queue that stayed non-empty for
- * some time, or grew long, or that the watchdog finds waiting. A needless wake-up costs as much as a
- * hundred messages. */
+ * the queue waiting for ever. placement.h says when other cores take a part. */
 #include "proc/schedule/scheduler.h"
 
 #include <sched.h>
@@ -20,6 +18,7 @@
 #include "proc/schedule/rules.h"
 #include "proc/schedule/quiet.h"
 #include "proc/schedule/schedule.h"
+#include "proc/schedule/steal.h"
 
 enum {
     LOOK_ONE_IN = 4,
@@ -27,13 +26,14 @@ enum {
     YIELDS_FOR_NOTHING = 1000,
     YIELDS_A_MS = 100
 }; /* simulated, per pick */
-enum { BIRTH_COST = 4, SPIN_LOOKS = 200, STEAL_MOST = 64 };
+enum { BIRTH_COST = 4 };
 /* Of its pool, while the scheduler is awake: 16,000 small messages, and at most 4 MiB. */
 enum { SPARE_BATCHES = 256 };
 
 void esi_scheduler_init(struct esi_scheduler *s, int index, uint64_t seed)
 {
-    *s = (struct esi_scheduler){.index = index};
+    *s = (struct esi_scheduler){.index = index, .bypasses_next = esi_node.is_sim};
+    esi_placement_init(s, esi_clock_now_ns());
     esi_runq_init(&s->runq);
     esi_list_init(&s->woken);
     esi_pool_cache_init(&s->pool, &esi_node.pool);
@@ -67,38 +67,6 @@ static struct esi_process *draw(struct esi_scheduler *s)
         s->next = NULL;
     }
     return esi_rules ? esi_rules->pick(s) : esi_runq_draw(&s->runq, &s->random);
-}
-
-/* Returns the first stolen process and queues the rest here. */
-static struct esi_process *steal_from(struct esi_scheduler *s, struct esi_scheduler *victim)
-{
-    struct esi_list loot;
-    esi_list_init(&loot);
-    int most = esi_scheduler_has_backlog(victim) ? esi_placement_take_offer(victim, STEAL_MOST) : 0;
-    int got = most ? esi_runq_steal(&victim->runq, &loot, most) : 0;
-    if (!got)
-        return NULL;
-    esi_probe(STEAL, s->index, victim->index, got);
-    s->lives_on_others = true;
-    esi_placement_stole(s, victim, got, esi_clock_now_ns());
-    struct esi_process *first = ESI_CONTAINER_OF(esi_list_pop_front(&loot), struct esi_process, in_queue);
-    esi_runq_push_all(s, &loot);
-    return first;
-}
-
-static struct esi_process *steal(struct esi_scheduler *s)
-{
-    if (s->placement.victim)
-        esi_placement_ran_out(s, esi_clock_now_ns());
-    int count = esi_node.scheduler_count;
-    int start = count > 1 ? (int)esi_random_below(&s->random, (uint64_t)count) : 0;
-    for (int i = 0; i < count; i++) {
-        struct esi_scheduler *victim = &esi_node.schedulers[(start + i) % count];
-        struct esi_process *p = victim == s ? NULL : steal_from(s, victim);
-        if (p)
-            return p;
-    }
-    return NULL;
 }
 
 static struct esi_process *pop_pinned(struct esi_worker *w)
@@ -194,13 +162,14 @@ static void look_around(struct esi_scheduler *s)
     atomic_store_explicit(&s->ticked, 0, memory_order_relaxed);
     uint64_t now_ns = fire_timers_now(s);
     if (esi_node.scheduler_count > 1)
-        esi_placement_judge(s, now_ns);
+        esi_scheduler_update_placement(s, now_ns);
     if (atomic_load_explicit(&esi_node.polled, memory_order_relaxed))
         esi_poll_now(s);
 }
 
 /* The turn is over, but its process has sent several messages to the one in the next slot. That one gets a
- * turn of its own while they are in the cache. At most once between two processes of the queue. */
+ * turn of its own while they are in the cache. At most once between two processes of the queue, and
+ * not before one that an event has woken. */
 static bool next_gets_a_turn(struct esi_scheduler *s)
 {
     return !s->has_given_turn && s->next->priority != ES_PRIORITY_LOW && esi_runq_has_no_higher(&s->runq) &&
@@ -210,10 +179,11 @@ static bool next_gets_a_turn(struct esi_scheduler *s)
 static struct esi_process *pick_next(struct esi_scheduler *s)
 {
     struct esi_process *p = s->next;
-    if (!p)
+    if (!p && !(p = s->next = esi_shared_next_take(s)))
         return NULL;
     if (s->slice_budget <= 0 && next_gets_a_turn(s)) {
         s->has_given_turn = true;
+        atomic_store_explicit(&s->turn_ticks, 0, memory_order_relaxed);
         s->slice_budget = ESI_BUDGET;
     }
     bool may_run = esi_next_may_run(s);
@@ -224,25 +194,6 @@ static struct esi_process *pick_next(struct esi_scheduler *s)
     }
     p->budget = s->slice_budget;
     return p;
-}
-
-/* The clock is read at each BACKLOG_PICKS picks. A burst shorter than BACKLOG_NS is over before another core
- * has woken up and filled its cache. */
-enum { BACKLOG_PICKS = 3, BACKLOG_NS = 250000 };
-
-static __attribute__((noinline)) void rouse_if_backlog_lasts(struct esi_scheduler *s)
-{
-    if (!esi_rouse_is_useful()) {
-        s->backlog = 0;
-        return;
-    }
-    const uint64_t now_ns = esi_clock_now_ns();
-    if (s->backlog == BACKLOG_PICKS) {
-        s->backlog_since_ns = now_ns;
-    } else if (now_ns - s->backlog_since_ns >= BACKLOG_NS || esi_node.spreads) {
-        s->backlog = 0;
-        esi_rouse_one();
-    }
 }
 
 struct esi_process *esi_scheduler_pick(struct esi_worker *w)
@@ -277,16 +228,12 @@ struct esi_process *esi_scheduler_pick(struct esi_worker *w)
     }
     s->has_given_turn = false;
     if (!p)
-        p = steal(s);
-    if (!p && (p = pop_pinned(w)))
-        goto fresh;
-    if (!p)
+        p = esi_steal(s);
+    if (!p && !(p = pop_pinned(w)))
         return NULL;
-    if (!esi_scheduler_has_backlog(s))
-        s->backlog = 0;
-    else if (++s->backlog % BACKLOG_PICKS == 0)
-        rouse_if_backlog_lasts(s);
 fresh:
+    /* Such turns follow one another from tick to tick. */
+    atomic_store_explicit(&s->turn_ticks, esi_has_used_up_turn(p), memory_order_relaxed);
     p->budget = ESI_BUDGET;
     return p;
 }
@@ -300,10 +247,11 @@ static int poll_until(struct esi_scheduler *s, uint64_t deadline_ns)
     atomic_store_explicit(&esi_node.polls, esi_node.polls + 1, memory_order_relaxed);
     if (count > 1) /* so that a wake-up for these processes goes to another scheduler */
         esi_scheduler_end_idle(s);
-    esi_woken_gather();
+    struct esi_gathering gathering;
+    esi_events_gather(&gathering);
     for (int i = 0; i < count; i++)
         esi_descriptor_hooks.ready(events[i].tag, events[i].ready);
-    esi_woken_queue();
+    esi_events_queue(&gathering);
     return count;
 }
 
@@ -334,7 +282,7 @@ static bool something_came(struct esi_worker *w)
     for (int i = 0; i < esi_node.scheduler_count; i++)
         if (esi_scheduler_has_backlog(&esi_node.schedulers[i]))
             return true;
-    if (atomic_load_explicit(&w->scheduler->runq.length, memory_order_seq_cst))
+    if (esi_scheduler_waiting(w->scheduler))
         return true;
     return atomic_load_explicit(&w->pinned_count, memory_order_seq_cst) > 0 || w->scheduler->next ||
            atomic_load_explicit(&esi_node.wanted, memory_order_seq_cst) ||
@@ -347,23 +295,6 @@ static void announce_idle(struct esi_scheduler *s)
     /* seq_cst: announced before the queues are read; pairs with a push (runnable.c), which lengthens a queue
      * and then reads which schedulers are idle. */
     atomic_store_explicit(&s->is_idle, 1, memory_order_seq_cst);
-}
-
-/* A scheduler that lives on stolen processes looks for more work for some ten microseconds before it sleeps:
- * a wake-up costs the other schedulers as much. One scheduler at a time. */
-static bool spins_in_vain(struct esi_worker *w)
-{
-    if (!w->scheduler->lives_on_others || !esi_node.may_spin ||
-        atomic_exchange_explicit(&esi_node.spinning, 1, memory_order_relaxed))
-        return true;
-    bool in_vain = true;
-    for (int looks = 0; looks < SPIN_LOOKS && in_vain; looks++) {
-        esi_platform_relax();
-        in_vain = !something_came(w);
-    }
-    atomic_store_explicit(&esi_node.spinning, 0, memory_order_relaxed);
-    w->scheduler->lives_on_others = !in_vain;
-    return in_vain;
 }
 
 /* Returns the number of events. seq_cst: a thread that wakes the scheduler clears is_idle, and then
@@ -389,9 +320,14 @@ void esi_scheduler_sleep(struct esi_worker *w)
         return;
     }
     const uint64_t now_ns = fire_timers_now(s);
-    if (atomic_load_explicit(&s->runq.length, memory_order_relaxed) || s->next || !spins_in_vain(w))
+    if (esi_scheduler_waiting(s) || s->next)
         return;
-    esi_placement_rest(s, 0);
+    if ((s->next = esi_steal_patiently(w, now_ns))) {
+        esi_placement_was_idle(s, now_ns, esi_clock_now_ns());
+        s->slice_budget = ESI_BUDGET;
+        atomic_store_explicit(&s->turn_ticks, 0, memory_order_relaxed);
+        return;
+    }
     esi_pool_cache_shed(&s->pool);
     int event_count = 0;
     uint64_t quiet_ns = esi_quiet_work(w, now_ns);
@@ -412,7 +348,7 @@ void esi_scheduler_sleep(struct esi_worker *w)
     const uint64_t awake_ns = fire_timers_now(s);
     if (esi_node.may_spin)
         esi_poll_spin_note(&s->poll_spin, event_count, now_ns, awake_ns);
-    esi_placement_rest(s, awake_ns);
+    esi_placement_was_idle(s, now_ns, awake_ns);
 }
 
 /* To all other threads the driver sleeps in the poller, whether it polls its descriptor yet or not: an

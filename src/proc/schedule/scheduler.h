@@ -47,9 +47,29 @@ static inline struct esi_process *esi_scheduler_take_next(struct esi_worker *w)
     return p;
 }
 
+/* Takes the process out of the shared next slot; NULL: there is none. acquire: pairs with the exchange that has put
+ * it there (runnable.c). Any thread. */
+static inline struct esi_process *esi_shared_next_take(struct esi_scheduler *s)
+{
+    if (!atomic_load_explicit(&s->shared_next, memory_order_relaxed))
+        return NULL;
+    return atomic_exchange_explicit(&s->shared_next, NULL, memory_order_acquire);
+}
+
+/* Returns how many processes wait where another thread can take them. seq_cst: see runq_count(). A process in the
+ * slot that is missed has a holder that is awake. Any thread. */
+static inline int32_t esi_scheduler_waiting(struct esi_scheduler *s)
+{
+    return atomic_load_explicit(&s->runq.length, memory_order_seq_cst) +
+           (atomic_load_explicit(&s->shared_next, memory_order_relaxed) != NULL);
+}
+
+/* Calls esi_placement_update(), and acts on the decision. The holder. */
+void esi_scheduler_update_placement(struct esi_scheduler *scheduler, uint64_t now_ns);
+
 /* Does the queue hold more than its holder is about to run? A single process is left to the holder, unless
  * the holder does not come back. Otherwise two processes that work closely together would be separated each
- * time that one of them is seen waiting. So is the queue of a talkative scheduler (placement.h), and a queue
+ * time that one of them is seen waiting. So is the queue of one that keeps (placement.h), and a queue
  * that is locked while its holder does not come back. A hint. */
 bool esi_scheduler_has_backlog(struct esi_scheduler *scheduler);
 
@@ -67,7 +87,7 @@ void esi_scheduler_rouse(struct esi_scheduler *scheduler);
 void esi_rouse_one(void);
 
 /* Does a scheduler sleep for which a core is free? Otherwise it would only take turns with those that are
- * awake. The watchdog wakes one all the same, since a scheduler may be awake and blocked. Any thread. */
+ * awake. The watchdog wakes one all the same for a holder that does not come back. Any thread. */
 bool esi_rouse_is_useful(void);
 
 /* Sleeps until it is woken, until there are events, or until the wheel's next timer. The holder. */

@@ -42,9 +42,11 @@ static inline void esi_slice_end(struct esi_worker *w, struct esi_process *p)
     esi_check(!w->leaving); /* the last one that left has got what it asked for */
     esi_check(!w->scheduler || !w->scheduler->is_gathering);
     w->leaving = p;
-    if (w->scheduler)
+    const int32_t used = w->budget_given - p->budget;
+    if (w->scheduler) {
         w->scheduler->slice_budget = p->budget;
-    int32_t used = w->budget_given - p->budget;
+        w->scheduler->placement.reductions += (uint32_t)used;
+    }
     atomic_store_explicit(&p->reductions, p->reductions + (used > 0 ? used : 1), memory_order_relaxed);
 }
 

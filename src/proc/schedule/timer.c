@@ -47,7 +47,8 @@ void esi_scheduler_fire_timers(struct esi_scheduler *scheduler, uint64_t now_ns)
     struct esi_cycle *cycles = NULL;
     struct esi_list fired;
     esi_list_init(&fired);
-    esi_woken_gather();
+    struct esi_gathering gathering;
+    esi_events_gather(&gathering);
     esi_wheel_lock((unsigned)scheduler->index);
     esi_wheel_expire(&scheduler->wheel, now_ns, &fired);
     for (struct esi_list *it; (it = esi_list_pop_front(&fired));) {
@@ -59,7 +60,7 @@ void esi_scheduler_fire_timers(struct esi_scheduler *scheduler, uint64_t now_ns)
     }
     atomic_store_explicit(&scheduler->wheel_next_ns, esi_wheel_next(&scheduler->wheel), memory_order_seq_cst);
     esi_wheel_unlock((unsigned)scheduler->index);
-    esi_woken_queue();
+    esi_events_queue(&gathering);
     if (cycles)
         esi_cycle_hooks.log(&cycles);
 }

@@ -1,10 +1,12 @@
 /* watchdog.c - ensures that no process keeps others from running, and ends processes that must end and do not
  * come back.
  *
- * The watchdog is a thread of its own. It ticks every 2 ms while a worker runs user code, and sleeps while
- * none does. What it does about a worker whose process has not come back:
+ * The watchdog is a thread of its own. It ticks every millisecond while a worker runs a process, then a few times
+ * every 2 ms, and sleeps while none does. Its ticks end turns. What it does about a worker whose process has not
+ * come back:
  *
- *   blocked in the kernel at two checks in a row, or for 4 ms while others wait in its queue, or for 10 ms:
+ *   blocked in the kernel at two checks in a row, or a tick after its turn while a timer is due, or for 4 ms while
+ *   others wait in its queue, or for 10 ms:
  *                  its scheduler goes to a spare thread (worker_threads.c). A second later a report names the
  *                  process, its place in the code, and how long it ran. A node that the program's loop drives
  *                  stays in that thread: there the report comes after 100 ms, and nothing else happens
@@ -43,6 +45,7 @@
 #include "proc/process/label.h"
 #include "proc/fault/place.h"
 #include "proc/fault/report.h"
+#include "proc/schedule/placement.h"
 #include "proc/schedule/scheduler.h"
 
 /* SOON_NS: after a check that found a blocked process the next one comes soon. Where one process blocks,
@@ -75,6 +78,9 @@ static struct {
     _Atomic(pid_t) tid;
     bool is_started;
     bool saw_blocked; /* in the current check */
+    bool is_soon;     /* the check before saw that, so this one is early */
+    bool is_tick;     /* this check counts for turns */
+    uint64_t tick_ns; /* of the last one that did */
     uint64_t looked_at_ns, lived_ns;
     uint32_t seen_polls; /* at the last check */
     struct esi_random random;
@@ -249,6 +255,9 @@ static bool is_blocked(struct esi_worker *w)
  * the longer the queue behind them waits. */
 static bool has_had_its_time(struct esi_scheduler *scheduler, uint64_t ran_ns)
 {
+    if (atomic_load_explicit(&scheduler->turn_ticks, memory_order_relaxed) > ESI_TICKS_A_TURN &&
+        atomic_load_explicit(&scheduler->wheel_next_ns, memory_order_relaxed) <= dog.looked_at_ns)
+        return true;
     return ran_ns >= HANDOVER_NS ||
            (ran_ns >= HANDOVER_FROM_A_QUEUE_NS && esi_scheduler_has_backlog(scheduler));
 }
@@ -284,7 +293,11 @@ static bool watchdog_look_at(struct esi_worker *w, uint64_t now)
         return false;
     /* A driven node stays in its driver's thread, even if other processes wait. */
     struct esi_scheduler *scheduler = atomic_load_explicit(&w->holds, memory_order_relaxed);
-    if (ran_ns && !esi_node.is_driven && scheduler && (has_had_its_time(scheduler, ran_ns) || is_blocked(w)))
+    if (scheduler && dog.is_tick &&
+        atomic_fetch_add_explicit(&scheduler->turn_ticks, 1, memory_order_relaxed) + 1 >= ESI_TICKS_A_TURN)
+        esi_worker_end_turn(w);
+    if (ran_ns && !esi_node.is_driven && scheduler &&
+        (has_had_its_time(scheduler, ran_ns) || ((ran_ns >= TICK_NS || dog.is_soon) && is_blocked(w))))
         esi_worker_hand_over(w);
     if (ran_ns && (atomic_load_explicit(&p->flags, memory_order_relaxed) & ESI_FLAG_ASKED))
         look_at_question(w, ran_ns);
@@ -308,10 +321,12 @@ static bool spread_work(void)
         uint32_t picks = atomic_load_explicit(&s->picks, memory_order_relaxed);
         uint32_t before = atomic_exchange_explicit(&s->seen_picks, picks, memory_order_relaxed);
         atomic_store_explicit(&s->is_starving, picks == before, memory_order_seq_cst);
-        if (esi_scheduler_has_backlog(s)) {
-            has_work = true;
+        if (!esi_scheduler_waiting(s))
+            continue;
+        has_work = true;
+        if (picks == before ? esi_scheduler_has_backlog(s)
+                            : esi_placement_state(s) != ESI_PLACEMENT_KEEPS && esi_rouse_is_useful())
             esi_rouse_one();
-        }
     }
     return has_work;
 }
@@ -337,7 +352,11 @@ static bool look_at_all(void)
 {
     uint64_t now = esi_clock_now_ns();
     live_on(now, LOOK_COUNTS_NS);
+    dog.is_soon = dog.saw_blocked;
     dog.saw_blocked = false;
+    dog.is_tick = now - dog.tick_ns >= ESI_TURN_NS;
+    if (dog.is_tick)
+        dog.tick_ns = now;
     atomic_store_explicit(&esi_node.coarse_ns, now, memory_order_relaxed);
     bool is_busy = spread_work();
     see_to_the_poller();
@@ -392,13 +411,15 @@ static void watchdog_main(void *argument)
     while (!atomic_load_explicit(&dog.is_stopping, memory_order_acquire)) {
         if (atomic_exchange(&dog.wants_update, false) && dog.attach)
             dog.attach->update(atomic_exchange(&dog.is_signalled, false));
-        if (look_at_all() || somebody_is_awake())
+        const bool is_busy = look_at_all();
+        if (is_busy || somebody_is_awake())
             quiet = 0;
         else
             quiet++;
         const uint64_t check_ns = watchdog_check_cycles(true);
         if (quiet < QUIET_TICKS) {
-            esi_park_wait(&dog.park, esi_clock_now_ns() + (dog.saw_blocked ? SOON_NS : TICK_NS));
+            const uint64_t pause_ns = is_busy ? ESI_TURN_NS : TICK_NS;
+            esi_park_wait(&dog.park, esi_clock_now_ns() + (dog.saw_blocked ? SOON_NS : pause_ns));
             continue;
         }
         /* seq_cst: is_asleep is set before the watchdog reads which schedulers are awake; a worker first

@@ -24,35 +24,39 @@
 
 enum { ESI_WORKERS_MAX = 320, ESI_SPARES_MAX = 256, ESI_SCHEDULERS_MAX = 64, ESI_BUDGET = 4000 };
 
-/* SHARES: the scheduler is not talkative. KEEPS: it is. OFFERS: it is, and one process may be stolen. */
+/* A turn ends after ESI_BUDGET reductions, or after about this time. */
+enum { ESI_TURN_NS = 1000000 };
+
+/* OFFERS: the scheduler keeps its processes, but one thief may steal. */
 enum esi_placement_state { ESI_PLACEMENT_SHARES, ESI_PLACEMENT_KEEPS, ESI_PLACEMENT_OFFERS };
 
 /* See placement.h. Only the holder uses the fields, except the atomic ones. */
 struct esi_placement {
-    /* From since_ns on: messages and signals to processes that were awake, and those that processes have
-     * taken from their inboxes several at once. */
-    uint32_t messages, taken;
     struct esi_process *receiver; /* of the last message; NULL: none since a turn was used up */
-    uint64_t since_ns;
-    uint64_t offer_ns; /* when it offers a process next; 0: it has not judged itself talkative */
-    uint32_t picks;    /* the scheduler's, at since_ns */
+    uint64_t since_ns;            /* the start of the measurement, plus the idle time since then */
+    uint32_t reductions;          /* since then */
+    uint32_t picks;               /* the scheduler's, at that time */
+    bool was_alone;               /* a core was idle at that time */
+    char apart[64];
     _Atomic(uint32_t) state;
-    _Atomic(uint64_t) no_gain_ns; /* a thief has found that stealing here gains nothing; valid until then */
-    /* As a thief: from whom it last stole and when, until it is out of work; else NULL. */
-    struct esi_scheduler *victim;
-    struct esi_scheduler *giver; /* whose offer it has taken, until its own is due; else NULL */
-    uint64_t steal_ns;
-    uint64_t stolen, busy_ns; /* processes since its last verdict, and the time of the work that they gave */
+    _Atomic(uint32_t) wake_mask; /* 2^n - 1: each 2^n processes that wait are worth a wake-up */
+    _Atomic(uint64_t) shares_until_ns;
+    _Atomic(uint64_t)
+        split_ns; /* when processes last came from another scheduler or went there, or it woke up */
+    _Atomic(uint64_t) pause_ns; /* from then to its next offer */
 };
 
 struct esi_scheduler {
     int index;
     struct esi_runq runq;
-    struct esi_process *next;   /* the next slot; only the holder uses it */
+    /* The next slot while the scheduler shares. Only the holder fills it; any thread may empty it. */
+    _Atomic(struct esi_process *) shared_next;
+    struct esi_process *next;   /* the next slot otherwise; only the holder uses it */
     struct esi_pool_cache pool; /* only the holder uses it and the following ones */
     /* While is_gathering: the processes that have lost the next slot, on their way to the queue. */
     struct esi_list woken;
     bool is_gathering;
+    bool bypasses_next; /* woken processes go to shared_next; in a simulated world, to the queue */
     struct esi_stack_cache stacks;
     /* the default-sized stack that was given back last, for the next process; or NULL */
     struct esi_stack *hot_stack;
@@ -64,8 +68,7 @@ struct esi_scheduler {
     int free_block_count;
     bool has_given_turn;  /* to the next slot, since it last took from the queue */
     bool lives_on_others; /* it has stolen since it last slept */
-    int slices, backlog;  /* slices since it read clock and poller; picks while others waited */
-    uint64_t backlog_since_ns;
+    int slices;           /* since it read clock and poller */
     int yields;           /* simulated: calls of es_yield() since all processes last waited */
     int32_t slice_budget; /* what the process in the next slot inherits */
     struct esi_random random;
@@ -76,12 +79,16 @@ struct esi_scheduler {
     _Atomic(uint64_t) wheel_next_ns;     /* a lower bound, for sleeping; written under the lock */
     _Atomic(struct esi_worker *) holder; /* NULL: between two holders */
     _Atomic(uint32_t) ticked;            /* the watchdog asks it to read clock and poller */
+    _Atomic(uint32_t) turn_ticks;        /* ticks of the watchdog in this turn; relaxed */
     _Atomic(uint32_t) picks;             /* grows with each process it picks; relaxed, for the watchdog */
     _Atomic(uint32_t) is_starving;       /* the watchdog saw no pick between its last two ticks */
     _Atomic(uint32_t) seen_picks;        /* `picks` at its last tick; only the watchdog writes it */
     _Atomic(uint32_t) is_idle;           /* its holder sleeps */
     char apart[64];                      /* the next scheduler's queue lies in another cache line */
 };
+
+/* The first tick may come at any time in a turn, so the second one ends it. */
+enum { ESI_TICKS_A_TURN = 2 };
 
 /* Has the holder picked no process since the tick before the last one? Then it computes, is blocked, or
  * sleeps. seq_cst: the watchdog sets the flag and then reads which schedulers are idle. relaxed: a pick that
@@ -99,6 +106,8 @@ enum esi_lost {
     ESI_LOST_STRANDED,
     /* nothing is lost; each call of the runtime asks the simulated world's rules (rules.h) */
     ESI_LOST_SIMULATED,
+    /* The turn's time is over. Only this value comes and goes without `handover`, in exchange for ESI_LOST_NOT. */
+    ESI_LOST_TURN,
 };
 
 struct esi_worker {
@@ -188,6 +197,9 @@ void esi_sleep_doomed(struct esi_process *p);
  * signal came meanwhile, `p` becomes runnable. Call from: a worker that holds a scheduler. */
 void esi_park_again(struct esi_process *p);
 
+/* Makes the process of `worker` give way at its next reduction. Call from: the watchdog. */
+void esi_worker_end_turn(struct esi_worker *worker);
+
 /* Answers the processes that ask whether the process of `worker` is alive. Does nothing if that process is in
  * the runtime, or is not the one that the watchdog has seen. Call from: the watchdog. */
 void esi_worker_answer_for(struct esi_worker *worker);
@@ -232,7 +244,7 @@ struct esi_node {
     _Atomic(uint32_t) polls;
 
     _Alignas(64) _Atomic(int32_t) idle_count;
-    _Atomic(uint32_t) spinning; /* a scheduler spins */
+    _Atomic(int32_t) spinning; /* schedulers that wait for something to steal */
 
     struct esi_pool pool;
     struct esi_worker *_Atomic workers[ESI_WORKERS_MAX];

@@ -229,6 +229,7 @@ static bool retire(struct esi_worker *w)
 
 void esi_worker_wait_among_spares(struct esi_worker *w)
 {
+    restore_priority(w); /* first: with a low one it would hold the lock, or a scheduler, for long */
     pthread_mutex_lock(&esi_node.lock);
     /* After a spurious wake-up the worker comes here again and may have been lent a scheduler since. If it
      * joined the list then, it would be lent a second one. */
@@ -237,7 +238,6 @@ void esi_worker_wait_among_spares(struct esi_worker *w)
         atomic_fetch_add_explicit(&esi_node.spare_count, 1, memory_order_relaxed);
     }
     pthread_mutex_unlock(&esi_node.lock);
-    restore_priority(w);
     if (wants_a_scheduler(w))
         esi_want_a_scheduler();
     if (!esi_park_wait(&w->park, esi_clock_now_ns() + SPARE_LINGERS_NS) && retire(w))
@@ -300,18 +300,29 @@ static void open_to_others(struct esi_scheduler *scheduler)
     esi_scheduler_fire_timers(scheduler, esi_clock_now_ns());
 }
 
+void esi_worker_end_turn(struct esi_worker *w)
+{
+    uint32_t expected = ESI_LOST_NOT;
+    /* release: the worker then sees turn_ticks. A thread that catches the worker now may drop the request, or repeat
+     * it. Neither does harm. */
+    atomic_compare_exchange_strong_explicit(&w->lost, &expected, ESI_LOST_TURN, memory_order_release,
+                                            memory_order_relaxed);
+}
+
 bool esi_worker_hand_over(struct esi_worker *w)
 {
     bool done = false;
     struct esi_scheduler *scheduler = NULL;
     pthread_mutex_lock(&w->handover);
+    const enum esi_lost lost = atomic_load_explicit(&w->lost, memory_order_relaxed);
     if (atomic_load_explicit(&w->holds, memory_order_relaxed) &&
-        atomic_load_explicit(&w->lost, memory_order_relaxed) == ESI_LOST_NOT &&
-        catch_outside(w, ESI_LOST_SCHEDULER)) {
+        (lost == ESI_LOST_NOT || lost == ESI_LOST_TURN) && catch_outside(w, ESI_LOST_SCHEDULER)) {
         pthread_mutex_lock(&esi_node.lock);
         /* Read only now: before it was caught, the worker may have lent its scheduler and received
          * another. */
         scheduler = atomic_load_explicit(&w->holds, memory_order_relaxed);
+        if (scheduler)
+            scheduler->slice_budget = 0; /* no process continues this turn */
         if (scheduler && take_spare(scheduler)) {
             hold(w, NULL); /* the worker waits for `handover` before it reads */
             done = true;

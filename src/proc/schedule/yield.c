@@ -38,11 +38,6 @@ void esi_preempt_point(void)
         esi_leave_here();
         return;
     }
-    /* The code between two edges may take long. So the turn also ends when the watchdog has ticked, every 2
-     * ms, and the scheduler has not yet reacted. */
-    struct esi_scheduler *s = esi_worker_now()->scheduler;
-    if (s && atomic_load_explicit(&s->ticked, memory_order_relaxed))
-        self->budget = 0;
     esi_charge(self, REDUCTIONS_A_LOOK);
     if (self->is_doomed)
         esi_end_now(self);
