@@ -14,7 +14,7 @@ help:
 	@echo 'make test-all    also clang, the sanitizers, aarch64, the models and the checks of the source'
 	@echo 'make test-long   all with every repetition in full, and with the newest compilers'
 	@echo 'make test-bare   the commands of the README on a bare Debian 12 and 13, as an ordinary user'
-	@echo 'make bench       measure, and compare with Erlang and Go'
+	@echo 'make bench       compare with Erlang, Go and Tokio, in under 15 minutes; ALL=1 measures all, in over an hour'
 	@echo 'make soak        50,000 calls and twenty minutes of faults; writes build/soak.md'
 	@echo 'make install     build for release and install (PREFIX=$(PREFIX), DESTDIR=$(DESTDIR))'
 	@echo 'make package     Debian packages and a source archive, in build/package'
@@ -43,12 +43,17 @@ test-bare:
 
 bench:
 	@scripts/setup.sh bench
+ifeq ($(filter-out 0,$(ALL)),)
+	@scripts/bench.sh --main
+else
 	@scripts/bench.sh
+	@python3 bench/report.py
 	@scripts/bench-cores
 	@scripts/bench-exchange
 	@scripts/bench-kv
 	@scripts/bench-upgrade
 	@scripts/moved-lines
+endif
 
 soak:
 	@scripts/soak.sh

@@ -1,7 +1,8 @@
 /* steady.c - waits until cores run at their full speed.
  *
- *     steady measure    prints the time of a probe at full speed, in nanoseconds; takes five seconds
- *     steady wait NS    ends when each core needs about NS for a probe; with status 1 after five seconds
+ *     steady measure         prints the time of a probe at full speed, in nanoseconds; takes five seconds
+ *     steady wait NS [MS]    ends when each core needs about NS for a probe; with status 1 after MS
+ *                            milliseconds, which count as at least 20 and at most 5,000, the default
  *
  * The cores are those that this OS process may use. A core of a virtual machine shares its execution units
  * with another hardware thread, which other guests use for seconds at a time. Most programs then take 1.4 to
@@ -17,7 +18,7 @@
 #include <time.h>
 
 enum { PROBE_STEPS = 1500000, PROBES_IN_A_ROW = 5, SLOWER_PERCENT = 15, CORES_MAX = 8 };
-#define PATIENCE_NS INT64_C(5000000000)
+enum { TIMEOUT_MIN_MS = 20, TIMEOUT_MAX_MS = 5000 };
 
 static struct core {
     pthread_t thread;
@@ -80,8 +81,8 @@ static void *core_probe(void *argument)
     return NULL;
 }
 
-/* Probes all cores at once until all are fast, for at most PATIENCE_NS. False: a thread did not start. */
-static bool probe_all(void)
+/* Probes all cores at once until all are fast, for at most `timeout_ms`. False: a thread did not start. */
+static bool probe_all(int64_t timeout_ms)
 {
     cpu_set_t allowed;
     if (sched_getaffinity(0, sizeof allowed, &allowed) != 0)
@@ -89,7 +90,7 @@ static bool probe_all(void)
     for (size_t number = 0; number < CPU_SETSIZE && core_count < CORES_MAX; number++)
         if (CPU_ISSET(number, &allowed))
             cores[core_count++].number = number;
-    end_ns = now_ns() + PATIENCE_NS;
+    end_ns = now_ns() + timeout_ms * 1000000;
     for (int i = 0; i < core_count; i++)
         if (pthread_create(&cores[i].thread, NULL, core_probe, &cores[i]) != 0)
             return false;
@@ -101,13 +102,16 @@ static bool probe_all(void)
 int main(int argc, char **argv)
 {
     const bool measures = argc == 2 && strcmp(argv[1], "measure") == 0;
-    if (!measures && !(argc == 3 && strcmp(argv[1], "wait") == 0)) {
-        (void)fputs("usage: steady measure | steady wait NS\n", stderr);
+    if (!measures && !((argc == 3 || argc == 4) && strcmp(argv[1], "wait") == 0)) {
+        (void)fputs("usage: steady measure | steady wait NS [MS]\n", stderr);
         return 2;
     }
     if (!measures)
         limit_ns = strtoll(argv[2], NULL, 10) / 100 * (100 + SLOWER_PERCENT);
-    if (!probe_all()) {
+    int64_t timeout_ms = argc == 4 ? strtoll(argv[3], NULL, 10) : TIMEOUT_MAX_MS;
+    if (timeout_ms > TIMEOUT_MAX_MS)
+        timeout_ms = TIMEOUT_MAX_MS;
+    if (!probe_all(timeout_ms < TIMEOUT_MIN_MS ? TIMEOUT_MIN_MS : timeout_ms)) {
         (void)fputs("steady: cannot start a thread for each core\n", stderr);
         return 2;
     }

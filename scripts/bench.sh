@@ -1,8 +1,10 @@
 #!/bin/sh
-# scripts/bench.sh - measures Engset beside Erlang, Go and the machine's own floor, in one run.
+# scripts/bench.sh - measures Engset beside Erlang, Go, Tokio and the machine's own floor, in one run.
 #
-#   scripts/bench.sh [--quick] [--only NAME]...
+#   scripts/bench.sh [--main] [--quick] [--only NAME]...
 #
+#   --main        the main rows alone, three times, as short tables and a chart (build/bench.svg); with --only,
+#                 the named rows instead. Leaves out the floor, es_react() and 64 schedulers
 #   --quick       a twentieth of the operations: shows that everything works, not how fast it is
 #   --only NAME   this benchmark alone; may be given again (names: bench/method.md). 'server_*' is all whose
 #                 names begin so; those on demand run only when they are named
@@ -12,8 +14,9 @@
 # What is asked of each benchmark stands in bench/goals.tsv; the last column says whether it was reached.
 #
 # The release build goes to build/release, the table also to build/bench.md, everything measured to
-# build/bench.json. Needs a POSIX shell, awk, taskset and timeout. A peer that is not installed and
-# cannot be is left out. The exit status is 1 when a program failed or was missing where it should be.
+# build/bench.json. Needs a POSIX shell, awk, Python, taskset and timeout. The peers are the erl, go and
+# cargo on the PATH. A peer that is not installed and cannot be is left out.
+# The exit status is 1 when a program failed or was missing where it should be.
 set -euf # no name of a benchmark is one of a file
 cd "$(dirname "$0")/.."
 export LC_ALL=C
@@ -22,10 +25,10 @@ release=build/release
 peers=build/peers
 log=build/bench.log
 raw=build/bench.raw
-repeat=${ES_BENCH_REPEAT:-5}
 limit_s=${ES_BENCH_TIMEOUT:-600}
-command="scripts/bench.sh${*:+ $*}"
-[ "$repeat" = 5 ] || command="ES_BENCH_REPEAT=$repeat $command"
+command="${ES_BENCH_REPEAT:+ES_BENCH_REPEAT=$ES_BENCH_REPEAT }scripts/bench.sh${*:+ $*}"
+repeat=5
+main=
 quick=
 only=
 
@@ -34,17 +37,19 @@ die() { say "$*"; exit 2; }
 
 while [ $# -gt 0 ]; do
     case $1 in
+    --main) main=yes repeat=3 ;;
     --quick) quick=--quick ;;
     --only)
         [ $# -ge 2 ] || die '--only needs a name'
         only="$only $2"
         shift ;;
-    *) die "unknown argument $1; known: --quick, --only NAME" ;;
+    *) die "unknown argument $1; known: --main, --quick, --only NAME" ;;
     esac
     shift
 done
+repeat=${ES_BENCH_REPEAT:-$repeat}
 case $repeat in '' | *[!0-9]* | 0) die "ES_BENCH_REPEAT is a number above 0, not '$repeat'" ;; esac
-for tool in taskset timeout awk; do
+for tool in taskset timeout awk python3; do
     command -v $tool >/dev/null 2>&1 || die "$tool is missing"
 done
 
@@ -68,6 +73,8 @@ esac
 mkdir -p "$peers"
 : >"$log"
 : >"$raw"
+rm -f build/bench-cores.md build/bench.svg # of an earlier run
+rm -f $peers/peers.beam                    # another release of Erlang may have compiled it
 
 if ! command -v erl >/dev/null 2>&1 || ! command -v erlc >/dev/null 2>&1 || ! command -v go >/dev/null 2>&1; then
     [ ! -x scripts/setup.sh ] || scripts/setup.sh bench >&2 || say 'scripts/setup.sh could not install all'
@@ -87,6 +94,16 @@ build_release() {
     ninja -C $release $targets
 }
 
+# Builds from Debian's sources of the crates, without the network; in a copy, since cargo writes beside the manifest.
+crates=/usr/share/cargo/registry
+tokio_version=$(find $crates -maxdepth 1 -name 'tokio-1.*' 2>/dev/null | sed 's/.*tokio-//' | sort -V | tail -n 1)
+build_tokio() {
+    cp -Rp bench/peers/tokio $peers/ && rm -f $peers/tokio/Cargo.lock &&
+        PEER_VERSION="Tokio $tokio_version $(rustc --version | cut -d' ' -f1,2)" cargo build --release --offline \
+            --manifest-path $peers/tokio/Cargo.toml --target-dir $peers/tokio/target \
+            --config 'source.crates-io.replace-with="debian"' --config "source.debian.directory=\"$crates\""
+}
+
 # Runs a step with its output in the log; shows the end of that when it fails.
 step() {
     what=$1
@@ -103,6 +120,7 @@ steady=$release/bench/steady
 engset=$release/bench/engset-bench
 erlang=bench/peers/erlang/run.sh
 go=$peers/go-peers
+tokio=$peers/tokio/target/release/tokio-peers
 failures=0
 
 ES_BENCH_OUT=$PWD/$peers
@@ -133,6 +151,13 @@ elif ! step 'compiling the Go peer' env GO111MODULE=off GOFLAGS= GOTOOLCHAIN=loc
     go=
     failures=1
 fi
+if ! command -v cargo >/dev/null 2>&1 || [ -z "$tokio_version" ]; then
+    tokio=
+    say 'without Tokio: its columns stay empty. It needs the Debian packages cargo and librust-tokio-dev'
+elif ! step 'compiling the Tokio peer' build_tokio; then
+    tokio=
+    failures=1
+fi
 
 # --- the plan: what is run in each repetition ---
 
@@ -141,19 +166,21 @@ fi
 runners=
 for n in $core_counts; do
     [ -z "$engset" ] || runners="$runners engset:$n:direct"
-    [ -z "$engset" ] || [ "$n" != 1 ] || runners="$runners engset:$n:react"
+    [ -z "$engset" ] || [ "$n" != 1 ] || [ -n "$main" ] || runners="$runners engset:$n:react"
     [ -z "$erlang" ] || runners="$runners erlang:$n:-"
     [ -z "$go" ] || runners="$runners go:$n:-"
-    runners="$runners floor:$n:-"
+    [ -z "$tokio" ] || runners="$runners tokio:$n:-"
+    [ -n "$main" ] || runners="$runners floor:$n:-"
 done
 # Many schedulers on the same two cores; scripts/bench-cores has their column.
-[ -z "$engset" ] || [ "$core_counts" = 1 ] || runners="$runners engset:64:direct"
+[ -z "$engset" ] || [ "$core_counts" = 1 ] || [ -n "$main" ] || runners="$runners engset:64:direct"
 
 program_of() {
     case $1 in
     engset) echo "$engset" ;;
     erlang) echo "$erlang" ;;
     go) echo "$go" ;;
+    tokio) echo "$tokio" ;;
     floor) echo "$floor" ;;
     esac
 }
@@ -189,6 +216,11 @@ done
 # Every benchmark once, in the order in which the lists bring them, the floor's last.
 all=$(echo "$plan" | awk '{ floor = $1 ~ /^floor/ } !seen[$2]++ { if (floor) last = last $2 "\n"; else print $2 }
     END { printf "%s", last }')
+if [ -n "$main" ]; then
+    [ -n "$only" ] || only=$(python3 bench/report.py --rows)
+    # These take long, and their main figures are those on two cores.
+    [ "$core_counts" = 1 ] || plan=$(echo "$plan" | grep -vE ':1:.* (savina_|late_|memory)')
+fi
 if [ -n "$only" ]; then
     named=
     for pattern in $only; do
@@ -199,6 +231,7 @@ if [ -n "$only" ]; then
     done
     all=$named
 fi
+left_out=$([ -z "$engset" ] || "$engset" --list | grep -vxF "$(echo "$all" | tr ' ' '\n')" | sed 's/.*/"&"/' | paste -sd, -)
 
 # --- the runs ---
 
@@ -212,20 +245,23 @@ run_failed() {
     failures=$((failures + 1))
 }
 
-# Waits until the cores of this run have their full speed (bench/steady.c). Where they seldom have it, the
-# waiting ends after unsteady_most runs.
+now_ms() { awk '{ printf "%.0f", $1 * 1000 }' /proc/uptime; }
+
+# Waits until the cores of this run have their full speed (bench/steady.c). All waits together get a tenth of
+# the time that has passed.
 probe_ns=
 unsteady=0
-unsteady_most=150
+start_ms=$(now_ms)
+waited_ms=0
 [ -n "$quick" ] || probe_ns=$(taskset -c "$cores" $steady measure) || die "$steady failed"
 wait_for_full_speed() {
     case $bench in *memory* | idle) return 0 ;; esac
     [ -n "$probe_ns" ] || return 0
     used=$pin
     [ "$bench" != echo ] || used=$cores # its clients have the other core
-    if [ $unsteady -ge $unsteady_most ] || ! taskset -c "$used" $steady wait "$probe_ns"; then
-        unsteady=$((unsteady + 1))
-    fi
+    before_ms=$(now_ms)
+    taskset -c "$used" $steady wait "$probe_ns" $(((before_ms - start_ms) / 10 - waited_ms)) || unsteady=$((unsteady + 1))
+    waited_ms=$((waited_ms + $(now_ms) - before_ms))
 }
 
 run_one() {
@@ -264,6 +300,7 @@ load_before=$(load_of)
 round=1
 while [ "$round" -le "$repeat" ]; do
     for bench in $all; do
+        case $bench in memory*) [ -z "$main" ] || [ "$round" = 1 ] || continue ;; esac # they hardly vary
         say "repetition $round of $repeat: $bench"
         turn=$(echo "$plan" | awk -v bench="$bench" '$2 == bench { print $1 }')
         # Every other repetition goes backwards: nobody always runs after the same one.
@@ -288,7 +325,7 @@ awk -v benches="$(echo "$all" | tr '\n' ' ')" -v repeat="$repeat" -v quick="${qu
     -v memory="$memory" -v system_name="${system:-unknown}" -v kernel="$(uname -sr)" -v arch="$(uname -m)" \
     -v compiler="$(${CC:-cc} --version 2>/dev/null | head -n 1)" -v commit="$commit" \
     -v load="$load_before" -v load_after="$(load_of)" -v json=build/bench.json -v markdown=build/bench.md \
-    -v unsteady=$unsteady -v goal_file=bench/goals.tsv '
+    -v main="$main" -v left_out="$left_out" -v unsteady=$unsteady -v goal_file=bench/goals.tsv '
 BEGIN {
     CONVFMT = "%.10g"
     unit_count = split("ns_per_op bytes cores_used per_second", units, " ")
@@ -404,43 +441,49 @@ function other_side(bench, style, n, versus,    key) {
         return versus + 0
     if (versus == "one_core")
         key = bench "|engset|1|" style
-    else if (versus == "erlang" || versus == "go" || versus == "floor")
+    else if (versus == "erlang" || versus == "go" || versus == "tokio" || versus == "floor")
         key = bench "|" versus "|" n "|"
     else
         key = versus "|engset|" n "|" style
     return key in median ? median[key] : 0
 }
 
-# Reads the goals: a line each, with tabs, `#` begins a remark. Fills goal_text[bench] and counts.
-function compare_with_goal(    line, part, key, theirs, reached, verdict, who, before) {
+# Compares a row with the goal whose fields are in `part`. Fills goal_text[bench] and counts.
+function compare_with_goal(bench, part,    key, theirs, reached, verdict, who, before) {
+    key = bench "|engset|" part[3] "|" part[2]
+    theirs = other_side(bench, part[2], part[3], part[4])
+    who = part[4] + 0 > 0 ? "at most " pretty(part[4]) : part[4] " " part[5]
+    if (part[4] == "one_core")
+        who = "one core " part[5]
+    if (part[2] == "react")
+        who = "react " who
+    if (part[3] != 1)
+        who = part[3] " cores: " who
+    reached = 0
+    if (!(key in median) || theirs == 0 || median[key] <= 0)
+        verdict = "not measured"
+    else {
+        reached = theirs / median[key]
+        verdict = reached >= part[5] ? "met" : "short"
+    }
+    verdicts[verdict]++
+    before = bench in goal_text ? goal_text[bench] "; " : ""
+    goal_text[bench] = before who \
+        (verdict == "not measured" ? ": -" : sprintf(": %.2f %s", reached, verdict))
+    goals[++goal_count] = sprintf("{\"bench\":%s,\"style\":%s,\"cores\":%d,\"versus\":%s,\"at_least\":%s,\"reached\":%.4f,\"verdict\":%s}",
+        quoted(bench), quoted(part[2]), part[3], quoted(part[4]), part[5], reached, quoted(verdict))
+}
+
+# Reads the goals: a line each, with tabs, `#` begins a remark.
+function compare_with_goals(    line, part, r) {
     while ((getline line < goal_file) > 0) {
         if (line ~ /^(#|bench\t|$)/)
             continue
         split(line, part, "\t")
-        if (!(part[1] in is_row))
-            continue
-        key = part[1] "|engset|" part[3] "|" part[2]
-        theirs = other_side(part[1], part[2], part[3], part[4])
-        who = part[4] + 0 > 0 ? "at most " pretty(part[4]) : part[4] " " part[5]
-        if (part[4] == "one_core")
-            who = "one core " part[5]
-        if (part[2] == "react")
-            who = "react " who
-        if (part[3] != 1)
-            who = part[3] " cores: " who
-        reached = 0
-        if (!(key in median) || theirs == 0 || median[key] <= 0)
-            verdict = "not measured"
-        else {
-            reached = theirs / median[key]
-            verdict = reached >= part[5] ? "met" : "short"
-        }
-        verdicts[verdict]++
-        before = part[1] in goal_text ? goal_text[part[1]] "; " : ""
-        goal_text[part[1]] = before who \
-            (verdict == "not measured" ? ": -" : sprintf(": %.2f %s", reached, verdict))
-        goals[++goal_count] = sprintf("{\"bench\":%s,\"style\":%s,\"cores\":%d,\"versus\":%s,\"at_least\":%s,\"reached\":%.4f,\"verdict\":%s}",
-            quoted(part[1]), quoted(part[2]), part[3], quoted(part[4]), part[5], reached, quoted(verdict))
+        gsub(/\*/, ".*", part[1])
+        for (r = 1; r <= bench_count; r++)
+            if (bench_at[r] ~ "^" part[1] "$")
+                compare_with_goal(bench_at[r], part)
     }
 }
 
@@ -449,7 +492,8 @@ function floor_cell(bench) {
 }
 
 function put(text) {
-    print text
+    if (!main)
+        print text
     print text > markdown
 }
 
@@ -464,7 +508,7 @@ END {
     for (k = 1; k <= key_count; k++)
         summarize(keys[k])
 
-    columns = split("benchmark|engset 1|engset 2|react 1|erlang 1|erlang 2|go 1|go 2|erlang:engset 1 / 2|go:engset 1 / 2|floor|at least", heading, "|")
+    columns = split("benchmark|engset 1|engset 2|react 1|erlang 1|erlang 2|go 1|go 2|erlang:engset 1 / 2|go:engset 1 / 2|floor|tokio 1|tokio 2|at least", heading, "|")
     for (c = 1; c <= columns; c++)
         table[0, c] = heading[c]
     asked_count = split(benches, asked_at, " ")
@@ -474,9 +518,7 @@ END {
             if (row_after[b] == asked_at[r])
                 bench_at[++bench_count] = b
     }
-    for (r = 1; r <= bench_count; r++)
-        is_row[bench_at[r]] = 1
-    compare_with_goal()
+    compare_with_goals()
     for (r = 1; r <= bench_count; r++) {
         b = bench_at[r]
         table[r, 1] = b called[unit_of[b]]
@@ -490,14 +532,16 @@ END {
         table[r, 9] = ratio(b, "erlang")
         table[r, 10] = ratio(b, "go")
         table[r, 11] = floor_cell(b)
-        table[r, 12] = b in goal_text ? goal_text[b] : ""
+        table[r, 12] = cell(b, "tokio|1|")
+        table[r, 13] = cell(b, "tokio|2|")
+        table[r, 14] = b in goal_text ? goal_text[b] : ""
     }
     for (r = 0; r <= bench_count; r++)
         for (c = 1; c <= columns; c++)
             if (length(table[r, c]) > width[c])
                 width[c] = length(table[r, c])
 
-    kinds = split("engset erlang go floor", kind, " ")
+    kinds = split("engset erlang go tokio floor", kind, " ")
     versions = ""
     for (i = 1; i <= kinds; i++)
         if (kind[i] in version)
@@ -542,7 +586,7 @@ END {
     for (i = 1; i <= kinds; i++)
         if (kind[i] in version)
             printf ",%s:%s", quoted(kind[i]), quoted(version[kind[i]]) > json
-    printf "},\n \"failures\":[" > json
+    printf "},\n \"left_out\":[%s],\n \"failures\":[", left_out > json
     for (i = 1; i <= failed_count; i++)
         printf "%s%s", (i > 1 ? "," : ""), failed[i] > json
     printf "],\n \"goals\":[" > json
@@ -560,5 +604,6 @@ END {
     exit bad > 0
 }' "$raw" || failures=$((failures + 1))
 
-say "written: build/bench.md build/bench.json"
+[ -z "$main" ] || python3 bench/report.py
+say "written: build/bench.md build/bench.json${main:+ build/bench.svg}"
 [ "$failures" = 0 ] || { say "$failures failed"; exit 1; }

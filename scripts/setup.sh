@@ -75,6 +75,8 @@ bench|erlang-dev|file /usr/lib/erlang/usr/lib/libei.a|optional|Erlang's library 
 bench|redis-tools|cmd redis-benchmark|optional|the clients of examples/kv
 bench|redis-server|cmd redis-server|optional|Redis, to compare with
 bench|golang-go|cmd go|optional|Go, to compare with
+bench|cargo|cmd cargo|optional|builds the benchmarks of Tokio
+bench|librust-tokio-dev|file /usr/share/doc/librust-tokio-dev|optional|Tokio, to compare with
 tools|iproute2|cmd ip|required|starts the loopback interface of a network namespace
 tools|tshark|cmd tshark|required|decodes the handshake between nodes
 tools|xvfb|cmd Xvfb|required|a display for Erlang's observer

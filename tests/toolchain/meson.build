@@ -3,6 +3,7 @@ toolchain_env = environment({'PYTHONPATH': meson.project_source_root() / 'tests/
 toolchain_tests = {
   'setup': [],
   'install': [],
+  'bench': ['all'],
   'flags': [],
   'valgrind': ['all'],
   'examples': ['long'],
