@@ -185,6 +185,12 @@ program_of() {
     esac
 }
 
+# engset-bench has memory_burst on demand, since it waits 15 s even with --quick. Here it is an ordinary row.
+engset_rows() {
+    "$engset" --list
+    "$engset" --list-more | sed -n '/^memory_burst$/p'
+}
+
 # Lines "impl:cores:style bench" for every benchmark that a runner has.
 plan=$(for runner in $runners; do
     program=$(program_of "${runner%%:*}")
@@ -193,11 +199,12 @@ plan=$(for runner in $runners; do
     floor:2:*) "$program" --list --cores 2 ;;
     # Left out: what counts no time, runs without the node, or has more work with more schedulers.
     engset:64:*) "$program" --list | grep -vE 'memory|^(idle|tcp_.*|isolated_write|wakeup_p99|late_.*)$' ;;
+    engset:*) engset_rows ;;
     *) "$program" --list ;;
     esac 2>>"$log" | sed "s/^/$runner /"
 done)
 # What Engset runs on demand only, if it is named.
-on_demand=$([ -z "$engset" ] || "$engset" --list-more 2>>"$log")
+on_demand=$([ -z "$engset" ] || "$engset" --list-more 2>>"$log" | sed '/^memory_burst$/d')
 for bench in $only; do
     if echo "$on_demand" | grep -qxF -- "$bench"; then
         for runner in $runners; do
@@ -231,7 +238,7 @@ if [ -n "$only" ]; then
     done
     all=$named
 fi
-left_out=$([ -z "$engset" ] || "$engset" --list | grep -vxF "$(echo "$all" | tr ' ' '\n')" | sed 's/.*/"&"/' | paste -sd, -)
+left_out=$([ -z "$engset" ] || engset_rows | grep -vxF "$(echo "$all" | tr ' ' '\n')" | sed 's/.*/"&"/' | paste -sd, -)
 
 # --- the runs ---
 

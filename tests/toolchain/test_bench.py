@@ -11,6 +11,7 @@ PROGRAM = '''#!/bin/sh
 case $1 in
 --list) printf '%%s\\n' savina_a savina_b shape_farm_1us shape_farm_10us late_200us spawn_seq skynet big call timers \\
     monitor_restart memory table_a table_b ;;
+--list-more) echo memory_burst; echo memory10m ;;
 --json)
     case %(name)s:$3 in engset:*) ns=100 ;; go:savina_a) ns=50 ;; erlang:savina_b) ns=800 ;; *) ns=900 ;; esac
     printf '{"bench":"%%s","impl":"%(name)s","version":"1","cores":%%d,"ns_per_op":%%d}\\n' $3 $5 $ns ;;
@@ -51,6 +52,7 @@ def test_the_main_run_fills_both_pages_and_the_chart(root, temp):
     for text in (said, (temp / 'README.md').read_text(), (temp / 'bench/README.md').read_text()):
         assert 'ratios is 2.00.\nThe worst is 0.50, in `savina_a`' in text and 'QUICK' in text, text
     assert re.search('shape_farm_10us.*one core 1.6', said) and not re.search('shape_farm_1us.*one core', said), said
+    assert '| memory_burst' in said and 'memory10m' not in said, said
     assert 'savina_b' in xml.etree.ElementTree.parse(temp / 'bench/chart.svg').getroot().itertext()
 
 
