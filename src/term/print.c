@@ -69,7 +69,7 @@ static bool is_reserved(const char *text, size_t length)
                                     "end",    "fun",     "if",      "let",  "not",   "of",   "or",
                                     "orelse", "receive", "rem",     "try",  "when",  "xor"};
     for (size_t i = 0; i < sizeof words / sizeof *words; i++)
-        if (strlen(words[i]) == length && memcmp(words[i], text, length) == 0)
+        if (words[i][0] == text[0] && strlen(words[i]) == length && memcmp(words[i], text, length) == 0)
             return true;
     return false;
 }
@@ -120,11 +120,23 @@ static void put_escaped(struct sink *sink, uint32_t c, const char *bytes, unsign
     }
 }
 
+/* Returns how many bytes at the start of `text` are ASCII and need no escape. */
+static size_t print_plain_length(const char *text, size_t length, char quote)
+{
+    size_t at = 0;
+    while (at < length && text[at] >= ' ' && text[at] <= '~' && text[at] != quote && text[at] != '\\')
+        at++;
+    return at;
+}
+
 /* `text` must be valid UTF-8. */
 static void put_quoted(struct sink *sink, const char *text, size_t length, char quote)
 {
     print_put(sink, &quote, 1);
-    for (size_t at = 0; at < length;) {
+    size_t at = print_plain_length(text, length, quote);
+    if (at > 0)
+        print_put(sink, text, at);
+    while (at < length) {
         uint32_t c = 0;
         unsigned step = esi_utf8_decode(text + at, length - at, &c);
         if (step == 0)
@@ -216,7 +228,7 @@ static void put_bits(struct sink *sink, es_term term)
         size = sink->limits.bytes;
         cut = true;
     }
-    for (uint64_t at = 0; at < size && is_text;) {
+    for (uint64_t at = print_plain_length((const char *)bytes, (size_t)size, '"'); at < size && is_text;) {
         uint32_t c = 0;
         unsigned step = esi_utf8_decode((const char *)bytes + at, (size_t)(size - at), &c);
         if (step == 0 && cut && size - at < 4 && at > 0)
