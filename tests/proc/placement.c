@@ -5,7 +5,7 @@
 #include "proc/schedule/scheduler.h"
 
 /* The time of a reduction in processes that talk, that compute a little, and that compute. */
-enum { MS = 1000000, TALK_NS = 10, BETWEEN_NS = 100, COMPUTE_NS = 1000 };
+enum { MS = 1000000, TALK_NS = 10, BETWEEN_NS = 60, COMPUTE_NS = 1000 };
 
 static struct esi_scheduler here, there;
 static struct esi_worker worker_here = {.scheduler = &here}, worker_there;
@@ -92,9 +92,14 @@ static void test_a_time_that_cache_lines_may_cause_counts_only_on_one_core(void 
     assert_false(run_for_a_millisecond(BETWEEN_NS));
     for (int ms = 0; ms < 32; ms++)
         assert_true(run_for_a_millisecond(BETWEEN_NS));
+    now_ns++;
+    assert_true(steal());
     assert_false(run_for_a_millisecond(BETWEEN_NS)); /* to measure again */
     assert_true(run_for_a_millisecond(BETWEEN_NS));
-    assert_false(run_for_a_millisecond(TALK_NS));
+    assert_true(steal());
+    assert_true(run_for_a_millisecond(BETWEEN_NS * 3 / 2));
+    assert_false(run_for_a_millisecond(BETWEEN_NS * 5 / 2)); /* two cores are slower than one */
+    assert_false(esi_scheduler_has_backlog(&there));
 }
 
 static void test_idle_time_does_not_count_as_work(void **state)

@@ -6,9 +6,9 @@
 #define HINT_SET(field, value) \
     (HINT_GET(field) == (value) ? (void)0 : atomic_store_explicit(&(field), (value), memory_order_relaxed))
 
-/* Sharing pays from SHARE_NS a reduction on. But moved cache lines alone can make a reduction take up to MOVED_NS.
- * A time between the two counts only if it was measured on one core, and then for VALID_NS. */
-enum { SHARE_NS = 40, MOVED_NS = 200, VALID_NS = 32 * ESI_TURN_NS };
+/* Sharing pays from SHARE_NS a reduction on. From TRY_NS on it may pay, by the program and the machine: a trial
+ * compares the time with that on one core, which is measured anew after TRIAL_NS. */
+enum { TRY_NS = 40, SHARE_NS = 200, TRIAL_NS = 32 * ESI_TURN_NS };
 enum { PAUSE_MAX_NS = 512 * ESI_TURN_NS, REDUCTIONS_A_SWITCH = 4, FIRST_WAKE_LENGTH = 16 };
 
 static void placement_measure_from(struct esi_scheduler *s, uint64_t now_ns)
@@ -24,14 +24,61 @@ void esi_placement_init(struct esi_scheduler *s, uint64_t now_ns)
     placement_measure_from(s, now_ns);
 }
 
-static bool placement_should_share(struct esi_scheduler *s, uint64_t reduction_ns, uint64_t now_ns)
+/* Processes go from `from` to `to`. What is known about them goes along. */
+static void placement_move(struct esi_placement *from, struct esi_placement *to, uint64_t now_ns)
 {
-    struct esi_placement *p = &s->placement;
-    if (reduction_ns < SHARE_NS || reduction_ns >= MOVED_NS)
-        return reduction_ns >= SHARE_NS;
-    if (esi_placement_state(s) != ESI_PLACEMENT_SHARES && p->was_alone && HINT_GET(p->split_ns) < p->since_ns)
-        HINT_SET(p->shares_until_ns, now_ns + VALID_NS);
-    return now_ns < HINT_GET(p->shares_until_ns);
+    const uint32_t state =
+        HINT_GET(from->state) == ESI_PLACEMENT_SHARES ? ESI_PLACEMENT_SHARES : ESI_PLACEMENT_KEEPS;
+    HINT_SET(to->state, state);
+    HINT_SET(to->shares_until_ns, HINT_GET(from->shares_until_ns));
+    HINT_SET(to->alone_ns, HINT_GET(from->alone_ns));
+    HINT_SET(to->pause_ns, HINT_GET(from->pause_ns));
+    HINT_SET(to->split_ns, now_ns);
+    HINT_SET(from->split_ns, now_ns);
+    HINT_SET(to->partner, from);
+    HINT_SET(from->partner, to);
+}
+
+static void placement_double_pause(struct esi_placement *p)
+{
+    const uint64_t doubled_ns = 2 * HINT_GET(p->pause_ns) + ESI_TURN_NS;
+    HINT_SET(p->pause_ns, doubled_ns < PAUSE_MAX_NS ? doubled_ns : PAUSE_MAX_NS);
+}
+
+/* Two cores are no faster than one: ends the trial on both. */
+static void placement_fail_trial(struct esi_placement *p, uint64_t now_ns)
+{
+    HINT_SET(p->state, ESI_PLACEMENT_KEEPS);
+    HINT_SET(p->shares_until_ns, 0);
+    placement_double_pause(p);
+    struct esi_placement *partner = HINT_GET(p->partner);
+    if (partner && now_ns < HINT_GET(partner->shares_until_ns))
+        placement_move(p, partner, now_ns);
+}
+
+static enum esi_placement_state placement_decide(struct esi_placement *p, uint64_t reduction_ns,
+                                                 uint64_t now_ns)
+{
+    if (reduction_ns >= SHARE_NS || esi_node.spreads)
+        return ESI_PLACEMENT_SHARES;
+    const uint64_t pause_ns = HINT_GET(p->pause_ns), busy_ns = now_ns - p->since_ns;
+    if (now_ns < HINT_GET(p->shares_until_ns)) {
+        if (reduction_ns < TRY_NS || reduction_ns >= 2 * HINT_GET(p->alone_ns)) {
+            placement_fail_trial(p, now_ns);
+            return ESI_PLACEMENT_KEEPS;
+        }
+        HINT_SET(p->pause_ns, pause_ns > busy_ns ? pause_ns - busy_ns : 0);
+        return ESI_PLACEMENT_SHARES;
+    }
+    if (now_ns < HINT_GET(p->split_ns) + pause_ns)
+        return ESI_PLACEMENT_KEEPS;
+    if (reduction_ns < TRY_NS)
+        return ESI_PLACEMENT_OFFERS;
+    if (!p->was_alone || HINT_GET(p->split_ns) > p->since_ns)
+        return ESI_PLACEMENT_KEEPS;
+    HINT_SET(p->alone_ns, reduction_ns);
+    HINT_SET(p->shares_until_ns, now_ns + TRIAL_NS);
+    return ESI_PLACEMENT_SHARES;
 }
 
 void esi_placement_update(struct esi_scheduler *s, uint64_t now_ns)
@@ -41,12 +88,8 @@ void esi_placement_update(struct esi_scheduler *s, uint64_t now_ns)
     if (busy_ns < 2 * (uint64_t)ESI_WAKE_NS)
         return;
     const uint64_t reduction_ns = busy_ns / (p->reductions + picks * REDUCTIONS_A_SWITCH + 1);
-    uint32_t state = ESI_PLACEMENT_SHARES, wake_mask = 0;
-    if (!esi_node.spreads && !placement_should_share(s, reduction_ns, now_ns)) {
-        const bool is_due = now_ns >= HINT_GET(p->split_ns) + HINT_GET(p->pause_ns);
-        state = is_due ? ESI_PLACEMENT_OFFERS : ESI_PLACEMENT_KEEPS;
-        wake_mask = UINT32_MAX;
-    }
+    const uint32_t state = placement_decide(p, reduction_ns, now_ns);
+    uint32_t wake_mask = state == ESI_PLACEMENT_SHARES ? 0 : UINT32_MAX;
     while (!esi_node.spreads && wake_mask < picks * ESI_WAKE_NS / busy_ns)
         wake_mask = 2 * wake_mask + 1;
     HINT_SET(p->state, state);
@@ -80,24 +123,11 @@ bool esi_placement_may_steal(struct esi_scheduler *s, struct esi_scheduler *vict
                                                    memory_order_relaxed, memory_order_relaxed);
 }
 
-/* Processes go from `from` to `to`. What is known about them goes along. */
-static void placement_move(struct esi_placement *from, struct esi_placement *to, uint64_t now_ns)
-{
-    const uint32_t state =
-        HINT_GET(from->state) == ESI_PLACEMENT_SHARES ? ESI_PLACEMENT_SHARES : ESI_PLACEMENT_KEEPS;
-    HINT_SET(to->state, state);
-    HINT_SET(to->shares_until_ns, HINT_GET(from->shares_until_ns));
-    HINT_SET(to->pause_ns, HINT_GET(from->pause_ns));
-    HINT_SET(to->split_ns, now_ns);
-    HINT_SET(from->split_ns, now_ns);
-}
-
 void esi_placement_stole(struct esi_scheduler *s, struct esi_scheduler *victim, uint64_t now_ns)
 {
     struct esi_placement *p = &victim->placement;
     if (esi_placement_state(victim) != ESI_PLACEMENT_SHARES) {
-        const uint64_t doubled_ns = 2 * HINT_GET(p->pause_ns) + ESI_TURN_NS;
-        HINT_SET(p->pause_ns, doubled_ns < PAUSE_MAX_NS ? doubled_ns : PAUSE_MAX_NS);
+        placement_double_pause(p);
         placement_measure_from(s, now_ns);
     }
     s->placement.was_alone = false;

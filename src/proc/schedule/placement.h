@@ -4,7 +4,7 @@
  * messages. So a scheduler divides the time in which it was busy by the reductions of that time.
  *
  * If a reduction takes long, the scheduler *shares*: others may steal from its queue and its next slot, and it wakes
- * one of them for each ESI_WAKE_NS of work that waits.
+ * one of them for each ESI_WAKE_NS of work that waits. If the time is near the limit, it shares on trial.
  *
  * Otherwise it *keeps* its processes. They may still form groups that do not talk to each other, so:
  *

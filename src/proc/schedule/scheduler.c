@@ -203,7 +203,11 @@ struct esi_process *esi_scheduler_pick(struct esi_worker *w)
     look_around(s);
     /* Pinned processes alternate with all others: a pinned one that never waits would otherwise keep the
      * others from running for ever. */
-    struct esi_process *p = w->was_pinned ? NULL : pop_pinned(w);
+    struct esi_process *p = NULL;
+    if (!w->was_pinned)
+        p = pop_pinned(w);
+    else /* it has a new turn each time, which its partner in the next slot must not inherit */
+        s->slice_budget = 0;
     w->was_pinned = p != NULL;
     if (p)
         goto fresh;

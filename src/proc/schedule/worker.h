@@ -40,7 +40,8 @@ struct esi_placement {
     char apart[64];
     _Atomic(uint32_t) state;
     _Atomic(uint32_t) wake_mask; /* 2^n - 1: each 2^n processes that wait are worth a wake-up */
-    _Atomic(uint64_t) shares_until_ns;
+    _Atomic(uint64_t) shares_until_ns, alone_ns; /* of a trial: its end, and a reduction's time before it */
+    _Atomic(struct esi_placement *) partner;     /* of the last split, or NULL */
     _Atomic(uint64_t)
         split_ns; /* when processes last came from another scheduler or went there, or it woke up */
     _Atomic(uint64_t) pause_ns; /* from then to its next offer */
