@@ -11,9 +11,10 @@
 #include <unistd.h>
 #include "platform/thread.h"
 
-#define NICE_LOWERED    10
-#define NICE_WORST      19
-#define LONG_STRETCH_NS 4000000 /* the kernel's default is at most 3 ms */
+#define NICE_LOWERED     10
+#define NICE_WORST       19
+#define SHORT_STRETCH_NS 100000  /* the least that the kernel takes */
+#define LONG_STRETCH_NS  4000000 /* the kernel's default is at most 3 ms */
 
 static bool set_policy(pid_t tid, int policy)
 {
@@ -40,6 +41,12 @@ static void set_stretch(pid_t tid, int policy, int nice, uint64_t stretch_ns)
     struct attributes a = {
         .size = sizeof a, .policy = (uint32_t)policy, .nice = nice, .runtime_ns = stretch_ns};
     (void)syscall(SYS_sched_setattr, tid, &a, 0); /* if refused, it runs as any other thread */
+}
+
+void esi_thread_set_short_slices(bool are_short)
+{
+    if (sched_getscheduler(0) == SCHED_OTHER)
+        set_stretch(0, SCHED_OTHER, getpriority(PRIO_PROCESS, 0), are_short ? SHORT_STRETCH_NS : 0);
 }
 
 /* Runs in a thread of its own, which then ends: can a raised nice value be lowered again? */

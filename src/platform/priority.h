@@ -20,4 +20,8 @@ bool esi_thread_lower_priority(pid_t tid, struct esi_thread_priority *before);
  * Any thread. */
 bool esi_thread_restore_priority(pid_t tid, const struct esi_thread_priority *before);
 
+/* Gives the calling thread the shortest time slices, or the usual ones again. With short ones it gets a core
+ * sooner (Linux 6.12), and no larger share of it. Threads and programs that it starts inherit them. */
+void esi_thread_set_short_slices(bool are_short);
+
 #endif

@@ -1,10 +1,14 @@
 /* worker_threads.c - the memory of a worker whose thread went home: what others may still do with it; and when
  * threads begin. Where no node runs, threads are extras. */
+#include <dirent.h>
 #include <errno.h>
 #include <pthread.h>
 #include <sched.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/syscall.h>
 #include <time.h>
+#include <unistd.h>
 #include "case.h"
 #include "base/alloc.h"
 #include "proc/node/node.h"
@@ -138,12 +142,72 @@ static void test_nothing_runs_before_each_scheduler_has_its_thread(void **state)
     is_node = false;
 }
 
+/* 0: the kernel does not tell. */
+static uint64_t slice_ns_of(pid_t tid)
+{
+    uint64_t attributes[6] = {0}; /* struct sched_attr */
+    return syscall(SYS_sched_getattr, tid, attributes, sizeof attributes, 0) == 0 ? attributes[3] : 0;
+}
+
+static struct {
+    uint64_t usual_ns;
+    int shorter_count; /* of threads */
+    bool has_run_with_shorter;
+} slices;
+static _Atomic(int) computing_count;
+enum { COMPUTING = 4 };
+
+static void count_shorter_slices(void)
+{
+    DIR *threads = opendir("/proc/self/task");
+    if (!threads)
+        return;
+    for (const struct dirent *entry; (entry = readdir(threads));) {
+        const uint64_t slice_ns = slice_ns_of((pid_t)strtol(entry->d_name, NULL, 10));
+        slices.shorter_count += slice_ns && slice_ns < slices.usual_ns;
+    }
+    closedir(threads);
+}
+
+/* Keeps its thread until all have one, so each but the first runs in a thread that the watchdog has opened. */
+static void computes(void)
+{
+    if (slice_ns_of(0) < slices.usual_ns)
+        slices.has_run_with_shorter = true;
+    computing_count++;
+    while (computing_count < COMPUTING)
+        sched_yield();
+}
+
+static void causes_hand_overs(void *unused)
+{
+    (void)unused;
+    for (int i = 1; i < COMPUTING; i++)
+        es_spawn(computes);
+    computes();
+    count_shorter_slices();
+}
+
+static void test_the_watchdog_has_short_time_slices_and_no_process_inherits_them(void **state)
+{
+    (void)state;
+    slices.usual_ns = slice_ns_of(0);
+    if (!slices.usual_ns || sched_getscheduler(0) != SCHED_OTHER)
+        skip(); /* before Linux 6.12, or under a policy that the runtime leaves alone */
+    is_node = true;
+    assert_int_equal(es_run(causes_hand_overs, NULL, &(es_options){.schedulers = 1}), 0);
+    is_node = false;
+    assert_true(slices.shorter_count > 0);
+    assert_false(slices.has_run_with_shorter);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_lock_that_somebody_holds_outlives_the_thread),
         cmocka_unit_test(test_memory_that_a_process_may_point_at_stays_when_there_is_no_new_thread),
         cmocka_unit_test(test_nothing_runs_before_each_scheduler_has_its_thread),
+        cmocka_unit_test(test_the_watchdog_has_short_time_slices_and_no_process_inherits_them),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -77,6 +77,7 @@ static struct {
     const struct esi_attach_hooks *attach;
     _Atomic(pid_t) tid;
     bool is_started;
+    bool has_short_slices;
     bool saw_blocked; /* in the current check */
     bool is_soon;     /* the check before saw that, so this one is early */
     bool is_tick;     /* this check counts for turns */
@@ -282,6 +283,16 @@ static void look_at_question(struct esi_worker *w, uint64_t ran_ns)
         esi_worker_answer_for(w);
 }
 
+/* From the first hand-over on, more threads may compute than there are cores. With the usual time slices the
+ * watchdog would wait behind several of them, for a tick of the kernel each. */
+static void watchdog_hand_over(struct esi_worker *w)
+{
+    if (!esi_worker_hand_over(w) || dog.has_short_slices)
+        return;
+    esi_thread_set_short_slices(true);
+    dog.has_short_slices = true;
+}
+
 /* Checks one worker. True: it runs a process. */
 static bool watchdog_look_at(struct esi_worker *w, uint64_t now)
 {
@@ -298,7 +309,7 @@ static bool watchdog_look_at(struct esi_worker *w, uint64_t now)
         esi_worker_end_turn(w);
     if (ran_ns && !esi_node.is_driven && scheduler &&
         (has_had_its_time(scheduler, ran_ns) || ((ran_ns >= TICK_NS || dog.is_soon) && is_blocked(w))))
-        esi_worker_hand_over(w);
+        watchdog_hand_over(w);
     if (ran_ns && (atomic_load_explicit(&p->flags, memory_order_relaxed) & ESI_FLAG_ASKED))
         look_at_question(w, ran_ns);
     if (ran_ns >= TICK_NS)
@@ -408,6 +419,7 @@ static void watchdog_main(void *argument)
     (void)argument;
     int quiet = 0;
     dog.tid = esi_thread_id();
+    dog.has_short_slices = false;
     while (!atomic_load_explicit(&dog.is_stopping, memory_order_acquire)) {
         if (atomic_exchange(&dog.wants_update, false) && dog.attach)
             dog.attach->update(atomic_exchange(&dog.is_signalled, false));

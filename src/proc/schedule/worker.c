@@ -308,6 +308,8 @@ void esi_worker_main(void *argument)
      * schedulers have their threads. */
     pthread_mutex_lock(&esi_node.lock);
     pthread_mutex_unlock(&esi_node.lock);
+    if (atomic_load_explicit(&esi_node.handovers, memory_order_relaxed))
+        esi_thread_set_short_slices(false); /* it has inherited the watchdog's */
     esi_worker_become(w);
     w->tid = esi_thread_id();
     w->errno_address = es_errno();
