@@ -261,9 +261,10 @@ static void computes_until_the_other_is_served(void)
         if (!ring(1) || !comes_true(other_is_served))
             atomic_store(&missing, 1);
         esi_leave();
-        if (atomic_load(&is_last))
+        const bool was_last = atomic_load(&is_last);
+        sem_post(&answers); /* first: the turn may end in the send, and the node before the next one */
+        if (was_last)
             es_send(pid_of(0), stop);
-        sem_post(&answers);
     }
 }
 
