@@ -105,6 +105,9 @@ void esi_sleep_doomed(struct esi_process *p)
         esi_make_runnable(p, false);
 }
 
+/* As for a spawn. Otherwise many ends would look like computing to placement.c. */
+enum { REDUCTIONS_AN_END = 20 };
+
 /* Does what the process asked for when it left its stack. */
 static __attribute__((noinline)) void leave_serve(struct esi_worker *w, struct esi_process *p)
 {
@@ -138,6 +141,8 @@ static __attribute__((noinline)) void leave_serve(struct esi_worker *w, struct e
         esi_make_runnable(p, false);
         break;
     case ESI_REQUEST_ENDED:
+        if (w->scheduler)
+            w->scheduler->placement.reductions += REDUCTIONS_AN_END;
         give_stack_back(w, p);
         esi_life.gone(p);
         break;

@@ -179,8 +179,11 @@ static bool next_gets_a_turn(struct esi_scheduler *s)
 static struct esi_process *pick_next(struct esi_scheduler *s)
 {
     struct esi_process *p = s->next;
-    if (!p && !(p = s->next = esi_shared_next_take(s)))
-        return NULL;
+    if (!p) {
+        if (!(p = esi_shared_next_take(s)))
+            return NULL;
+        s->next = p;
+    }
     if (s->slice_budget <= 0 && next_gets_a_turn(s)) {
         s->has_given_turn = true;
         atomic_store_explicit(&s->turn_ticks, 0, memory_order_relaxed);
@@ -326,7 +329,9 @@ void esi_scheduler_sleep(struct esi_worker *w)
     const uint64_t now_ns = fire_timers_now(s);
     if (esi_scheduler_waiting(s) || s->next)
         return;
-    if ((s->next = esi_steal_patiently(w, now_ns))) {
+    struct esi_process *stolen = esi_steal_patiently(w, now_ns);
+    if (stolen) {
+        s->next = stolen;
         esi_placement_was_idle(s, now_ns, esi_clock_now_ns());
         s->slice_budget = ESI_BUDGET;
         atomic_store_explicit(&s->turn_ticks, 0, memory_order_relaxed);

@@ -316,6 +316,8 @@ void esi_worker_main(void *argument)
     atomic_store_explicit(&w->in_runtime, 1, memory_order_relaxed);
     if (esi_node.is_sim && esi_rules)
         atomic_store_explicit(&w->lost, ESI_LOST_SIMULATED, memory_order_relaxed);
+    if (w->scheduler) /* the start of a thread is no work of processes */
+        w->scheduler->placement.since_ns = esi_clock_now_ns();
     esi_fiber_init_thread(&w->fiber);
     if (sigsetjmp(w->jump, 1))
         landed(esi_worker_self());

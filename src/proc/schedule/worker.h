@@ -52,6 +52,7 @@ struct esi_scheduler {
     struct esi_runq runq;
     /* The next slot while the scheduler shares. Only the holder fills it; any thread may empty it. */
     _Atomic(struct esi_process *) shared_next;
+    char apart_from_thieves[56];
     struct esi_process *next;   /* the next slot otherwise; only the holder uses it */
     struct esi_pool_cache pool; /* only the holder uses it and the following ones */
     /* While is_gathering: the processes that have lost the next slot, on their way to the queue. */
