@@ -1,6 +1,7 @@
 /* tests/proc/runq.c - the queue of runnable processes by itself: who is taken when. */
 #include "case.h"
 #include "proc/schedule/runq.h"
+#include "proc/schedule/scheduler.h"
 #include "proc/schedule/worker.h"
 
 enum { MANY = 8 };
@@ -176,6 +177,97 @@ static void test_processes_that_are_put_together_keep_their_order_and_priorities
         assert_int_equal(take_turn(), expected[i]);
 }
 
+static void put_event(int number)
+{
+    struct esi_list list;
+    int32_t count;
+    const int32_t before = queue.length;
+    esi_list_init(&list);
+    esi_list_push_back(&list, &processes[number].in_queue);
+    assert_int_equal(esi_runq_put_events(&queue, &list, &count), before + 1);
+    assert_int_equal(count, 1);
+}
+
+/* Each digit is the number of a process. The queue is empty afterwards. */
+static void expect_turns(const char *numbers)
+{
+    for (; *numbers; numbers++)
+        assert_int_equal(take_turn(), *numbers - '0');
+    assert_int_equal(take_turn(), -1);
+    assert_true(esi_runq_is_counted(&queue));
+}
+
+/* An event wakes process `number` before each turn. Returns how many turns it gets before `other`. */
+static int count_events_before(int number, int other)
+{
+    int count = 0;
+    for (int taken; (taken = take_turn()) != other && count <= ESI_EVENTS_AHEAD; count++) {
+        assert_int_equal(taken, number);
+        put_event(number);
+    }
+    return count;
+}
+
+static void test_events_alternate_with_the_line(void **state)
+{
+    (void)state;
+    put(0);
+    put(1);
+    for (int i = 2; i < 6; i++)
+        put_event(i);
+    expect_turns("203145");
+}
+
+static void test_a_bounded_number_of_events_goes_before_a_used_up_turn(void **state)
+{
+    (void)state;
+    static struct esi_worker worker;
+    for (int i = 0; i < 3; i++) {
+        processes[i].last_worker = &worker;
+        processes[i].budget = i == 2;
+        put(i);
+    }
+    put_event(3);
+    assert_int_equal(count_events_before(3, 0), ESI_EVENTS_AHEAD);
+    assert_int_equal(count_events_before(3, 1), ESI_EVENTS_AHEAD);
+    assert_int_equal(count_events_before(3, 2), 1);
+}
+
+static void test_events_keep_their_priorities(void **state)
+{
+    (void)state;
+    processes[1].priority = ES_PRIORITY_LOW;
+    processes[3].priority = ES_PRIORITY_HIGH;
+    put(0);
+    for (int i = 1; i <= 3; i++)
+        put_event(i);
+    expect_turns("3201");
+}
+
+static void test_events_count_as_normal_processes_beside_a_low_one(void **state)
+{
+    (void)state;
+    processes[0].priority = ES_PRIORITY_LOW;
+    put(0);
+    put_event(1);
+    assert_int_equal(count_events_before(1, 0), 7);
+}
+
+static void test_an_event_can_be_stolen_or_removed(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 3; i++)
+        put_event(i);
+    int64_t steps = MANY;
+    assert_true(esi_runq_remove(&queue, &processes[1], &steps));
+    struct esi_list loot;
+    esi_list_init(&loot);
+    assert_int_equal(esi_runq_steal(&queue, &loot, 64), 1);
+    assert_ptr_equal(esi_list_pop_front(&loot), &processes[0].in_queue);
+    assert_true(esi_runq_has_no_higher(&queue));
+    expect_turns("2");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -192,6 +284,13 @@ int main(void)
             a_thief_takes_half_from_the_line_first_and_then_the_oldest_of_the_young, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_processes_that_are_put_together_keep_their_order_and_priorities,
                                         set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_events_alternate_with_the_line, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_a_bounded_number_of_events_goes_before_a_used_up_turn, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(test_events_keep_their_priorities, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_events_count_as_normal_processes_beside_a_low_one, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(test_an_event_can_be_stolen_or_removed, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -73,8 +73,8 @@ module_tests += ['application_settings', 'supervisor_limits']
 module_tests += 'trim'
 module_thread_tests += ['trim', 'poll_spin']
 
-module_tests += 'registry'
-module_thread_tests += 'registry'
+module_tests += ['registry', 'turns']
+module_thread_tests += ['registry', 'turns']
 
 module_tests += 'thread_exit'
 module_tests += ['fork', 'marked']
