@@ -160,6 +160,43 @@ static void ended_once_or_came_back(void)
         explore_expect(esi_inbox_has_any(&p->inbox) || p->taken == block);
 }
 
+/* ------------------------------------------------------------ the end of a turn */
+
+static void end_turn(void)
+{
+    atomic_store_explicit(&esi_node.schedulers[0].turn_ticks, ESI_TICKS_A_TURN, memory_order_relaxed);
+    esi_worker_end_turn(stage_worker(0));
+}
+
+static void end_turn_and_take_away(void)
+{
+    end_turn();
+    take_away();
+    end_turn();
+}
+
+static void use_for_worker(struct esi_worker *w, void *unused)
+{
+    (void)unused;
+    use(w);
+}
+
+static void inspect(void)
+{
+    esi_worker_look_at(stage_worker(0), use_for_worker, NULL);
+}
+
+/* The reader may have dropped the request. The next tick repeats it. */
+static void turn_ends_by_the_next_tick(void)
+{
+    explore_expect(came_back);
+    if (p->budget) {
+        end_turn();
+        compute();
+    }
+    explore_expect(p->budget == 0);
+}
+
 static const struct explore_script scripts[] = {
     {"a scheduler has one user at a time",
      set_up,
@@ -176,6 +213,16 @@ static const struct explore_script scripts[] = {
      {come_back, strand, push},
      ended_once_or_came_back,
      1},
+    {"the end of a turn hides no hand-over",
+     set_up,
+     {compute, end_turn_and_take_away, wait_for_a_scheduler},
+     has_one_holder,
+     5},
+    {"the end of a turn lets no worker into the runtime while it is inspected",
+     set_up,
+     {compute, end_turn, inspect},
+     turn_ends_by_the_next_tick,
+     0},
 };
 
 int main(int argc, char **argv)

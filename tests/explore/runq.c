@@ -46,6 +46,7 @@ static void each_was_had_once(void)
     for (int i = 0; i < 2; i++) {
         if (esi_node.schedulers[i].next)
             have(esi_node.schedulers[i].next);
+        have(esi_node.schedulers[i].shared_next);
         have_all(queue(i));
     }
     for (int i = 0; i < MANY; i++)
@@ -107,6 +108,49 @@ static void wake_from_outside(void)
     esi_make_runnable(p[3], true);
 }
 
+/* ------------------------------------------------------------ the shared next slot */
+
+/* The holder seems not to come back, so a thief also takes a single process, until the holder picks. */
+static void set_up_shared(void)
+{
+    set_up();
+    esi_node.schedulers[0].bypasses_next = true;
+    esi_node.schedulers[0].is_starving = 1;
+    have(p[2]);
+    have(p[3]);
+}
+
+static void wake_two(void)
+{
+    stage_become(0, NULL);
+    for (int i = 0; i < 2; i++) {
+        p[i]->budget = 1; /* a plain write, as that of the thread that picks it */
+        esi_make_runnable(p[i], true);
+    }
+}
+
+static void wake_two_and_pick(void)
+{
+    wake_two();
+    esi_node.schedulers[0].slice_budget = ESI_BUDGET;
+    have(esi_scheduler_pick(stage_worker(0)));
+}
+
+static void wake_two_and_stop_sharing(void)
+{
+    struct esi_scheduler *s = &esi_node.schedulers[0];
+    wake_two();
+    s->placement.reductions = ESI_TURN_NS; /* a nanosecond each */
+    esi_scheduler_update_placement(s, s->placement.since_ns + ESI_TURN_NS);
+    explore_expect(!s->bypasses_next && !s->shared_next);
+}
+
+static void pick_twice(void)
+{
+    pick();
+    pick();
+}
+
 static const struct explore_script scripts[] = {
     {"holder, thief and a thread from outside at one queue",
      set_up_queue,
@@ -116,6 +160,16 @@ static const struct explore_script scripts[] = {
     {"two schedulers pick, one of them steals, while somebody is woken",
      set_up,
      {wake_three_and_pick, pick, wake_from_outside},
+     each_was_had_once,
+     0},
+    {"holder or thief gets the process in the shared slot",
+     set_up_shared,
+     {wake_two_and_pick, pick_twice},
+     each_was_had_once,
+     0},
+    {"a scheduler stops sharing beside a thief",
+     set_up_shared,
+     {wake_two_and_stop_sharing, pick_twice},
      each_was_had_once,
      0},
 };
