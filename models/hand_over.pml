@@ -2,15 +2,19 @@
  *
  *   worker, entering the runtime:   in_runtime = 1; barrier; lost?  then, under the lock: what was decided, and taking note of it
  *   watchdog, under the lock:       lost = what; barrier; in_runtime?  then: put back as it was, or: look again, and give away or strand
+ *   the end of a turn, no lock:     the watchdog exchanges NOT for TURN, the worker TURN for NOT
  *
  * Proved: the scheduler has one user at a time; who uses it holds it; a worker waits as stranded only if it was stranded; nobody is
  * stranded for what another slice did.
  * BUG=1  the worker waits for the lock, and looks at `lost` after it gave it back: an attempt under way then counts as decided
  * BUG=2  an attempt that fails sets `lost` to NOT instead of what it was
- * BUG=3  the watchdog does not look again at what it read before it caught the worker */
+ * BUG=3  the watchdog does not look again at what it read before it caught the worker
+ * BUG=4  the end of a turn overwrites any value of `lost`
+ * BUG=5  the worker clears any value of `lost` as if it were TURN */
 #define NOT       0
 #define SCHEDULER 1
 #define STRANDED  2
+#define TURN      3
 #define NOBODY    0
 #define WORKER    1
 #define SPARE     2
@@ -30,6 +34,7 @@ inline use() { users++; assert(users == 1); users-- }
 proctype Worker()
 {
     byte decided;
+    bool must_settle;
     do
     :: slice < SLICES ->
         slice++;
@@ -40,8 +45,10 @@ proctype Worker()
         od;
         in_runtime = true;                      /* enter */
         decided = NOT;
+        must_settle = (lost != NOT);
+        atomic { if :: must_settle && (lost == TURN || BUG == 5) -> lost = NOT; must_settle = false :: else fi };
         if
-        :: lost != NOT ->
+        :: must_settle ->
 #if BUG == 1
             lock(); unlock();
             decided = lost;
@@ -90,10 +97,12 @@ proctype Watchdog()
         i++;
         seen_slice = slice;
         if
+        :: atomic { if :: lost == NOT || BUG == 4 -> lost = TURN :: else fi }    /* end the turn */
         :: lock();                                              /* hand over */
             seen_holds = (holder == WORKER);
             if
-            :: seen_holds && lost == NOT ->
+            :: seen_holds && (lost == NOT || lost == TURN) ->
+                before = lost;
                 lost = SCHEDULER;
                 if
                 :: !in_runtime ->
@@ -102,7 +111,7 @@ proctype Watchdog()
                     :: holder == WORKER -> holder = SPARE
                     :: else -> lost = NOT
                     fi
-                :: else -> lost = NOT
+                :: else -> lost = before
                 fi
             :: else
             fi;

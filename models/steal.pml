@@ -1,4 +1,5 @@
-/* steal.pml - who runs whom (proc/schedule/runq.c, scheduler.c): two workers, each with its scheduler's line, its young, its next slot.
+/* steal.pml - who runs whom (proc/schedule/runq.c, scheduler.c, steal.c): two workers, each with its scheduler's line, its young, its next slot.
+ * The first scheduler shares its slot: a thief that finds the queue empty may take it. The slot of the second one is private.
  *
  * The first process spawns three more. Each may be woken by one that runs, or from a thread outside, may yield, wait or end. The lists are
  * linked as in base/list.h, each process by its one node; `length` is written under the lock and read without it. Who holds the lock but the
@@ -12,7 +13,9 @@
  * BUG=3  a theft of the last born does not end its parent's turn: the next child is put behind who is not there
  * BUG=4  who is pushed out of the next slot is not put into the line
  * BUG=5  who yields is in the line before its stack is left
- * BUG=6  a thief gives the first of its loot a turn, and forgets the rest */
+ * BUG=6  a thief gives the first of its loot a turn, and forgets the rest
+ * BUG=7  a thief reads the slot and empties it in two steps
+ * BUG=8  the holder reads the slot and fills it in two steps */
 #define N        4
 #define NONE     N
 #define LINE(k)  (N + k)
@@ -67,7 +70,11 @@ inline put(k, n)
 /* esi_make_runnable(n, true) */
 inline make_next(n)
 {
+#if BUG == 8
+    other = slot[me]; slot[me] = n;
+#else
     atomic { other = slot[me]; slot[me] = n };
+#endif
     if :: other != NONE && BUG != 4 -> put(me, other) :: else fi;
     other = NONE
 }
@@ -188,7 +195,15 @@ proctype Worker(byte me)
         :: p == NONE
         fi;
         if :: p == NONE && length[me] > 0 -> take() :: else fi;
-        if :: p == NONE && HAS_BACKLOG(1 - me) -> steal() :: else fi;
+        if
+        :: p == NONE && HAS_BACKLOG(1 - me) -> steal()
+#if BUG == 7
+        :: p == NONE && me == 1 && length[0] == 0 -> p = slot[0]; slot[0] = NONE
+#else
+        :: atomic { p == NONE && me == 1 && length[0] == 0 -> p = slot[0]; slot[0] = NONE }
+#endif
+        :: p != NONE || !HAS_BACKLOG(1 - me)
+        fi;
         if
         :: p != NONE -> run_it(); p = NONE
         :: else ->                                                      /* esi_scheduler_sleep() */
