@@ -35,6 +35,13 @@ WRAP(int, esi_platform_cores, void)
     return MACHINE_CORES_MAX;
 }
 
+/* A copy of the work that waits for the others stops its core, and must keep its scheduler. */
+WRAP(bool, esi_worker_hand_over, void *worker)
+{
+    (void)worker;
+    return false;
+}
+
 void system_pause(void)
 {
     machine_spend(PAUSE_NS);
@@ -220,21 +227,6 @@ static long system_futex(const uint32_t *word, int operation, uint32_t value, co
     return -1;
 }
 
-WRAP(long, syscall, long number, ...)
-{
-    long a[6];
-    va_list arguments;
-    va_start(arguments, number);
-    for (int i = 0; i < 6; i++)
-        a[i] = va_arg(arguments, long);
-    va_end(arguments);
-    if (number == SYS_futex)
-        return system_futex((uint32_t *)a[0], (int)a[1], (uint32_t)a[2], (struct timespec *)a[3]);
-    if (number == SYS_tgkill)
-        machine_fail("the watchdog sends a signal, which the simulated machine cannot deliver");
-    return __real_syscall(number, a[0], a[1], a[2], a[3], a[4], a[5]);
-}
-
 /* The only event here is the poller's interrupt, which is a write(). */
 static const char event_key;
 
@@ -245,10 +237,8 @@ WRAP(ssize_t, write, int fd, const void *bytes, size_t size)
     return __real_write(fd, bytes, size);
 }
 
-WRAP(int, epoll_pwait2, int fd, struct epoll_event *events, int most, const struct timespec *left,
-     const sigset_t *mask)
+static int system_epoll(int fd, struct epoll_event *events, int most, const struct timespec *left)
 {
-    (void)mask;
     uint64_t deadline_ns = left ? machine_now_ns + system_ns_of(left) : MACHINE_NEVER;
     int count;
     machine_spend(SYSTEM_CALL_NS);
@@ -261,5 +251,22 @@ WRAP(int, epoll_pwait2, int fd, struct epoll_event *events, int most, const stru
 WRAP(int, epoll_wait, int fd, struct epoll_event *events, int most, int time_ms)
 {
     struct timespec left = {time_ms / 1000, (long)(time_ms % 1000) * NS_PER_MS};
-    return __wrap_epoll_pwait2(fd, events, most, time_ms < 0 ? NULL : &left, NULL);
+    return system_epoll(fd, events, most, time_ms < 0 ? NULL : &left);
+}
+
+WRAP(long, syscall, long number, ...)
+{
+    long a[6];
+    va_list arguments;
+    va_start(arguments, number);
+    for (int i = 0; i < 6; i++)
+        a[i] = va_arg(arguments, long);
+    va_end(arguments);
+    if (number == SYS_futex)
+        return system_futex((uint32_t *)a[0], (int)a[1], (uint32_t)a[2], (struct timespec *)a[3]);
+    if (number == SYS_epoll_pwait2)
+        return system_epoll((int)a[0], (struct epoll_event *)a[1], (int)a[2], (struct timespec *)a[3]);
+    if (number == SYS_tgkill)
+        machine_fail("the watchdog sends a signal, which the simulated machine cannot deliver");
+    return __real_syscall(number, a[0], a[1], a[2], a[3], a[4], a[5]);
 }

@@ -20,6 +20,7 @@ ES_ATOMS(ping, pong, add, item, done, late);
 
 /* One copy alone does ALONE_TIMES as many operations: the schedulers need time to place its processes. */
 enum { ALONE_TIMES = 20, SENDERS = 8, WATCHED = 100, WARM_UP = 200 };
+enum { STAGES = 8, UNDER_WAY = 64, STAGE_NS = 10000 };
 
 static int schedulers, copies;
 static int64_t operations; /* of one copy */
@@ -151,6 +152,38 @@ static void many_to_one(void)
     receive_items(senders, operations);
 }
 
+/* The machine's variables must not count as lines that move. */
+static __attribute__((no_sanitize("thread"))) void work_compute(uint64_t time_ns)
+{
+    machine_now_ns += time_ns;
+    machine_switch();
+}
+
+static void computes_and_passes_on(es_term argument)
+{
+    es_pid next;
+    work_expect(es_match(argument, &next));
+    for (;;) {
+        wait_for(item);
+        work_compute(STAGE_NS);
+        es_send(next, item);
+    }
+}
+
+static void pipeline(void)
+{
+    es_pid head = es_self();
+    for (int i = 0; i < STAGES; i++)
+        head = es_spawn_link(computes_and_passes_on, head);
+    for (int i = 0; i < UNDER_WAY; i++)
+        es_send(head, item);
+    REPEAT(i)
+    {
+        wait_for(item);
+        es_send(head, item);
+    }
+}
+
 static es_answer on_call(int64_t *sum, es_term request, es_from from)
 {
     (void)request, (void)from;
@@ -270,14 +303,20 @@ static const struct work {
     int64_t operations;
 } works[] =
     {
-        {"pingpong", pingpong, 2000},          {"by_name", by_name, 2000},
-        {"large_message", large_message, 500}, {"call", call, 1000},
-        {"many_to_one", many_to_one, 8000},    {"timer", timer, 2000},
+        {"pingpong", pingpong, 2000},
+        {"by_name", by_name, 2000},
+        {"large_message", large_message, 500},
+        {"call", call, 1000},
+        {"many_to_one", many_to_one, 8000},
+        {"timer", timer, 2000},
 #if __has_include(<engset/chan.h>)
         {"rendezvous", rendezvous, 4000},
 #endif
-        {"spawn_exit", spawn_exit, 2000},      {"monitor_restart", monitor_restart, 1000},
-        {"family_stop", family_stop, 1000},    {"shared_counter", shared_counter, 1000},
+        {"spawn_exit", spawn_exit, 2000},
+        {"monitor_restart", monitor_restart, 1000},
+        {"family_stop", family_stop, 1000},
+        {"pipeline", pipeline, 200},
+        {"shared_counter", shared_counter, 1000},
 },
   *work;
 
