@@ -211,29 +211,20 @@ STORY(a_struct_that_is_read_as_a_tuple_gives_its_place_back, "")
     EXPECT(es_send_wait(p, filler, 0) == ES_ETIMEOUT);
 }
 
-/* Returns a process with a limit in the slot of `before`, which has ended. */
-static es_pid successor_of(es_pid before)
-{
-    for (int tries = 0; tries < 10000; tries++) {
-        es_pid pid = limited(never_looks, ES_LIMIT_DROP_NEWEST);
-        if (esi_process_slot(pid.id) == esi_process_slot(before.id))
-            return pid;
-        es_send_exit(pid, es_am_kill);
-        wait_for_end(pid);
-    }
-    return ES_NO_PID;
-}
-
 /* A sender reads the id, is interrupted, and goes on when another process has the slot. */
 STORY(a_sender_that_counts_late_does_not_count_on_the_next_process_in_the_slot, "")
 {
-    es_pid before = limited(never_looks, ES_LIMIT_DROP_NEWEST);
-    struct esi_process *p = esi_process_slot(before.id);
-    EXPECT(esi_room_take(p, before.id) == ESI_ROOM_TAKEN);
-    es_send_exit(before, es_am_kill);
-    wait_for_end(before);
-    es_pid after = successor_of(before);
-    EXPECT(!es_pid_is_none(after));
+    es_pid before, after = limited(never_looks, ES_LIMIT_DROP_NEWEST);
+    struct esi_process *p;
+    int tries = 0;
+    do { /* a slot that another scheduler frees stays there */
+        before = after;
+        p = esi_process_slot(before.id);
+        EXPECT(esi_room_take(p, before.id) == ESI_ROOM_TAKEN);
+        es_send_exit(before, es_am_kill);
+        wait_for_end(before);
+        after = limited(never_looks, ES_LIMIT_DROP_NEWEST);
+    } while (esi_process_slot(after.id) != p && EXPECT(++tries < 10000));
     EXPECT(esi_room_take(p, before.id) == ESI_ROOM_GONE);
     EXPECT(esi_room_overdraw(p, before.id) == ESI_ROOM_GONE);
     EXPECT(!esi_room_give_back(p, before.id));
