@@ -293,6 +293,22 @@ static void watchdog_hand_over(struct esi_worker *w)
     dog.has_short_slices = true;
 }
 
+/* A tick does not end the turn of a process that has mostly waited for a core since the tick before. */
+static void watchdog_count_tick(struct esi_worker *w, struct esi_scheduler *scheduler)
+{
+    uint32_t ticks = atomic_load_explicit(&scheduler->turn_ticks, memory_order_relaxed);
+    const uint64_t used = used_ns(w->tid);
+    if (ticks + 1 == ESI_TICKS_A_TURN && used - w->used_at_tick_ns < ESI_TURN_NS / 2 &&
+        !esi_thread_is_blocked(w->tid))
+        return;
+    w->used_at_tick_ns = used;
+    /* It fails if another turn has begun. */
+    if (atomic_compare_exchange_strong_explicit(&scheduler->turn_ticks, &ticks, ticks + 1,
+                                                memory_order_relaxed, memory_order_relaxed) &&
+        ticks + 1 >= ESI_TICKS_A_TURN)
+        esi_worker_end_turn(w);
+}
+
 /* Checks one worker. True: it runs a process. */
 static bool watchdog_look_at(struct esi_worker *w, uint64_t now)
 {
@@ -304,9 +320,8 @@ static bool watchdog_look_at(struct esi_worker *w, uint64_t now)
         return false;
     /* A driven node stays in its driver's thread, even if other processes wait. */
     struct esi_scheduler *scheduler = atomic_load_explicit(&w->holds, memory_order_relaxed);
-    if (scheduler && dog.is_tick &&
-        atomic_fetch_add_explicit(&scheduler->turn_ticks, 1, memory_order_relaxed) + 1 >= ESI_TICKS_A_TURN)
-        esi_worker_end_turn(w);
+    if (scheduler && dog.is_tick)
+        watchdog_count_tick(w, scheduler);
     if (ran_ns && !esi_node.is_driven && scheduler &&
         (has_had_its_time(scheduler, ran_ns) || ((ran_ns >= TICK_NS || dog.is_soon) && is_blocked(w))))
         watchdog_hand_over(w);

@@ -145,6 +145,7 @@ struct esi_worker {
     uint64_t kill_since_ns, place_since_ns; /* in the watchdog's own time: watchdog.c */
     /* processor time; 0: no process asked in this slice whether the running one is alive */
     uint64_t used_when_asked_ns;
+    uint64_t used_at_tick_ns; /* processor time at the last tick that counted for a turn */
     bool is_reported;
     /* The following fields keep their values when the memory is used for another thread. A process that ran
      * on the earlier worker, or a thread that wakes such a process, may have a pointer to it and may use one
