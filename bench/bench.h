@@ -15,7 +15,7 @@ benchmark spawn_seq, spawn, crash_restart, exit_restart, fault_restart, monitor_
 benchmark skynet, big;                                                                   /* crowd.c */
 benchmark selective10k, selective10k_ref, selective0_ref;                                /* selective.c */
 benchmark timers, wakeup_p99, idle;                                                      /* clock.c */
-benchmark memory, memory_react, memory_hibernated, first_message, first_message_react,
+benchmark memory, memory_react, memory_burst, memory_hibernated, first_message, first_message_react,
     memory10m_react;                  /* memory.c */
 benchmark parallel, parallel_chatty;  /* parallel.c */
 benchmark echo;                       /* echo.c */

@@ -65,6 +65,7 @@ static const struct {
     {"timers", 1000000, 50000, timers, NULL, NS, false},
     {"memory", 1000000, 50000, memory, memory_react, BYTES, false},
     {"memory_hibernated", 1000000, 50000, memory_hibernated, NULL, BYTES, false},
+    {"memory_burst", 400000, 20000, memory_burst, NULL, BYTES, true},
     {"memory10m", 10000000, 500000, NULL, memory10m_react, BYTES, true},
     {"first_message", 1000000, 50000, first_message, first_message_react, NS, false},
     {"parallel", 1000, 200, parallel, NULL, NS, false},

@@ -172,3 +172,21 @@ double memory10m_react(int64_t count)
     free(pid);
     return figure;
 }
+
+/* ------------------------------------------------ memory_burst */
+
+double memory_burst(int64_t count)
+{
+    enum { MESSAGES = 4, SURVIVOR_ONE_IN = 1000, WAIT_MS = 15000 };
+    es_pid *pid = spawn_idle(count, waits_in_a_function);
+    for (int64_t i = 0; i < count * MESSAGES; i++)
+        es_send(pid[i / MESSAGES], ES_TUPLE(ask, es_self(), i));
+    wait_until_idle(count);
+    also("memory_burst_peak", "bytes", (double)resident_bytes());
+    for (int64_t i = 0; i < count; i++)
+        if (i % SURVIVOR_ONE_IN)
+            es_send(pid[i], stop);
+    free(pid);
+    es_sleep(WAIT_MS);
+    return (double)resident_bytes();
+}

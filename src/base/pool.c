@@ -134,7 +134,7 @@ static uint32_t chain(struct esi_pool_centre *centre, size_t block_bytes, uint32
 {
     uint32_t count = 0;
     struct esi_pool_block **end = first, *last;
-    for (; count < want && (centre->loose || esi_pool_ungather(centre)); count++) {
+    for (; count < want && find_loose(centre, block_bytes); count++) {
         *end = take_single(centre, block_bytes);
         end = &(*end)->next;
     }
@@ -187,6 +187,7 @@ es_err esi_pool_init(struct esi_pool *pool)
         error = pthread_mutex_init(&centre->lock, &adaptive);
         esi_list_init(&centre->chunks);
         esi_list_init(&centre->gathered);
+        esi_list_init(&centre->released);
     }
     pthread_mutexattr_destroy(&adaptive);
     return error ? ES_EOS : ES_OK;
@@ -299,8 +300,7 @@ void *esi_pool_alloc_foreign(struct esi_pool *pool, size_t bytes)
     centre_lock(centre);
     if (!centre->loose && (centre->loose = take_whole_batch(centre, 0)))
         centre->loose_count = batch_blocks(class_);
-    if (!centre->loose)
-        esi_pool_ungather(centre);
+    find_loose(centre, esi_pool_class_bytes(class_));
     struct esi_pool_block *block = take_single(centre, esi_pool_class_bytes(class_));
     if (block)
         centre->out_count++;

@@ -54,9 +54,9 @@ struct esi_pool_centre {
     size_t batch_count; /* of `batches` */
     size_t batch_low;   /* the minimum of batch_count since the last trim: these batches were not needed */
     /* The state of a trim (pool_trim.c): */
-    struct esi_list gathered; /* chunks, with those of their free blocks that were gathered */
-    size_t gather_left;       /* batches that the trim still has to examine */
-    size_t release_left;      /* chunks that the trim may still unmap */
+    struct esi_list gathered; /* chunks with gathered blocks, whose free pages it has yet to release */
+    struct esi_list released; /* the other chunks with gathered blocks */
+    size_t gather_left;       /* batches that it still has to gather; only the thread that trims uses it */
     /* for each home a stack of the batches that it gave, through next_batch */
     struct esi_pool_block *batches[ESI_POOL_HOMES];
 };
@@ -121,16 +121,16 @@ void esi_pool_cache_flush(struct esi_pool_cache *cache);
 void esi_pool_cache_fini(struct esi_pool_cache *cache);
 
 /* Prepares a trim: esi_pool_trim_step() then gives back memory that was not needed since the last call.
- * Returns the number of bytes that this may free. One thread at a time. */
+ * Returns an upper bound of the bytes that this frees. One thread at a time. */
 size_t esi_pool_trim_begin(struct esi_pool *pool);
 
-/* Does a part of the trim, which takes some ten microseconds, and adds the number of bytes that were returned
- * to the operating system. False: the trim is complete. One thread at a time; other threads may allocate and
+/* Does a part of the trim, which takes some ten microseconds, and adds the number of bytes that were
+ * unmapped. False: the trim is complete. One thread at a time; other threads may allocate and
  * free during the call. */
 bool esi_pool_trim_step(struct esi_pool *pool, size_t *given_back);
 
-/* Unmaps all chunks in which no block is in use or in a cache, and returns their size in bytes. One thread at
- * a time. */
+/* Unmaps all chunks in which no block is in use or in a cache, and returns their size in bytes. Releases the
+ * free pages of the others. One thread at a time. */
 size_t esi_pool_trim(struct esi_pool *pool);
 
 /* Returns statistics of the pool. Each class is read under its lock, so the sums do not belong to a single

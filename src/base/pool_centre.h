@@ -5,7 +5,9 @@
  * P2  A batch in the centre or in a cache has batch_blocks() blocks. Its first block points to the next
  *     batch.
  * P3  The fields of a centre are used only under its lock, and those of a cache only by its owner. A block
- *     moves from one core to another under the lock, which gives all the ordering that it needs. */
+ *     moves from one core to another under the lock, which gives all the ordering that it needs.
+ * P4  A gathered block is only a bit in its chunk, so it needs no page. A chunk with such blocks is in the
+ *     list `gathered` or `released`, or else its bitmap belongs to the thread that trims. */
 #ifndef BASE_POOL_CENTRE_H
 #define BASE_POOL_CENTRE_H
 
@@ -25,10 +27,13 @@ struct esi_pool_chunk {
     struct esi_list in_gathered; /* while blocks of it are gathered */
     uint32_t block_count;        /* how many blocks it has in all */
     uint32_t gathered_count;
-    struct esi_pool_block *gathered, *last_gathered;
+    bool is_released;         /* in which list in_gathered is */
+    uint64_t filled_words;    /* a bit for each word of is_gathered that is not 0 */
+    uint64_t is_gathered[64]; /* a bit for each block */
 };
 
-enum { CHUNK_HEAD = 64 };
+enum { CHUNK_HEAD = 9 * 64 };
+_Static_assert(CHUNK_BYTES / 64 <= 64 * 64, "is_gathered has a bit for each block of the smallest class");
 _Static_assert(sizeof(struct esi_pool_chunk) <= CHUNK_HEAD, "the head of a chunk has room");
 _Static_assert(ESI_POOL_HOMES <= 64, "filled_homes has a bit for each home");
 _Static_assert(sizeof(struct esi_pool_block) <= 64, "a free block fits the smallest class");
@@ -104,8 +109,15 @@ static inline void bundle(struct esi_pool_centre *centre, size_t batch)
     }
 }
 
-/* Returns the gathered blocks of one chunk to the loose ones. False: no blocks are gathered. The caller holds
- * the lock. */
-bool esi_pool_ungather(struct esi_pool_centre *centre);
+/* Makes one gathered block loose; there must be one. The caller holds the lock. */
+void esi_pool_ungather(struct esi_pool_centre *centre, size_t block_bytes);
+
+/* Makes a gathered block loose if no other is. Returns whether a block is loose. The caller holds the lock. */
+static inline bool find_loose(struct esi_pool_centre *centre, size_t block_bytes)
+{
+    if (!centre->loose && !(esi_list_is_empty(&centre->gathered) && esi_list_is_empty(&centre->released)))
+        esi_pool_ungather(centre, block_bytes);
+    return centre->loose;
+}
 
 #endif

@@ -1,12 +1,11 @@
-/* pool_trim.c - returns chunks whose blocks are not needed to the operating system, a little at a time.
+/* pool_trim.c - returns free memory of a pool to the operating system, a little at a time.
  *
  * The lowest number of batches in the centre since the last trim is the low-water mark of the class: these
- * batches were not needed. A pass sorts the free blocks of a class by their chunks (it gathers them). A chunk
- * whose blocks are all free is unmapped, until as much memory is returned as was not needed. The other blocks
- * become loose again.
+ * batches were not needed. A pass gathers all free blocks of a class in the bitmaps of their chunks. Then it
+ * unmaps each chunk whose blocks are all gathered, and releases the free pages of the others.
  *
- * A class can still be used while its blocks are gathered: a thread that finds no batch takes gathered blocks
- * (esi_pool_ungather()). */
+ * Blocks stay gathered until a thread finds no batch. It then takes neighbours from one chunk, so the load
+ * that remains moves to few pages. */
 #include "base/pool_centre.h"
 #include "base/unmap.h"
 
@@ -15,134 +14,145 @@ enum {
     STEP_BLOCKS = 256
 };
 
-/* The number of blocks of `chunk` that were never allocated. */
-static size_t fresh_blocks(const struct esi_pool_centre *centre, const struct esi_pool_chunk *chunk,
-                           size_t block_bytes)
+static char *chunk_block(struct esi_pool_chunk *chunk, size_t index, size_t block_bytes)
 {
-    if (!centre->fresh || chunk_of(centre->fresh_end - 1) != chunk)
-        return 0;
-    return (size_t)(centre->fresh_end - centre->fresh) / block_bytes;
+    return (char *)chunk + CHUNK_HEAD + index * block_bytes;
 }
 
-/* Removes a chunk whose blocks are all free from the centre. */
-static void take_chunk(struct esi_pool_centre *centre, struct esi_pool_chunk *chunk)
+static bool chunk_has_gathered(const struct esi_pool_chunk *chunk, size_t index)
 {
-    if (centre->fresh && chunk_of(centre->fresh_end - 1) == chunk)
-        centre->fresh = centre->fresh_end = NULL;
-    esi_list_remove(&chunk->in_gathered);
-    esi_list_remove(&chunk->in_chunks);
-    centre->chunk_count--;
-    centre->release_left--;
+    return chunk->is_gathered[index / 64] >> index % 64 & 1;
 }
 
-/* Gathers a block. Returns its chunk if all blocks of the chunk are free and it may be unmapped, otherwise
- * NULL. */
-static struct esi_pool_chunk *pool_trim_gather(struct esi_pool_centre *centre, struct esi_pool_block *block,
-                                               size_t block_bytes)
+/* The caller holds the lock. */
+static void pool_trim_gather(struct esi_pool_centre *centre, void *block, size_t block_bytes)
 {
     struct esi_pool_chunk *chunk = chunk_of(block);
-    if (!chunk->gathered) {
-        chunk->last_gathered = block;
+    const uint32_t index = (uint32_t)((char *)block - chunk_block(chunk, 0, 0)) / (uint32_t)block_bytes;
+    esi_assert(!chunk_has_gathered(chunk, index));
+    if (!chunk->gathered_count || chunk->is_released) {
+        if (chunk->gathered_count)
+            esi_list_remove(&chunk->in_gathered);
         esi_list_push_back(&centre->gathered, &chunk->in_gathered);
+        chunk->is_released = false;
     }
-    block->next = chunk->gathered;
-    chunk->gathered = block;
+    chunk->is_gathered[index / 64] |= UINT64_C(1) << index % 64;
+    chunk->filled_words |= UINT64_C(1) << index / 64;
     chunk->gathered_count++;
-    bool is_whole = chunk->gathered_count + fresh_blocks(centre, chunk, block_bytes) == chunk->block_count;
-    return is_whole && centre->release_left ? chunk : NULL;
 }
 
-bool esi_pool_ungather(struct esi_pool_centre *centre)
+void esi_pool_ungather(struct esi_pool_centre *centre, size_t block_bytes)
 {
-    struct esi_list *node = esi_list_pop_front(&centre->gathered);
-    if (!node)
-        return false;
-    struct esi_pool_chunk *chunk = ESI_CONTAINER_OF(node, struct esi_pool_chunk, in_gathered);
-    chunk->last_gathered->next = centre->loose;
-    centre->loose = chunk->gathered;
-    centre->loose_count += chunk->gathered_count;
-    chunk->gathered = chunk->last_gathered = NULL;
-    chunk->gathered_count = 0;
-    return true;
+    struct esi_list *list = esi_list_is_empty(&centre->gathered) ? &centre->released : &centre->gathered;
+    struct esi_pool_chunk *chunk = ESI_CONTAINER_OF(list->next, struct esi_pool_chunk, in_gathered);
+    const size_t word = (size_t)__builtin_ctzll(chunk->filled_words);
+    const size_t index = word * 64 + (size_t)__builtin_ctzll(chunk->is_gathered[word]);
+    chunk->is_gathered[word] &= chunk->is_gathered[word] - 1;
+    if (!chunk->is_gathered[word])
+        chunk->filled_words &= chunk->filled_words - 1;
+    if (--chunk->gathered_count == 0)
+        esi_list_remove(&chunk->in_gathered);
+    put_loose(centre, (struct esi_pool_block *)chunk_block(chunk, index, block_bytes));
 }
 
-/* Gathers a chain of blocks. Chunks that may be unmapped are linked to `freed` through in_chunks. */
-static size_t gather_chain(struct esi_pool_centre *centre, struct esi_pool_block *chain, size_t block_bytes,
-                           struct esi_list *freed)
+static size_t gather_chain(struct esi_pool_centre *centre, struct esi_pool_block *chain, size_t block_bytes)
 {
     size_t count = 0;
-    for (struct esi_pool_block *block; (block = chain); count++) {
-        chain = block->next;
-        struct esi_pool_chunk *chunk = pool_trim_gather(centre, block, block_bytes);
-        if (chunk) {
-            take_chunk(centre, chunk);
-            esi_list_push_back(freed, &chunk->in_chunks);
-        }
-    }
+    for (; chain; chain = chain->next, count++)
+        pool_trim_gather(centre, chain, block_bytes);
     return count;
 }
 
-/* One step of a pass over a class. False: the pass is complete. The caller holds the lock. */
-static bool pool_trim_step(struct esi_pool_centre *centre, unsigned class_, struct esi_list *freed)
+/* Gathers the fresh and the loose blocks, and some batches. The caller holds the lock. */
+static void gather_some(struct esi_pool_centre *centre, size_t block_bytes)
 {
-    size_t block_bytes = esi_pool_class_bytes(class_), looked = 0;
-    if (centre->gather_left && centre->loose) {
-        struct esi_pool_block *loose = centre->loose;
-        centre->loose = NULL;
-        centre->loose_count = 0;
-        looked = gather_chain(centre, loose, block_bytes, freed);
-    }
-    while (centre->gather_left && looked < STEP_BLOCKS) {
+    for (; centre->fresh != centre->fresh_end; centre->fresh += block_bytes)
+        pool_trim_gather(centre, centre->fresh, block_bytes);
+    size_t count = gather_chain(centre, centre->loose, block_bytes);
+    centre->loose = NULL;
+    centre->loose_count = 0;
+    while (centre->gather_left && count < STEP_BLOCKS) {
         struct esi_pool_block *batch = pop_batch(centre, 0);
-        centre->gather_left = batch && centre->release_left ? centre->gather_left - 1 : 0;
-        looked += gather_chain(centre, batch, block_bytes, freed);
+        centre->gather_left = batch ? centre->gather_left - 1 : 0;
+        count += gather_chain(centre, batch, block_bytes);
     }
-    while (!centre->gather_left && looked < STEP_BLOCKS) {
-        if (!esi_pool_ungather(centre))
-            return false;
-        looked += centre->loose_count;
-        bundle(centre, batch_blocks(class_));
+    centre->batch_low = 0;
+}
+
+/* Releases the pages that have only gathered blocks. */
+static void chunk_release_pages(struct esi_pool_chunk *chunk, size_t block_bytes)
+{
+    char *from = chunk_block(chunk, 0, block_bytes);
+    for (size_t i = 0; i < chunk->block_count; i++)
+        if (!chunk_has_gathered(chunk, i)) {
+            esi_release_pages(from, chunk_block(chunk, i, block_bytes));
+            from = chunk_block(chunk, i + 1, block_bytes);
+        }
+    esi_release_pages(from, (char *)chunk + CHUNK_BYTES);
+}
+
+/* Returns the free memory of one chunk. False: no chunk is left. The system calls need no lock: no thread
+ * takes blocks of a chunk that is in neither list (P4). */
+static bool release_one(struct esi_pool_centre *centre, size_t block_bytes, size_t *given_back)
+{
+    centre_lock(centre);
+    struct esi_list *node = esi_list_pop_front(&centre->gathered);
+    centre_unlock(centre);
+    if (!node)
+        return false;
+    struct esi_pool_chunk *chunk = ESI_CONTAINER_OF(node, struct esi_pool_chunk, in_gathered);
+    if (chunk->gathered_count == chunk->block_count) {
+        centre_lock(centre);
+        esi_list_remove(&chunk->in_chunks);
+        centre->chunk_count--;
+        centre_unlock(centre);
+        esi_unmap(chunk, CHUNK_BYTES);
+        *given_back += CHUNK_BYTES;
+    } else {
+        chunk_release_pages(chunk, block_bytes);
+        chunk->is_released = true;
+        centre_lock(centre);
+        esi_list_push_front(&centre->released, node);
+        centre_unlock(centre);
     }
     return true;
 }
 
-/* As pool_trim_step(), but takes the lock, and unmaps the chunks without it. Adds the number of bytes that
- * were returned. */
+/* One step of a pass over a class. False: the pass is complete. */
 static bool step_class(struct esi_pool_centre *centre, unsigned class_, size_t *given_back)
 {
-    struct esi_list freed;
-    esi_list_init(&freed);
+    if (!centre->gather_left)
+        return release_one(centre, esi_pool_class_bytes(class_), given_back);
     centre_lock(centre);
-    bool goes_on = pool_trim_step(centre, class_, &freed);
-    if (!goes_on)
-        centre->batch_low = centre->batch_count;
+    gather_some(centre, esi_pool_class_bytes(class_));
     centre_unlock(centre);
-    for (struct esi_list *node; (node = esi_list_pop_front(&freed)); *given_back += CHUNK_BYTES)
-        esi_unmap(ESI_CONTAINER_OF(node, struct esi_pool_chunk, in_chunks), CHUNK_BYTES);
-    return goes_on;
+    return true;
 }
 
-/* Prepares a pass over a class that returns `idle` batches. The caller holds the lock. */
-static size_t plan(struct esi_pool_centre *centre, unsigned class_, size_t idle)
+/* A pass also takes the batches that were needed, since each of their blocks may keep a page. They cost page
+ * faults afterwards, so they must be few, or the smaller part. The caller holds the lock. */
+static bool is_worth_a_pass(const struct esi_pool_centre *centre)
 {
-    size_t bytes = idle * batch_blocks(class_) * esi_pool_class_bytes(class_);
-    centre->release_left = bytes / CHUNK_BYTES;
-    centre->gather_left = centre->release_left ? centre->batch_count + 1 : 0;
-    return centre->release_left * CHUNK_BYTES;
+    const size_t needed = centre->batch_count - centre->batch_low;
+    return centre->chunk_count > 1 && (needed <= centre->batch_low || needed <= CHUNK_BYTES / BATCH_BYTES);
 }
 
 size_t esi_pool_trim_begin(struct esi_pool *pool)
 {
-    size_t idle_bytes = 0;
+    size_t most_bytes = 0;
     for (unsigned class_ = 0; class_ < ESI_POOL_CLASSES; class_++) {
         struct esi_pool_centre *centre = &pool->centres[class_];
         centre_lock(centre);
-        idle_bytes += plan(centre, class_, centre->batch_low);
+        if (is_worth_a_pass(centre)) {
+            centre->gather_left = centre->batch_count + 1;
+            most_bytes +=
+                centre->chunk_count * CHUNK_BYTES - centre->out_count * esi_pool_class_bytes(class_);
+        }
         centre->batch_low = centre->batch_count;
         centre_unlock(centre);
     }
     pool->trimmed_class = 0;
-    return idle_bytes;
+    return most_bytes;
 }
 
 bool esi_pool_trim_step(struct esi_pool *pool, size_t *given_back)
@@ -157,12 +167,8 @@ size_t esi_pool_trim(struct esi_pool *pool)
 {
     size_t given_back = 0;
     for (unsigned class_ = 0; class_ < ESI_POOL_CLASSES; class_++) {
-        struct esi_pool_centre *centre = &pool->centres[class_];
-        centre_lock(centre);
-        centre->release_left = SIZE_MAX;
-        centre->gather_left = SIZE_MAX;
-        centre_unlock(centre);
-        while (step_class(centre, class_, &given_back))
+        pool->centres[class_].gather_left = SIZE_MAX;
+        while (step_class(&pool->centres[class_], class_, &given_back))
             continue;
     }
     return given_back;

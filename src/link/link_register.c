@@ -34,7 +34,7 @@ void esi_link_is_wanted(void)
 {
 }
 
-static struct esi_node_hooks hooks = {.without_processes = esi_timers_forget_all};
+static struct esi_node_hooks hooks = {.without_processes = esi_timers_forget_all, .trim = esi_timers_trim};
 
 __attribute__((constructor(150))) static void link_register(void)
 {

@@ -333,8 +333,7 @@ int64_t es_timer_count(void)
         return 0;
     for (unsigned wheel = 0; wheel < (unsigned)esi_node.scheduler_count; wheel++) {
         esi_wheel_lock(wheel);
-        for (uint32_t slot = 0; esi_book_next(&wheels[wheel].book, &slot);)
-            count++;
+        count += wheels[wheel].book.timer_count;
         esi_wheel_unlock(wheel);
     }
     if (self)
@@ -370,6 +369,17 @@ void esi_timers_forget(struct esi_process *self)
         if (flags & (uint32_t)ESI_FLAG_TIMERS << wheel % ESI_FLAG_TIMERS_BITS)
             while (timer_forget_one(wheel, id)) {
             }
+}
+
+bool esi_timers_trim(void)
+{
+    bool has_more = false;
+    for (unsigned wheel = 0; !has_more && wheel < (unsigned)esi_node.scheduler_count; wheel++) {
+        esi_wheel_lock(wheel);
+        has_more = esi_book_trim(&wheels[wheel].book);
+        esi_wheel_unlock(wheel);
+    }
+    return has_more;
 }
 
 /* No locks: no process runs, and no other thread can enter the runtime. */

@@ -18,4 +18,7 @@ void esi_timers_forget(struct esi_process *self);
 /* The node goes down: removes the remaining timers, those to names. */
 void esi_timers_forget_all(void);
 
+/* See esi_node_hooks.trim. */
+bool esi_timers_trim(void);
+
 #endif

@@ -1,7 +1,8 @@
 /* timer_book.c - slots, and a hash table of receivers.
  *
  *   B1  A slot is in use, or on the list of free ones, or was never used. A timer in the book has one slot,
- *       and slots[slot] points to it.
+ *       and slots[slot] points to it. A trim takes free slots off the list: they are UNLISTED, or their page
+ *       is freed.
  *   B2  The timers for a receiver other than 0 form one ring. Exactly one of them has `is_first`, and is in
  *       the receiver's bucket. A timer to a name is in no ring and no bucket.
  *   B3  The hash table has bucket_count buckets, and `low` is the highest power of two in that number. The
@@ -12,9 +13,11 @@
 #include <string.h>
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "proc/node/node.h"
 #include "proc/process/process.h"
 
 enum { PAGE_WORDS = 512, PAGE_BYTES = PAGE_WORDS * sizeof(uint64_t) };
+#define UNLISTED UINT64_MAX
 
 /* ------------------------------------------------------------ pages */
 
@@ -50,7 +53,8 @@ static bool add_page(struct esi_pages *pages)
 static void free_pages(struct esi_pages *pages)
 {
     for (uint32_t i = 0; i < pages->count; i++)
-        esi_block_free(pages->pages[i], PAGE_BYTES);
+        if (pages->pages[i])
+            esi_block_free(pages->pages[i], PAGE_BYTES);
     esi_free(pages->pages);
 }
 
@@ -80,24 +84,29 @@ static void timer_book_take_slot(struct esi_timer_book *book, struct esi_message
     *word = timer_book_word_of(message);
 }
 
-static void give_slot(struct esi_timer_book *book, struct esi_message *message)
+static void give_slot(struct esi_timer_book *book, uint32_t slot)
 {
-    *word_at(&book->slots, esi_timer_of(message)->slot) = (uint64_t)book->free_slot << 1 | 1;
-    book->free_slot = esi_timer_of(message)->slot + 1;
+    *word_at(&book->slots, slot) = (uint64_t)book->free_slot << 1 | 1;
+    book->free_slot = slot + 1;
+}
+
+static uint64_t slot_word(const struct esi_timer_book *book, uint32_t slot)
+{
+    return book->slots.pages[slot / PAGE_WORDS] ? *word_at(&book->slots, slot) : UNLISTED;
 }
 
 struct esi_message *esi_book_find(const struct esi_timer_book *book, uint32_t slot, uint64_t reference)
 {
     if (slot >= book->slots_used)
         return NULL;
-    uint64_t word = *word_at(&book->slots, slot);
+    uint64_t word = slot_word(book, slot);
     return is_used(word) && message_of(word)->timer == reference ? message_of(word) : NULL;
 }
 
 struct esi_message *esi_book_next(const struct esi_timer_book *book, uint32_t *slot)
 {
     while (*slot < book->slots_used) {
-        uint64_t word = *word_at(&book->slots, (*slot)++);
+        uint64_t word = slot_word(book, (*slot)++);
         if (is_used(word))
             return message_of(word);
     }
@@ -157,6 +166,17 @@ static void replace_first(struct esi_timer_book *book, struct esi_message *first
         *bucket = timer_book_word_of(rest);
 }
 
+/* Empties `bucket`, and puts its entries where they belong now. */
+static void timer_book_rehash(struct esi_timer_book *book, uint64_t *bucket)
+{
+    struct esi_message *chain = message_of(*bucket), *message;
+    *bucket = 0;
+    while ((message = chain)) {
+        chain = message->in_book.chain;
+        put_first(book, message);
+    }
+}
+
 /* Adds a bucket and divides its twin's entries between the two (B3). Without memory the table stays as it is,
  * and chains are longer. */
 static void timer_book_grow(struct esi_timer_book *book)
@@ -164,13 +184,8 @@ static void timer_book_grow(struct esi_timer_book *book)
     if (!has_word(&book->buckets, book->bucket_count) && !add_page(&book->buckets))
         return;
     uint64_t *twin = word_at(&book->buckets, book->bucket_count - low_of(book->bucket_count));
-    struct esi_message *chain = message_of(*twin), *message;
-    *twin = 0;
     book->bucket_count++;
-    while ((message = chain)) {
-        chain = message->in_book.chain;
-        put_first(book, message);
-    }
+    timer_book_rehash(book, twin);
 }
 
 struct esi_message *esi_book_find_for(const struct esi_timer_book *book, uint64_t receiver)
@@ -231,7 +246,18 @@ static bool timer_book_make_room(struct esi_timer_book *book)
             return false;
         book->bucket_count = 1;
     }
-    return add_page(&book->slots);
+    struct esi_pages *slots = &book->slots;
+    while (book->first_hole < slots->count && slots->pages[book->first_hole])
+        book->first_hole++;
+    book->trim_below = book->timer_count / 4;
+    if (book->first_hole == slots->count)
+        return add_page(slots);
+    slots->pages[book->first_hole] = esi_block_alloc(PAGE_BYTES);
+    if (!slots->pages[book->first_hole])
+        return false;
+    for (uint32_t i = PAGE_WORDS; i-- > 0;)
+        give_slot(book, book->first_hole * PAGE_WORDS + i);
+    return true;
 }
 
 bool esi_book_add(struct esi_timer_book *book, struct esi_message *message)
@@ -239,6 +265,7 @@ bool esi_book_add(struct esi_timer_book *book, struct esi_message *message)
     if (!book->free_slot && !has_word(&book->slots, book->slots_used) && !timer_book_make_room(book))
         return false;
     timer_book_take_slot(book, message);
+    book->timer_count++;
     if (message->to)
         add_to_ring(book, message);
     return true;
@@ -249,7 +276,69 @@ void esi_book_remove(struct esi_timer_book *book, struct esi_message *message)
     esi_assert(at_slot(book, esi_timer_of(message)->slot) == message);
     if (message->to)
         remove_from_ring(book, message);
-    give_slot(book, message);
+    give_slot(book, esi_timer_of(message)->slot);
+    book->timer_count--;
+}
+
+/* ------------------------------------------------------------ trim */
+
+static void trim_unlist_slots(struct esi_timer_book *book)
+{
+    for (int i = 0; i < PAGE_WORDS && book->unlist_left && book->free_slot; i++, book->unlist_left--) {
+        uint64_t *word = word_at(&book->slots, book->free_slot - 1);
+        book->free_slot = (uint32_t)(*word >> 1);
+        *word = UNLISTED;
+    }
+    if (!book->free_slot)
+        book->unlist_left = 0;
+    book->pages_left = book->slots.count;
+}
+
+/* Frees a page whose slots are all unlisted, or lists them again. The pool's blocks bypass the cache of the
+ * scheduler, which may not be flushed again. */
+static void trim_slot_page(struct esi_timer_book *book, uint32_t number)
+{
+    uint64_t *page = book->slots.pages[number];
+    if (!page)
+        return;
+    uint32_t unlisted = 0;
+    while (unlisted < PAGE_WORDS && page[unlisted] == UNLISTED)
+        unlisted++;
+    if (unlisted == PAGE_WORDS) {
+        esi_pool_free_foreign(&esi_node.pool, page, PAGE_BYTES);
+        book->slots.pages[number] = NULL;
+        book->first_hole = 0;
+        return;
+    }
+    for (uint32_t i = PAGE_WORDS; i-- > 0;)
+        if (page[i] == UNLISTED)
+            give_slot(book, number * PAGE_WORDS + i);
+}
+
+/* Merges the buckets of the last page with their twins (B3), and frees it. */
+static void trim_bucket_page(struct esi_timer_book *book)
+{
+    struct esi_pages *buckets = &book->buckets;
+    while (book->bucket_count > (buckets->count - 1) * PAGE_WORDS)
+        timer_book_rehash(book, word_at(buckets, --book->bucket_count));
+    esi_pool_free_foreign(&esi_node.pool, buckets->pages[--buckets->count], PAGE_BYTES);
+}
+
+bool esi_book_trim(struct esi_timer_book *book)
+{
+    if (book->unlist_left) {
+        trim_unlist_slots(book);
+    } else if (book->pages_left) {
+        trim_slot_page(book, --book->pages_left);
+    } else if (book->buckets.count > 1 + book->receiver_count / (PAGE_WORDS / 4)) {
+        trim_bucket_page(book);
+    } else if (book->timer_count < book->trim_below) {
+        book->trim_below = (book->timer_count + 1) / 2;
+        book->unlist_left = book->slots_used;
+    } else {
+        return false;
+    }
+    return true;
 }
 
 void esi_book_clear(struct esi_timer_book *book)

@@ -22,19 +22,22 @@ static inline struct esi_timer *esi_timer_of(struct esi_message *message)
     return (struct esi_timer *)(void *)message->words;
 }
 
-/* An array that grows by pages and never shrinks; its words stay at their addresses. */
+/* An array that grows by pages; its words stay at their addresses. */
 struct esi_pages {
-    uint64_t **pages; /* array */
+    uint64_t **pages; /* array; NULL for a page of slots that a trim has freed */
     uint32_t count, room;
 };
 
-/* All zero: empty. Private to timer_book.c. */
+/* All zero: empty. Private to timer_book.c, except that timer_count may be read. */
 struct esi_timer_book {
     struct esi_pages slots; /* a message's address; in a free slot: the next free slot's number << 1 | 1 */
     /* slots below slots_used were used at least once; free_slot: 1 + the first free one of them */
     uint32_t slots_used, free_slot;
     struct esi_pages buckets; /* a hash table of receivers that grows by one bucket at a time */
     uint32_t bucket_count, receiver_count;
+    uint32_t timer_count, trim_below; /* with fewer timers than trim_below a trim begins */
+    uint32_t unlist_left, pages_left; /* the slots and the pages that the trim has yet to examine */
+    uint32_t first_hole;              /* no page of slots below it is NULL */
 };
 
 /* Enters a timer, whose `timer` and `to` (or name) are set, and gives it its slot. False: no memory. */
@@ -51,6 +54,10 @@ struct esi_message *esi_book_find_for(const struct esi_timer_book *book, uint64_
 
 /* Returns the next timer whose slot is >= *slot, and sets *slot to the one after it; NULL: no more. */
 struct esi_message *esi_book_next(const struct esi_timer_book *book, uint32_t *slot);
+
+/* Does a short step to free pages, if most timers have gone. False: there is no more to do. The book may
+ * change between two steps. */
+bool esi_book_trim(struct esi_timer_book *book);
 
 /* Frees the pages of a book without timers. It is then empty, as before its first use. */
 void esi_book_clear(struct esi_timer_book *book);

@@ -26,6 +26,8 @@ static struct pool {
     pthread_mutex_t lock;
     struct esi_stack *top;
     uint32_t count;
+    uint32_t low;       /* the minimum of `count` since the last trim began */
+    uint32_t trim_left; /* stacks that the trim has yet to cool; only the thread that trims uses it */
 } pools[ESI_STACK_CLASSES] = {[0 ... ESI_STACK_CLASSES - 1] = {.lock = PTHREAD_MUTEX_INITIALIZER}};
 
 static pthread_mutex_t all_caches_lock = PTHREAD_MUTEX_INITIALIZER;
@@ -124,6 +126,8 @@ static struct esi_stack *pool_take(unsigned size_class, uint32_t wanted, uint32_
         ++*got;
     }
     pool->count -= *got;
+    if (pool->count < pool->low)
+        pool->low = pool->count;
     pthread_mutex_unlock(&pool->lock);
     return chain;
 }
@@ -155,6 +159,28 @@ void esi_stack_pool_trim(void)
         uint32_t got;
         cool_all(pool_take(i, UINT32_MAX, &got));
     }
+}
+
+void esi_stack_pool_trim_begin(void)
+{
+    for (struct pool *pool = pools; pool < pools + ESI_STACK_CLASSES; pool++) {
+        pthread_mutex_lock(&pool->lock);
+        pool->trim_left = pool->low;
+        pool->low = pool->count;
+        pthread_mutex_unlock(&pool->lock);
+    }
+}
+
+bool esi_stack_pool_trim_step(void)
+{
+    for (unsigned i = 0; i < ESI_STACK_CLASSES; i++)
+        if (pools[i].trim_left) {
+            uint32_t got;
+            pools[i].trim_left--;
+            cool_all(pool_take(i, 1, &got));
+            return true;
+        }
+    return false;
 }
 
 /* ---- caches ---- */
@@ -192,6 +218,11 @@ void esi_stack_cache_fini(struct esi_stack_cache *cache)
     if (cache->next)
         cache->next->link = cache->link;
     pthread_mutex_unlock(&all_caches_lock);
+    esi_stack_cache_flush(cache);
+}
+
+void esi_stack_cache_flush(struct esi_stack_cache *cache)
+{
     for (unsigned i = 0; i < ESI_STACK_CLASSES; i++) {
         pool_give(cache->of[i].top);
         cache->of[i].top = NULL;

@@ -74,6 +74,9 @@ void esi_stack_cache_init(struct esi_stack_cache *cache);
 /* Gives the cache's stacks to the pool. Call from: its owner, or any thread after the owner has ended. */
 void esi_stack_cache_fini(struct esi_stack_cache *cache);
 
+/* The same, but the cache stays in use. Call from: its owner. */
+void esi_stack_cache_flush(struct esi_stack_cache *cache);
+
 /* Opens a stack of `size_bytes`, rounded up to a class, less at most 2 KiB at its top (the descriptor, and an
  * offset that spreads stacks over the lines of the caches). On ES_OK the caller owns `*out`; the memory is
  * not cleared. On an error `*out` is unchanged.
@@ -124,5 +127,10 @@ void esi_stack_guard_use(enum esi_guard_kind kind, size_t limit_count);
 
 /* Gives all warm stacks of the pool (not of the caches) back to the kernel. Any thread. */
 void esi_stack_pool_trim(void);
+
+/* The same in steps of one stack, for as many as were not needed since the last begin. False: no stack is
+ * left. One thread at a time. */
+void esi_stack_pool_trim_begin(void);
+bool esi_stack_pool_trim_step(void);
 
 #endif

@@ -207,7 +207,7 @@ static inline bool esi_caller_may_change(es_term from)
     return !es_get_pid(es_tuple_get(from, 0), &caller) || !caller.node || !esi_remote_only_messages;
 }
 
-/* The start and the stop of a node. The struct is static, and is added once. Each function may be NULL. */
+/* The start, trim and stop of a node. The struct is static, and is added once. Each function may be NULL. */
 struct esi_node_hooks {
     /* The node starts. It has no threads yet and has allocated almost no memory. Cannot fail. Not called for
      * a simulated node. */
@@ -217,6 +217,9 @@ struct esi_node_hooks {
     /* No process exists any more, the schedulers' timer wheels still exist. Frees what is left in tables. */
     void (*without_processes)(void);
     void (*after_threads)(void); /* the node has ended. Not called for a simulated node */
+    /* Frees a little of the memory that a burst has left, in some ten microseconds. True: there is more to do.
+     * One idle worker thread at a time (schedule/trim.c). Not called for a simulated node. */
+    bool (*trim)(void);
     struct esi_node_hooks *next;
 };
 extern struct esi_node_hooks *esi_node_hooks; /* newest first */

@@ -15,6 +15,7 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "base/log.h"
+#include "platform/arenas.h"
 #include "platform/barrier.h"
 #include "platform/clock.h"
 #include "platform/platform.h"
@@ -382,6 +383,7 @@ static bool node_stop(int64_t polite_ms)
     esi_watchdog_stop();
     esi_loop_close();
     stop_workers();
+    esi_arenas_stop();
     esi_report_overdue(UINT64_MAX);
     esi_waiters_node_down();
     without_processes();

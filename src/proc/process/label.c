@@ -92,3 +92,14 @@ void esi_label_get(uint64_t id, char out[ESI_LABEL_BYTES])
     memcpy(out, words, ESI_LABEL_BYTES);
     out[ESI_LABEL_BYTES - 1] = 0;
 }
+
+void esi_label_release(uint64_t from, uint64_t to)
+{
+    while (from < to) {
+        const uint64_t part_end = ((from >> PART_BITS) + 1) << PART_BITS, end = to < part_end ? to : part_end;
+        struct entry *part = atomic_load_explicit(part_of(from), memory_order_acquire);
+        if (part)
+            esi_release_pages(entry_in(part, from), entry_in(part, end - 1) + 1);
+        from = end;
+    }
+}

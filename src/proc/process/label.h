@@ -1,6 +1,6 @@
 /* proc/process/label.h - labels: short descriptions of processes, for reports and screens.
  *
- * The texts are in a table of their own, by the pids' indexes, in memory that is never given back. Any
+ * The texts are in a table of their own, by the pids' indexes, in memory that is never unmapped. Any
  * thread may therefore read any label at any time. A process without a label costs nothing. The label of
  * an ended process needs no cleaning: the entry holds the pid that it belongs to. */
 #ifndef PROC_PROCESS_LABEL_H
@@ -17,5 +17,9 @@ void esi_label_set(uint64_t id, const char *text);
 
 /* Writes the label of `id` to `out`, "" if it has none. Never waits. Any thread. */
 void esi_label_get(uint64_t id, char out[ESI_LABEL_BYTES]);
+
+/* Frees the whole pages of the labels with indexes from `from` to before `to`. No process may have or get such
+ * an index during the call. Any thread. */
+void esi_label_release(uint64_t from, uint64_t to);
 
 #endif

@@ -3,12 +3,13 @@
  * One reserved range of address space has places for all blocks that may ever exist. The table makes more
  * of the range writable as it grows. The rest does not count for limits of writable memory, and
  * mlockall(2) does not lock it. A chunk without living blocks gives its pages back; it then reads as
- * zeros, which means closed.
+ * zeros, which means closed. A trim does the same for the free pages of the other chunks.
  *
  * A pid's id is index | generation << 28. Chunks hand out blocks in batches to the schedulers' caches. A
  * block in a cache holds its next id. The memory of a block in a chunk may be given back, so the
  * generations of those blocks are in an array of their own. */
 #include <sys/mman.h>
+#include <sys/param.h>
 #include <stdlib.h>
 #include <string.h>
 #include "base/alloc.h"
@@ -18,6 +19,7 @@
 #include "base/unmap.h"
 #include "platform/valgrind.h"
 #include "proc/schedule/worker.h"
+#include "proc/process/label.h"
 #include "proc/process/table.h"
 
 enum {
@@ -57,6 +59,7 @@ struct chunk {
     _Atomic(int32_t) free_count;
     int32_t next_partial; /* 1 + the next chunk with free blocks; 0: none */
     bool is_listed;
+    bool needs_trim; /* a block came back since the last trim */
 };
 
 static struct {
@@ -363,6 +366,7 @@ static void give_one(struct esi_process *p)
     uint64_t bit = index % CHUNK_BLOCKS;
     chunk->is_free[bit / 64] |= UINT64_C(1) << bit % 64;
     chunk->free_count++;
+    chunk->needs_trim = true;
     if (!chunk->is_listed) {
         chunk->is_listed = true;
         chunk->next_partial = table.partial;
@@ -384,11 +388,44 @@ static void give_batch(struct esi_process *chain)
     pthread_mutex_unlock(&table.lock);
 }
 
-void esi_table_flush(struct esi_scheduler *scheduler)
+/* Releases the pages of free blocks, and of their labels, in a chunk and at its edges: a page may also belong
+ * to a neighbour. Under the lock, so that no thread takes such a block meanwhile. */
+static void table_trim_chunk(int64_t number)
+{
+    const int64_t edge = getpagesize() / ESI_LABEL_BYTES, used = table.chunks_used * CHUNK_BLOCKS;
+    const int64_t end = MIN((number + 1) * CHUNK_BLOCKS + edge, used);
+    for (int64_t from = MAX(number * CHUNK_BLOCKS - edge, 0), to = from; from < end; from = ++to) {
+        while (to < end && table.chunks[to / CHUNK_BLOCKS].is_free[to % CHUNK_BLOCKS / 64] >> to % 64 & 1)
+            to++;
+        esi_release_pages(&esi_table.base[from], &esi_table.base[to]);
+        esi_label_release((uint64_t)from, (uint64_t)to);
+    }
+    table.chunks[number].needs_trim = false;
+}
+
+bool esi_table_trim_step(int64_t *cursor)
+{
+    enum { STEP_CHUNKS = 1024 };
+    pthread_mutex_lock(&table.lock);
+    const int64_t used = table.chunks_used, end = MIN(*cursor + STEP_CHUNKS, used);
+    while (*cursor < end && !table.chunks[*cursor].needs_trim)
+        ++*cursor;
+    if (*cursor < end)
+        table_trim_chunk((*cursor)++);
+    pthread_mutex_unlock(&table.lock);
+    return *cursor < used;
+}
+
+void esi_table_flush_cache(struct esi_scheduler *scheduler)
 {
     give_batch(scheduler->free_blocks);
     scheduler->free_blocks = NULL;
     scheduler->free_block_count = 0;
+}
+
+void esi_table_flush(struct esi_scheduler *scheduler)
+{
+    esi_table_flush_cache(scheduler);
     atomic_fetch_add_explicit(&live_elsewhere, scheduler->live, memory_order_relaxed);
     atomic_store_explicit(&scheduler->live, 0, memory_order_relaxed);
 }

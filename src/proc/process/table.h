@@ -40,6 +40,13 @@ bool esi_table_lacks_memory(void);
 
 /* Gives the blocks in a scheduler's cache back to the table. The thread that holds the scheduler, or any
  * thread when no worker thread runs. */
+void esi_table_flush_cache(struct esi_scheduler *scheduler);
+
+/* The same for a scheduler that ends: the table also takes over its count of processes. */
 void esi_table_flush(struct esi_scheduler *scheduler);
+
+/* Gives some pages that have only free blocks back to the kernel. `*cursor` is 0 at first. False: it has
+ * reached the end of the table. Any thread. */
+bool esi_table_trim_step(int64_t *cursor);
 
 #endif

@@ -22,6 +22,8 @@ void esi_quiet_start(struct esi_quiet_job *job, uint64_t after_ns)
 {
     note_job(job);
     job->after_ns = after_ns;
+    for (int i = 0; i < ESI_SCHEDULERS_MAX; i++)
+        job->flush_ns[i] = ESI_NO_DEADLINE;
     atomic_store_explicit(&job->due_ns, ESI_NO_DEADLINE, memory_order_relaxed);
     atomic_store_explicit(&job->is_dirty, 0, memory_order_relaxed);
     atomic_store_explicit(&job->is_taken, 0, memory_order_relaxed);
@@ -41,6 +43,23 @@ static void note_that_somebody_ran(struct esi_quiet_job *job, uint64_t now)
                                                 memory_order_seq_cst, memory_order_relaxed);
 }
 
+/* Flushes `scheduler` if that is due. Returns when it is due next. */
+static uint64_t quiet_flush(struct esi_quiet_job *job, struct esi_scheduler *scheduler, bool has_run,
+                            uint64_t now)
+{
+    uint64_t *flush_ns = &job->flush_ns[scheduler->index];
+    if (now >= *flush_ns) {
+        *flush_ns = ESI_NO_DEADLINE;
+        job->flush(scheduler);
+        note_that_somebody_ran(job, now);
+    } else if (has_run && *flush_ns == ESI_NO_DEADLINE) {
+        /* relaxed: any time would do. That of the bout saves a wake-up. */
+        const uint64_t due = atomic_load_explicit(&job->due_ns, memory_order_relaxed);
+        *flush_ns = due > now && due != ESI_NO_DEADLINE ? due : now + job->after_ns;
+    }
+    return *flush_ns;
+}
+
 static uint64_t work_on(struct esi_quiet_job *job, struct esi_worker *w, uint64_t now)
 {
     uint64_t due = atomic_load_explicit(&job->due_ns, memory_order_seq_cst);
@@ -48,7 +67,10 @@ static uint64_t work_on(struct esi_quiet_job *job, struct esi_worker *w, uint64_
         return due;
     if (atomic_exchange_explicit(&job->is_taken, 1, memory_order_acquire))
         return ESI_NO_DEADLINE; /* the worker thread that is in a bout reads due_ns when it is done */
-    due = job->bout(w, now);
+    due =
+        atomic_load_explicit(&job->due_ns, memory_order_seq_cst); /* another thread may have ended the pass */
+    if (now >= due)
+        due = job->bout(w, now);
     atomic_store_explicit(&job->due_ns, due, memory_order_seq_cst);
     /* seq_cst: after the store above. A worker thread that ran a process sets is_dirty and then reads
      * due_ns: one of the two threads sees the other's store. */
@@ -70,7 +92,9 @@ uint64_t esi_quiet_work(struct esi_worker *w, uint64_t now)
             continue;
         if (has_run)
             note_that_somebody_ran(jobs[i], now);
-        uint64_t due = work_on(jobs[i], w, now);
+        uint64_t due = jobs[i]->flush ? quiet_flush(jobs[i], w->scheduler, has_run, now) : ESI_NO_DEADLINE;
+        next = due < next ? due : next;
+        due = work_on(jobs[i], w, now);
         next = due < next ? due : next;
     }
     return next;

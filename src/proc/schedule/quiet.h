@@ -9,13 +9,16 @@
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
-
-struct esi_worker;
+#include "proc/schedule/worker.h"
 
 struct esi_quiet_job {
     /* Does one part of the job, 0.2 ms at most, and returns when the next one is due. ESI_NO_DEADLINE: a
      * process must run first. */
     uint64_t (*bout)(struct esi_worker *worker, uint64_t now_ns);
+    /* The part of the job that only a scheduler's holder can do, or NULL. Each scheduler that has run a
+     * process does it when the next bout is due. For the job it counts as a process that ran. */
+    void (*flush)(struct esi_scheduler *scheduler);
+    uint64_t flush_ns[ESI_SCHEDULERS_MAX]; /* when that is; only the holder uses its element */
     /* How long after a process ran a bout is due; 0: never. Fixed while the node runs. */
     uint64_t after_ns;
     _Atomic(uint64_t) due_ns;   /* when the next bout is due */
@@ -39,7 +42,7 @@ extern struct esi_quiet_job esi_sweep_job, esi_trim_job;
 /* Called when the node starts. Processes that have waited for `after_ms` are hibernated; 0: none. */
 void esi_sweep_start(int64_t after_ms);
 
-/* Called when the node starts. The pool is checked every esi_trim_every_ns (5 seconds; tests set less). */
+/* Called when the node starts. A pass begins every esi_trim_every_ns (3 seconds; tests set less). */
 void esi_trim_start(void);
 extern uint64_t esi_trim_every_ns;
 
