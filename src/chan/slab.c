@@ -1,25 +1,62 @@
 /* slab.c - allocates and frees channels, in slabs that hold nothing else. */
+#include <stdlib.h>
 #include <sys/mman.h>
+#include <sys/param.h>
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "chan/chan.h"
+#include "proc/node/hooks.h"
 #include "proc/process/memory.h"
 
 enum { SLAB_CHANNELS = 128, SLAB_BYTES = SLAB_CHANNELS * sizeof(struct esi_chan) };
+
+/* What must outlast the pages of a free channel, so that no old handle matches a later channel. */
+struct slab_saved {
+    uint16_t generation, step; /* step: the high half of `stage` */
+};
 
 /* The slabs are never unmapped, so each may be read without the lock. */
 struct slab {
     struct slab *next;
     struct esi_chan *first;
-    _Atomic int usable; /* channels that have generations left. seq_cst */
+    _Atomic int usable;                 /* channels that have generations left. seq_cst */
+    _Atomic(struct slab_saved *) saved; /* not NULL: a trim has released its pages. Written under the lock */
+    struct slab *next_released;
 };
 static _Atomic(struct slab *) slabs; /* newest first; written under the lock */
 
-static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;                 /* guards the list */
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;                 /* guards the list and `stock` */
 static struct esi_list free_channels = {&free_channels, &free_channels}; /* through waiting[0] */
+
+static struct {
+    size_t count, low; /* of free_channels; the minimum of `count` since the last trim began */
+    struct slab *released;
+    struct slab *trim_next;
+    size_t trim_left; /* slabs that the trim may still release; 0: there is no trim */
+} stock;
+
+/* Makes the channels of a released slab free ones again. Under the lock. */
+static void slab_restore(struct slab *slab)
+{
+    struct slab_saved *saved = atomic_exchange(&slab->saved, NULL);
+    for (int i = 0; i < SLAB_CHANNELS; i++) {
+        struct esi_chan *chan = slab->first + i;
+        esi_spin_lock(&chan->lock);
+        chan->generation = saved[i].generation;
+        chan->stage = (uint32_t)saved[i].step << 16;
+        esi_list_push_back(&free_channels, &chan->waiting[0]);
+        esi_spin_unlock(&chan->lock);
+    }
+    free(saved);
+}
 
 static bool add_slab(void)
 {
+    if (stock.released) {
+        slab_restore(stock.released);
+        stock.released = stock.released->next_released;
+        return true;
+    }
     struct slab *slab = esi_alloc(sizeof *slab);
     void *first = slab ? mmap(NULL, SLAB_BYTES, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0)
                        : MAP_FAILED;
@@ -28,7 +65,8 @@ static bool add_slab(void)
         return false;
     }
     esi_assert(esi_chan_of(first) == first); /* a handle needs the high and the low bits */
-    *slab = (struct slab){atomic_load_explicit(&slabs, memory_order_relaxed), first, SLAB_CHANNELS};
+    *slab = (struct slab){
+        .next = atomic_load_explicit(&slabs, memory_order_relaxed), .first = first, .usable = SLAB_CHANNELS};
     for (int i = 0; i < SLAB_CHANNELS; i++) {
         struct esi_chan *chan = slab->first + i;
         esi_spin_init(&chan->lock);
@@ -43,7 +81,7 @@ static bool add_slab(void)
 void esi_chan_each(void (*visit)(struct esi_chan *chan, void *context), void *context)
 {
     for (struct slab *slab = atomic_load_explicit(&slabs, memory_order_acquire); slab; slab = slab->next)
-        for (int i = 0; i < SLAB_CHANNELS && slab->usable > 0; i++) {
+        for (int i = 0; i < SLAB_CHANNELS && slab->usable > 0 && !slab->saved; i++) {
             struct esi_chan *chan = slab->first + i;
             esi_spin_lock(&chan->lock);
             if (chan->size > 0)
@@ -56,8 +94,13 @@ struct esi_chan *esi_chan_take_free(void)
 {
     struct esi_chan *chan = NULL;
     pthread_mutex_lock(&lock);
-    if (!esi_list_is_empty(&free_channels) || add_slab())
+    if (!stock.count && add_slab())
+        stock.count = SLAB_CHANNELS;
+    if (stock.count) {
         chan = ESI_CONTAINER_OF(esi_list_pop_front(&free_channels), struct esi_chan, waiting[0]);
+        if (--stock.count < stock.low)
+            stock.low = stock.count;
+    }
     pthread_mutex_unlock(&lock);
     return chan;
 }
@@ -165,5 +208,74 @@ void esi_chan_unlock_and_free(struct esi_chan *chan)
         return;
     pthread_mutex_lock(&lock);
     esi_list_push_back(&free_channels, &chan->waiting[0]);
+    stock.count++;
     pthread_mutex_unlock(&lock);
+}
+
+/* ---- trim ---- */
+
+/* Locks a channel if it is in free_channels. Under the lock. */
+static bool slab_lock_if_free(struct esi_chan *chan)
+{
+    if (!esi_spin_try(&chan->lock))
+        return false;
+    if (chan->size == 0 && chan->generation != 0 && esi_list_is_linked(&chan->waiting[0]))
+        return true;
+    esi_spin_unlock(&chan->lock);
+    return false;
+}
+
+/* Releases the pages of a slab if all its channels are free. A process with an old handle may take a channel's
+ * lock at any time. So this thread holds them all, and the kernel's zeros unlock them. Under the lock. */
+static void slab_release(struct slab *slab)
+{
+    int locked = 0;
+    while (locked < SLAB_CHANNELS && slab_lock_if_free(slab->first + locked))
+        locked++;
+    /* Not esi_alloc(): the failure that a test injects is for the program. */
+    struct slab_saved *saved = locked == SLAB_CHANNELS ? malloc(SLAB_CHANNELS * sizeof *saved) : NULL;
+    if (saved) {
+        for (int i = 0; i < SLAB_CHANNELS; i++) {
+            struct esi_chan *chan = slab->first + i;
+            saved[i] = (struct slab_saved){chan->generation, (uint16_t)(chan->stage >> 16)};
+            esi_list_remove(&chan->waiting[0]);
+        }
+        slab->saved = saved;
+        slab->next_released = stock.released;
+        stock.released = slab;
+        stock.count -= SLAB_CHANNELS;
+        stock.low -= MIN(stock.low, SLAB_CHANNELS);
+        stock.trim_left--;
+        if (!ESI_TSAN && madvise(slab->first, SLAB_BYTES, MADV_DONTNEED) == 0)
+            return;
+    }
+    while (locked > 0)
+        esi_spin_unlock(&slab->first[--locked].lock);
+}
+
+/* Releases as many slabs as were not needed since the last trim, less a few. */
+static bool slab_trim(void)
+{
+    enum { KEPT_SLABS = 4 };
+    pthread_mutex_lock(&lock);
+    if (!stock.trim_left) {
+        stock.trim_left = MAX(stock.low / SLAB_CHANNELS, KEPT_SLABS) - KEPT_SLABS;
+        stock.trim_next = slabs;
+        stock.low = stock.count;
+    } else if (stock.trim_next) {
+        if (!stock.trim_next->saved && stock.trim_next->usable == SLAB_CHANNELS)
+            slab_release(stock.trim_next);
+        stock.trim_next = stock.trim_next->next;
+    } else {
+        stock.trim_left = 0;
+    }
+    const bool has_more = stock.trim_left;
+    pthread_mutex_unlock(&lock);
+    return has_more;
+}
+
+__attribute__((constructor(150))) static void slab_register(void)
+{
+    static struct esi_node_hooks hooks = {.trim = slab_trim};
+    esi_node_hooks_add(&hooks);
 }
