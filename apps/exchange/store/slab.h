@@ -1,7 +1,7 @@
 /* exchange/slab.h - memory for the many small entries of a table, which belongs to the calling process.
  *
  * es_alloc() adds 64 bytes to an entry, and rounds up by as much as a fifth. A slab adds 8, and rounds up to
- * 16. It keeps what is freed for later entries, until its process ends. */
+ * 16. It allocates pieces of 32 KiB, and frees a piece with its last entry. */
 #ifndef EXCHANGE_SLAB_H
 #define EXCHANGE_SLAB_H
 
@@ -11,9 +11,8 @@ enum { SLAB_CLASSES = 64 };
 
 /* All zero: empty. */
 struct slab {
-    union slab_head *unused[SLAB_CLASSES]; /* a list for each size */
-    char *fresh;                           /* never used yet */
-    size_t fresh_bytes;
+    struct slab_entry *unused[SLAB_CLASSES]; /* a list for each size */
+    struct slab_piece *newest;
 };
 
 /* Returns zeroed memory, aligned to 8 bytes. Without memory the process ends, as in es_alloc(). */

@@ -74,6 +74,11 @@ REAL_STORY(a_table_grows_and_finds_all, 1, "")
     for (uint64_t i = 2; i <= MANY; i += 2)
         EXPECT(routes_of(r, pid(i))->pid == i);
     EXPECT(r->count == MANY / 2);
+    es_info before, after;
+    EXPECT(es_process_info(es_self(), &before));
+    for (uint64_t i = 2; i <= MANY; i += 2)
+        routes_remove(r, pid(i));
+    EXPECT(es_process_info(es_self(), &after) && after.memory_bytes < before.memory_bytes / 3);
 }
 
 REAL_STORY(a_card_is_kept_with_its_route, 1, "")
