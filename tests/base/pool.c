@@ -238,6 +238,40 @@ static void test_blocks_that_a_trim_has_gathered_are_served(void **state)
     assert_int_equal(esi_pool_stats(&pool).mapped_bytes, 0);
 }
 
+static bool is_resident(void *address)
+{
+    const uintptr_t page = (uintptr_t)getpagesize();
+    unsigned char is_there;
+    return mincore((void *)((uintptr_t)address / page * page), page, &is_there) == 0 && is_there & 1;
+}
+
+static void test_a_survivor_keeps_its_pages_and_not_its_chunk(void **state)
+{
+    (void)state;
+    enum { ONE_IN = 1000 };
+    if (pool.is_malloc || getpagesize() > 4096)
+        skip_since("it needs chunks of many pages");
+    allocate_burst();
+    for (int i = 0; i < BURST; i++) {
+        memset(burst[i], 7, BURST_BYTES);
+        if (i % ONE_IN)
+            esi_pool_free(&cache, burst[i], BURST_BYTES);
+    }
+    esi_pool_cache_flush(&cache);
+    const size_t mapped = esi_pool_stats(&pool).mapped_bytes;
+    esi_pool_trim(&pool);
+    int resident = 0;
+    for (int i = 0; i < BURST; i++)
+        resident += is_resident(burst[i]);
+    assert_in_range(resident, BURST / ONE_IN, BURST / 10);
+    for (int i = 0; i < BURST; i++)
+        if (i % ONE_IN)
+            burst[i] = memset(esi_pool_alloc(&cache, BURST_BYTES), 8, BURST_BYTES);
+    assert_int_equal(esi_pool_stats(&pool).mapped_bytes, mapped); /* the released blocks are used again */
+    for (int i = 0; i < BURST; i += ONE_IN)
+        assert_marked(&(struct held){burst[i], BURST_BYTES, 7});
+}
+
 static void test_any_allocation_can_be_made_to_fail(void **state)
 {
     (void)state;
@@ -426,6 +460,7 @@ int main(void)
         POOL_TEST(test_steps_give_back_what_was_not_used_since_the_last_look),
         POOL_TEST(test_a_burst_that_comes_again_keeps_its_memory),
         POOL_TEST(test_blocks_that_a_trim_has_gathered_are_served),
+        POOL_TEST(test_a_survivor_keeps_its_pages_and_not_its_chunk),
         POOL_TEST(test_a_large_zeroed_block_takes_memory_when_it_is_used),
         POOL_TEST(test_any_allocation_can_be_made_to_fail),
         POOL_TEST(test_blocks_made_on_one_thread_may_end_on_another),

@@ -3,6 +3,7 @@
 #include "stage.h"
 
 #include "proc/mailbox/inbox.h"
+#include "proc/process/table.h"
 
 enum { IDS = 4 };
 
@@ -91,6 +92,32 @@ static void has_no_id_twice_here(void)
     explore_expect(esi_table_count() == 3 - given);
 }
 
+/* The first page has the unused block 0, and is never released: the threads get blocks behind it. */
+static void set_up_behind_a_page(void)
+{
+    set_up();
+    while ((uintptr_t)(esi_table_take() + 1) % 4096 != 0) {
+    }
+    take_and_give();
+}
+
+static void trim_all(void)
+{
+    for (int64_t cursor = 0; esi_table_trim_step(&cursor);) {
+    }
+}
+
+static void use_stale_pid(void)
+{
+    explore_expect(esi_process_has_ended(ids[2]));
+}
+
+static void has_kept_the_living_one(void)
+{
+    explore_expect(ids[0] != ids[1] && ids[0] != ids[2] && ids[1] != ids[2]);
+    explore_expect(had[1]->id == ids[1] && had[1]->request == 1);
+}
+
 static const struct explore_script scripts[] = {
     {"nobody has another's block, or an id that somebody had",
      set_up,
@@ -101,6 +128,11 @@ static const struct explore_script scripts[] = {
      set_up,
      {take_here_give_there, give_if_taken, look_at_all},
      has_no_id_twice_here,
+     0},
+    {"a trim clears no living block, and no id comes again",
+     set_up_behind_a_page,
+     {take_give_take, trim_all, use_stale_pid},
+     has_kept_the_living_one,
      0},
 };
 

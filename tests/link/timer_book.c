@@ -58,14 +58,14 @@ static void check(uint64_t receivers)
     }
 }
 
-/* The book grows to `most` timers and shrinks to none, twice. The second time it begins with the memory of
- * the first. */
+/* The book grows to `most` timers and shrinks to none, three times. The second time it is trimmed between
+ * the changes. */
 static void lives(uint64_t seed, int most, uint64_t receivers)
 {
     struct esi_random random;
     uint64_t reference = 1;
     esi_random_seed(&random, seed);
-    for (int time = 0; time < 2; time++) {
+    for (int time = 0; time < 3; time++) {
         for (int grows = 1; grows >= 0; grows--)
             for (int step = 0; grows ? in_count < most : in_count > 0; step++) {
                 bool is_more = esi_random_below(&random, 4) < (grows ? 3 : 1);
@@ -73,6 +73,8 @@ static void lives(uint64_t seed, int most, uint64_t receivers)
                     add(reference++, esi_random_below(&random, receivers));
                 else
                     take((int)esi_random_below(&random, (uint64_t)in_count));
+                if (time == 1 && step % 7 == 0)
+                    esi_book_trim(&book);
                 if (step % 997 == 0)
                     check(receivers);
             }
@@ -124,10 +126,38 @@ static void a_receivers_timers_can_be_taken_one_after_the_other(void **state)
     play_real(ends_receivers);
 }
 
+static void trims_around_a_survivor(void)
+{
+    esi_enter();
+    for (int round = 0; round < 2; round++) {
+        while (in_count < MOST)
+            add((uint64_t)in_count + 1, (uint64_t)in_count + 1);
+        EXPECT(book.slots.count == MOST / 512 + 1);
+        while (in_count > 1)
+            take(in_count - 2);
+        while (esi_book_trim(&book))
+            check(MOST + 1);
+        uint32_t pages = book.buckets.count;
+        for (uint32_t i = 0; i < book.slots.count; i++)
+            pages += book.slots.pages[i] != NULL;
+        EXPECT(pages <= 3); /* the buckets, the survivor's slot, and the slots that were never used */
+    }
+    take(0);
+    esi_book_clear(&book);
+    esi_leave();
+}
+
+static void a_trim_frees_the_pages_without_timers(void **state)
+{
+    (void)state;
+    play_real(trims_around_a_survivor);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_book_finds_what_is_in_it_by_reference_and_by_receiver),
+        cmocka_unit_test(a_trim_frees_the_pages_without_timers),
         cmocka_unit_test(a_receivers_timers_can_be_taken_one_after_the_other),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
