@@ -5,6 +5,7 @@ if context_kind == 'auto' and host_machine.cpu_family() in ['x86_64', 'aarch64']
 endif
 module_sources = files(
   'arenas.c',
+  'advise.c',
   'barrier.c',
   'clock.c',
   'fiber.c',

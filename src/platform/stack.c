@@ -8,6 +8,7 @@
 #include <unistd.h>
 #include "base/assert.h"
 #include "base/fail.h"
+#include "platform/advise.h"
 #include "platform/stack_announce.h"
 #include "platform/stack_slab.h"
 
@@ -17,6 +18,9 @@
  * the same few sets of the cache. */
 #define COLOURS      16
 #define COLOUR_BYTES 128u
+
+#define CACHE_MAX  64
+#define COOL_BATCH (CACHE_MAX / 2 + 1) /* what a full cache spills */
 
 _Static_assert(ESI_STACK_MIN << (ESI_STACK_CLASSES - 1) == ESI_STACK_MAX,
                "the classes end at the largest stack");
@@ -42,7 +46,7 @@ static uint32_t between(size_t value, uint32_t least, uint32_t most)
  * ones. */
 static uint32_t cache_limit(unsigned size_class)
 {
-    return between(((size_t)4 << 20) / esi_slab_stack_bytes(size_class), 2, 64);
+    return between(((size_t)4 << 20) / esi_slab_stack_bytes(size_class), 2, CACHE_MAX);
 }
 
 static uint32_t pool_limit(unsigned size_class)
@@ -87,25 +91,44 @@ static es_err warm(const struct esi_stack_cache *cache, unsigned size_class, str
     return ES_OK;
 }
 
-/* Gives the stack's pages, with the descriptor, back to the kernel, and its slot to the slab. */
-static void cool(struct esi_stack *stack)
+/* Gives the pages of `count` stacks, sorted by address, back to the kernel, and their slots to the slabs. Each
+ * system call interrupts all other cores of the node, so neighbours are one range. The guards in it stay. */
+static void cool_batch(struct esi_stack *const *stacks, size_t count)
 {
-    struct esi_stack_slab *slab = stack->slab;
-    unsigned slot = stack->slot;
-    char *low = stack->low;
-    size_t bytes = esi_slab_stack_bytes(stack->size_class);
-    esi_stack_announce_cooled(stack);
+    struct esi_stack_slab *slabs[COOL_BATCH]; /* the descriptors go with the pages */
+    uint8_t slots[COOL_BATCH];
+    struct iovec ranges[COOL_BATCH];
+    size_t range_count = 0;
+    for (size_t i = 0; i < count; i++) {
+        const size_t bytes = esi_slab_stack_bytes(stacks[i]->size_class);
+        slabs[i] = stacks[i]->slab;
+        slots[i] = stacks[i]->slot;
+        esi_stack_announce_cooled(stacks[i]);
+        if (i > 0 && slabs[i] == slabs[i - 1] && slots[i] == slots[i - 1] + 1)
+            ranges[range_count - 1].iov_len += ESI_STACK_GUARD + bytes;
+        else
+            ranges[range_count++] = (struct iovec){stacks[i]->low, bytes};
+    }
     /* May fail if the program has locked its memory: then the pages stay, as the program asked. */
-    (void)madvise(low, bytes, MADV_DONTNEED);
-    esi_slab_give(slab, slot);
+    if (range_count < 2 || !esi_advise_ranges(ranges, range_count, MADV_DONTNEED))
+        for (size_t i = 0; i < range_count; i++)
+            (void)madvise(ranges[i].iov_base, ranges[i].iov_len, MADV_DONTNEED);
+    for (size_t i = 0; i < count; i++)
+        esi_slab_give(slabs[i], slots[i]);
 }
 
 static void cool_all(struct esi_stack *chain)
 {
     while (chain) {
-        struct esi_stack *next = chain->next;
-        cool(chain);
-        chain = next;
+        struct esi_stack *sorted[COOL_BATCH];
+        size_t count = 0;
+        for (; chain && count < COOL_BATCH; chain = chain->next) {
+            size_t at = count++;
+            for (; at > 0 && (uintptr_t)sorted[at - 1] > (uintptr_t)chain; at--)
+                sorted[at] = sorted[at - 1];
+            sorted[at] = chain;
+        }
+        cool_batch(sorted, count);
     }
 }
 
@@ -315,7 +338,7 @@ void esi_stack_release_below(struct esi_stack *stack, const void *sp)
     /* The 128 bytes below the stack pointer may still be in use on x86-64. */
     uintptr_t end = ((uintptr_t)sp - 128) & ~(page - 1);
     esi_assert((uintptr_t)sp > low && (uintptr_t)sp <= (uintptr_t)stack->high);
-    if (end > low) /* may fail as in cool() */
+    if (end > low) /* may fail as in cool_batch() */
         (void)madvise(stack->low, end - low, MADV_DONTNEED);
 }
 

@@ -8,8 +8,13 @@
 #include <string.h>
 #include <cmocka.h>
 
+#include <errno.h>
+#include <linux/filter.h>
+#include <linux/seccomp.h>
 #include <pthread.h>
 #include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "base/fail.h"
@@ -173,6 +178,54 @@ static void test_pages_below_the_used_part_are_given_back(void **state)
         if (*used != (char)0xa5)
             fail_msg("a byte above the stack pointer is gone");
     esi_stack_close(&cache, &stack);
+}
+
+static bool is_readable(const char *address)
+{
+    return syscall(SYS_faccessat, -1, address, F_OK) == 0 || errno != EFAULT;
+}
+
+static void test_neighbours_that_close_lose_their_pages_and_keep_their_guards(void **state)
+{
+    (void)state;
+    need_address_space();
+    if (esi_valgrind_is_running())
+        skip_since("valgrind reports the probe of a guard");
+    enum { COUNT = 200, STAYS = 7 };
+    struct esi_stack *stacks[COUNT];
+    char *low[COUNT], *top[COUNT];
+    for (int i = 0; i < COUNT; i++) {
+        assert_int_equal(esi_stack_open(NULL, ESI_STACK_DEFAULT, &stacks[i]), ES_OK);
+        low[i] = stacks[i]->low;
+        top[i] = stacks[i]->high - 1;
+        *low[i] = *top[i] = 1;
+    }
+    for (int i = 0; i < COUNT; i++)
+        if ((i ^ 2) % STAYS) /* not in the order of their addresses */
+            esi_stack_close(NULL, &stacks[i ^ 2]);
+    esi_stack_pool_trim();
+    for (int i = 0; i < COUNT; i++) {
+        assert_int_equal(*low[i], i % STAYS == 0);
+        assert_int_equal(*top[i], i % STAYS == 0);
+        assert_false(is_readable(low[i] - 1));
+    }
+    for (int i = 0; i < COUNT; i += STAYS)
+        esi_stack_close(NULL, &stacks[i]);
+}
+
+static void test_stacks_close_under_a_filter_that_kills_for_process_madvise(void **state)
+{
+    struct sock_filter code[] = {
+        BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr)),
+        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_process_madvise, 0, 1),
+        BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_KILL_PROCESS),
+        BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW),
+    };
+    const struct sock_fprog filter = {sizeof code / sizeof *code, code};
+    if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0 ||
+        prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &filter) != 0)
+        skip_since("no seccomp filter can be installed");
+    test_neighbours_that_close_lose_their_pages_and_keep_their_guards(state);
 }
 
 /* The hundred thousand stacks of the test's name; fewer where a checker's own memory sets a limit. */
@@ -415,6 +468,8 @@ int main(void)
         WITH_CACHE(test_threads_open_and_close_at_the_same_time),
         WITH_CACHE(test_a_size_that_is_a_class_is_not_rounded_up),
         WITH_CACHE(test_the_figures_count_each_cache_that_is_left),
+        WITH_CACHE(test_neighbours_that_close_lose_their_pages_and_keep_their_guards),
+        WITH_CACHE(test_stacks_close_under_a_filter_that_kills_for_process_madvise), /* last: it stays */
     };
     return cmocka_run_group_tests_name("platform/stack", tests, NULL, NULL);
 }
