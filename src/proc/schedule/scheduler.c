@@ -358,6 +358,7 @@ void esi_scheduler_sleep(struct esi_worker *w)
     if (esi_node.may_spin)
         esi_poll_spin_note(&s->poll_spin, event_count, now_ns, awake_ns);
     esi_placement_was_idle(s, now_ns, awake_ns);
+    atomic_store_explicit(&s->has_slept, true, memory_order_relaxed);
 }
 
 /* To all other threads the driver sleeps in the poller, whether it polls its descriptor yet or not: an

@@ -347,11 +347,15 @@ static bool spread_work(void)
         uint32_t picks = atomic_load_explicit(&s->picks, memory_order_relaxed);
         uint32_t before = atomic_exchange_explicit(&s->seen_picks, picks, memory_order_relaxed);
         atomic_store_explicit(&s->is_starving, picks == before, memory_order_seq_cst);
+        /* A scheduler that has had time to sleep needs no help. */
+        const bool has_slept = atomic_load_explicit(&s->has_slept, memory_order_relaxed) &&
+                               atomic_exchange_explicit(&s->has_slept, false, memory_order_relaxed);
         if (!esi_scheduler_waiting(s))
             continue;
         has_work = true;
-        if (picks == before ? esi_scheduler_has_backlog(s)
-                            : esi_placement_state(s) != ESI_PLACEMENT_KEEPS && esi_rouse_is_useful())
+        if (picks == before
+                ? esi_scheduler_has_backlog(s)
+                : !has_slept && esi_placement_state(s) != ESI_PLACEMENT_KEEPS && esi_rouse_is_useful())
             esi_rouse_one();
     }
     return has_work;

@@ -86,6 +86,7 @@ struct esi_scheduler {
     _Atomic(uint32_t) is_starving;       /* the watchdog saw no pick between its last two ticks */
     _Atomic(uint32_t) seen_picks;        /* `picks` at its last tick; only the watchdog writes it */
     _Atomic(uint32_t) is_idle;           /* its holder sleeps */
+    _Atomic(bool) has_slept;             /* since the last tick; relaxed, for the watchdog */
     char apart[64];                      /* the next scheduler's queue lies in another cache line */
 };
 
