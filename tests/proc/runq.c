@@ -201,24 +201,26 @@ static void expect_turns(const char *numbers)
 static int count_events_before(int number, int other)
 {
     int count = 0;
-    for (int taken; (taken = take_turn()) != other && count <= ESI_EVENTS_AHEAD; count++) {
+    for (int taken; (taken = take_turn()) != other && count <= 100; count++) {
         assert_int_equal(taken, number);
         put_event(number);
     }
     return count;
 }
 
-static void test_events_alternate_with_the_line(void **state)
+static void test_events_and_the_line_take_rounds(void **state)
 {
     (void)state;
     put(0);
     put(1);
     for (int i = 2; i < 6; i++)
         put_event(i);
-    expect_turns("203145");
+    assert_int_equal(take_turn(), 2);
+    put_event(6);
+    expect_turns("345016");
 }
 
-static void test_a_bounded_number_of_events_goes_before_a_used_up_turn(void **state)
+static void test_one_round_of_events_goes_before_each_used_up_turn(void **state)
 {
     (void)state;
     static struct esi_worker worker;
@@ -228,9 +230,9 @@ static void test_a_bounded_number_of_events_goes_before_a_used_up_turn(void **st
         put(i);
     }
     put_event(3);
-    assert_int_equal(count_events_before(3, 0), ESI_EVENTS_AHEAD);
-    assert_int_equal(count_events_before(3, 1), ESI_EVENTS_AHEAD);
-    assert_int_equal(count_events_before(3, 2), 1);
+    assert_int_equal(count_events_before(3, 0), 1);
+    assert_int_equal(count_events_before(3, 1), 1);
+    assert_int_equal(count_events_before(3, 2), 0);
 }
 
 static void test_events_keep_their_priorities(void **state)
@@ -284,8 +286,8 @@ int main(void)
             a_thief_takes_half_from_the_line_first_and_then_the_oldest_of_the_young, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_processes_that_are_put_together_keep_their_order_and_priorities,
                                         set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_events_alternate_with_the_line, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_a_bounded_number_of_events_goes_before_a_used_up_turn, set_up,
+        cmocka_unit_test_setup_teardown(test_events_and_the_line_take_rounds, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_one_round_of_events_goes_before_each_used_up_turn, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(test_events_keep_their_priorities, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_events_count_as_normal_processes_beside_a_low_one, set_up,

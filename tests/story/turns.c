@@ -340,7 +340,7 @@ static void sleeps_and_works(void)
 STORY_WITH(events_do_not_starve_a_process_that_used_up_its_turn, 1, "", play_driven)
 {
     has_run = false;
-    wake_ups_left = 8 * ESI_EVENTS_AHEAD;
+    wake_ups_left = 512;
     for (int i = 0; i < WAITERS; i++)
         es_spawn(sleeps_and_works);
     while (!has_run)

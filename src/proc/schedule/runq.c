@@ -77,10 +77,12 @@ int32_t esi_runq_put_events(struct esi_runq *q, struct esi_list *list, int32_t *
     *count = 0;
     esi_spin_lock(&q->lock);
     for (struct esi_list *node; (node = esi_list_pop_front(list)); ++*count) {
-        if (runq_process_of(node)->priority == ES_PRIORITY_NORMAL)
+        if (runq_process_of(node)->priority == ES_PRIORITY_NORMAL) {
             esi_list_push_back(&q->events, node);
-        else
+            q->event_count++;
+        } else {
             runq_append(q, runq_process_of(node));
+        }
     }
     int32_t length = runq_count(q, *count);
     esi_spin_unlock(&q->lock);
@@ -103,17 +105,29 @@ int32_t esi_runq_put_young(struct esi_runq *q, struct esi_process *p)
 
 /* ---------------------------------------------------------------- taking, under the lock */
 
-/* Chooses between the normal line and `events`. */
-static struct esi_list *runq_choose_normal(struct esi_runq *q)
+/* Chooses between the normal line and `events`, which is not empty. The caller takes one process. */
+static __attribute__((noinline)) struct esi_list *runq_choose_by_round(struct esi_runq *q)
 {
     struct esi_list *line = &q->of[ES_PRIORITY_NORMAL];
-    if (__builtin_expect(!esi_list_is_empty(&q->events), 0)) {
-        const struct esi_process *first = runq_process_of(esi_list_first(line));
-        if (!first || q->events_ahead++ < (esi_has_used_up_turn(first) ? ESI_EVENTS_AHEAD : 1))
-            return &q->events;
+    const struct esi_process *first = runq_process_of(esi_list_first(line));
+    if (!q->events_left && q->line_left > 0 && first && (q->was_event || !esi_has_used_up_turn(first))) {
+        q->was_event = false;
+        q->line_left--;
+        return line;
     }
-    q->events_ahead = 0;
-    return line;
+    esi_check(q->event_count > 0);
+    q->events_left = (q->events_left ? q->events_left : q->event_count) - 1;
+    q->line_left = atomic_load_explicit(&q->length, memory_order_relaxed) - q->event_count--;
+    q->was_event = true;
+    return &q->events;
+}
+
+static inline struct esi_list *runq_choose_normal(struct esi_runq *q)
+{
+    if (__builtin_expect(!esi_list_is_empty(&q->events), 0))
+        return runq_choose_by_round(q);
+    q->line_left = 0;
+    return &q->of[ES_PRIORITY_NORMAL];
 }
 
 /* Chooses the line to take from: max and high before all others, low once for every LOW_EVERY normal ones. */
@@ -281,6 +295,8 @@ bool esi_runq_remove(struct esi_runq *q, struct esi_process *p, int64_t *steps)
         is_found = it == &p->in_queue;
         if (is_found) {
             q->parent = 0; /* this process may be last_born */
+            if (list == &q->events && --q->event_count < q->events_left)
+                q->events_left--;
             runq_take_out(q, list == &q->young ? &q->of[ES_PRIORITY_NORMAL] : list, it);
         }
     }

@@ -11,7 +11,8 @@
  * them.
  *
  * A process of normal priority that a timer or a descriptor has woken waits in a third list (`events`). That list
- * alternates with the line, but up to ESI_EVENTS_AHEAD of it go before a process that has used up its turn. */
+ * and the line take rounds: each runs what it held when the round began. But the line's round ends early, before a
+ * process that has used up its turn, unless that is its first. */
 #ifndef PROC_SCHEDULE_RUNQ_H
 #define PROC_SCHEDULE_RUNQ_H
 
@@ -22,11 +23,13 @@
 #include "platform/spin.h"
 #include "proc/process/process.h"
 
-enum { ESI_PRIORITIES = 4, ESI_EVENTS_AHEAD = 64 };
+enum { ESI_PRIORITIES = 4 };
 
 struct esi_runq {
-    struct esi_spin lock;               /* guards the rest; taken last */
-    int events_ahead;                   /* taken from `events` since a process of the normal line */
+    struct esi_spin lock; /* guards the rest; taken last */
+    int32_t event_count;
+    int32_t events_left, line_left;     /* of their rounds */
+    bool was_event;                     /* the last process of a round came from `events` */
     struct esi_list events;             /* before `of`: out_of_line() compares addresses */
     struct esi_list of[ESI_PRIORITIES]; /* by es_priority */
     struct esi_list young;              /* new processes, of normal priority; the next to run is first */
