@@ -1,5 +1,6 @@
 /* exchange/common.c - what the processes of the exchange have in common. */
 #include "exchange.h"
+#include <malloc.h>
 #include <arpa/inet.h>
 #include <netinet/in.h>
 #include <stdlib.h>
@@ -18,6 +19,13 @@ __attribute__((constructor(300))) static void name_groups(void)
     exchange_legs = legs;
     exchange_retired = retired;
     exchange_journal = journal;
+}
+
+/* The keeper frees buffers of many megabytes. Unless this limit is set, malloc() then keeps twice as much in the
+ * arena of each thread. */
+__attribute__((constructor)) static void exchange_limit_arenas(void)
+{
+    mallopt(M_TRIM_THRESHOLD, 1 << 20);
 }
 
 void *exchange_persistent(const char *name, size_t size_bytes)
