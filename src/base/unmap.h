@@ -30,7 +30,7 @@ static inline void esi_release_pages(void *from, void *to)
     const uintptr_t mask = (uintptr_t)getpagesize() - 1;
     const uintptr_t first = ((uintptr_t)from + mask) & ~mask, end = (uintptr_t)to & ~mask;
     if (first < end)
-        (void)madvise((void *)first, end - first, MADV_DONTNEED);
+        (void)madvise((void *)first, end - first, MADV_DONTNEED); /* at worst the pages stay */
 }
 
 #endif

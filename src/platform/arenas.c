@@ -30,7 +30,7 @@ static void arenas_main(void *unused)
     (void)unused;
     while (!trimmer.is_stopping) {
         const uint64_t start_ns = esi_clock_now_ns();
-        malloc_trim(0);
+        (void)malloc_trim(0); /* 0 means only that nothing was free */
         const uint64_t end_ns = esi_clock_now_ns();
         trimmer.pause_end_ns = end_ns + MIN((end_ns - start_ns) * PAUSE_FACTOR, PAUSE_MAX_S * ESI_NS_PER_S);
         esi_park_wait(&trimmer.park, ESI_NO_DEADLINE);
