@@ -193,7 +193,7 @@ static void test_the_watchdog_has_short_time_slices_and_no_process_inherits_them
     (void)state;
     slices.usual_ns = slice_ns_of(0);
     if (!slices.usual_ns || sched_getscheduler(0) != SCHED_OTHER)
-        skip(); /* before Linux 6.12, or under a policy that the runtime leaves alone */
+        skip_since("time slices need Linux 6.12 and SCHED_OTHER");
     is_node = true;
     assert_int_equal(es_run(causes_hand_overs, NULL, &(es_options){.schedulers = 1}), 0);
     is_node = false;
