@@ -108,10 +108,12 @@ static void give_pass_on(int fd, es_pid to)
     }
 }
 
+/* The inbox is closed before any process is notified. relaxed: that signal orders the close before this read. */
 static bool is_alive(es_pid pid)
 {
     struct esi_process *p = pid.node ? NULL : esi_process_slot(pid.id);
-    return p && pid.id && esi_process_is(p, pid.id);
+    return p && pid.id && atomic_load_explicit(&p->inbox, memory_order_relaxed) != ESI_INBOX_CLOSED &&
+           esi_process_is(p, pid.id);
 }
 
 /* Creates the signal when nothing else can fail. If `d` must be held, give_let_go() is registered first, in

@@ -254,6 +254,21 @@ static void tell_attachments(struct esi_process *self, bool may_yield)
     }
 }
 
+/* The caller learns of the end as a monitor does: after channels are closed and names are free. */
+static __attribute__((noinline)) void end_notify_caller(struct esi_process *self, bool may_yield)
+{
+    while (self->attachments.root) {
+        const struct esi_attachment *first =
+            ESI_CONTAINER_OF(esi_map_first(&self->attachments), struct esi_attachment, node);
+        if (first->kind->order >= ESI_ATTACHMENT_MONITORED_BY)
+            break;
+        tell_first_attachment(self);
+        if (may_yield)
+            esi_charge(self, 1);
+    }
+    esi_call_ended(self);
+}
+
 /* Puts the rest of the inbox, newest first, behind the signals that were being reversed. The order of
  * signals that are never handled does not matter. */
 static void close_inbox(struct esi_process *self)
@@ -300,7 +315,7 @@ static void end_for_others(struct esi_process *self, bool may_yield, bool keeps_
     if (flags & ESI_FLAG_DECIDES)
         esi_report_undecided(self->id);
     if (self->serving.reference)
-        esi_call_ended(self);
+        end_notify_caller(self, may_yield);
     tell_attachments(self, may_yield);
 }
 
