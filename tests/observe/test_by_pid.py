@@ -86,12 +86,13 @@ class ByPid(unittest.TestCase):
         self.skip_with_thread_sanitizer(node)
         soon(is_quiet)
         before = threads(node.pid)
+        trimmer = {'engset-trim': None}  # starts by the program's size, attached or not
         self.assertIsNone(listener(node.pid))
         with Connection(node.pid):
             name = listener(node.pid)[1:].encode()
             self.assertIn(name, pathlib.Path('/proc/net/unix').read_bytes())
             tell(node, 'fork')
-        soon(lambda: threads(node.pid) == before)
+        soon(lambda: threads(node.pid) | trimmer == before | trimmer)
         self.assertNotIn(name, pathlib.Path('/proc/net/unix').read_bytes())
         soon(is_quiet)
         self.answers(node)
