@@ -25,6 +25,7 @@ static int set_up(void **state)
     esi_placement_init(&here, now_ns);
     esi_placement_init(&there, now_ns);
     esi_node.idle_count = esi_node.surplus_count = 0;
+    esi_node.decisions = ESI_WARM_DECISIONS;
     return 0;
 }
 
@@ -100,6 +101,17 @@ static void test_a_time_that_cache_lines_may_cause_counts_only_on_one_core(void 
     assert_true(run_for_a_millisecond(BETWEEN_NS * 3 / 2));
     assert_false(run_for_a_millisecond(BETWEEN_NS * 5 / 2)); /* two cores are slower than one */
     assert_false(esi_scheduler_has_backlog(&there));
+}
+
+static void test_a_node_that_has_just_started_keeps_its_next_slots(void **state)
+{
+    (void)state;
+    esi_node.decisions = 0;
+    for (int i = 0; i < ESI_WARM_DECISIONS; i++) {
+        assert_false(here.bypasses_next);
+        esi_scheduler_update_placement(&here, now_ns += MS);
+    }
+    assert_true(here.bypasses_next);
 }
 
 static void test_idle_time_does_not_count_as_work(void **state)
@@ -225,6 +237,7 @@ int main(void)
         cmocka_unit_test_setup(test_processes_that_compute_between_messages_are_shared, set_up),
         cmocka_unit_test_setup(test_processes_that_only_talk_are_kept_until_they_compute, set_up),
         cmocka_unit_test_setup(test_a_time_that_cache_lines_may_cause_counts_only_on_one_core, set_up),
+        cmocka_unit_test_setup(test_a_node_that_has_just_started_keeps_its_next_slots, set_up),
         cmocka_unit_test_setup(test_idle_time_does_not_count_as_work, set_up),
         cmocka_unit_test_setup(test_the_longer_processes_run_the_fewer_are_worth_a_wake_up, set_up),
         cmocka_unit_test_setup(test_the_pause_between_offers_doubles_up_to_half_a_second, set_up),

@@ -134,6 +134,7 @@ static es_err make_schedulers(int count, uint64_t seed)
     esi_node.spreads = node_number_from("ES_SPREAD", 0) != 0;
     esi_node.surplus_count = count > cores && !esi_node.spreads ? count - cores : 0;
     esi_node.may_spin = cores > 1;
+    esi_node.decisions = 0;
     for (int i = 0; i < count; i++)
         esi_scheduler_init(&esi_node.schedulers[i], i, seed);
     return ES_OK;

@@ -92,6 +92,10 @@ void esi_placement_update(struct esi_scheduler *s, uint64_t now_ns)
     uint32_t wake_mask = state == ESI_PLACEMENT_SHARES ? 0 : UINT32_MAX;
     while (!esi_node.spreads && wake_mask < picks * ESI_WAKE_NS / busy_ns)
         wake_mask = 2 * wake_mask + 1;
+    if (!esi_placement_is_warm()) {
+        atomic_fetch_add_explicit(&esi_node.decisions, 1, memory_order_relaxed);
+        wake_mask |= FIRST_WAKE_LENGTH - 1;
+    }
     HINT_SET(p->state, state);
     HINT_SET(p->wake_mask, wake_mask);
     p->was_alone = HINT_GET(esi_node.idle_count) > esi_node.surplus_count;

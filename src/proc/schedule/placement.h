@@ -36,6 +36,14 @@ static inline enum esi_placement_state esi_placement_state(struct esi_scheduler 
     return atomic_load_explicit(&s->placement.state, memory_order_relaxed);
 }
 
+/* The first decisions of a node measure page faults and the dynamic linker, not its processes. Until they are over, a
+ * single process is not stolen, and only a long queue wakes a core. Any thread. */
+enum { ESI_WARM_DECISIONS = 16 };
+static inline bool esi_placement_is_warm(void)
+{
+    return atomic_load_explicit(&esi_node.decisions, memory_order_relaxed) >= ESI_WARM_DECISIONS;
+}
+
 /* The holder calls all the following functions. */
 
 void esi_placement_init(struct esi_scheduler *s, uint64_t now_ns);

@@ -23,7 +23,7 @@ static bool steal_may_take_last(struct esi_scheduler *victim, uint64_t now_ns)
 {
     if (esi_scheduler_starves(victim))
         return true;
-    if (!esi_node.may_spin || esi_placement_state(victim) == ESI_PLACEMENT_KEEPS)
+    if (!esi_node.may_spin || !esi_placement_is_warm() || esi_placement_state(victim) == ESI_PLACEMENT_KEEPS)
         return false;
     const uint32_t picks = atomic_load_explicit(&victim->picks, memory_order_relaxed);
     steal_pause(now_ns);

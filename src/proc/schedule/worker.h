@@ -236,6 +236,7 @@ struct esi_node {
     _Atomic(uint64_t) coarse_ns; /* the clock, at most some ms old while a process runs */
     _Atomic(uint32_t) wanted;    /* workers without a scheduler may have pinned processes to run */
     _Atomic(uint32_t) state;     /* enum esi_node_state */
+    _Atomic(uint32_t) decisions; /* of placement.c, up to ESI_WARM_DECISIONS */
     bool is_sim;
     bool may_spin;  /* there are several schedulers and several cores */
     bool spreads;   /* ES_SPREAD: no scheduler keeps its processes from the others */
