@@ -109,9 +109,9 @@ static void cool_batch(struct esi_stack *const *stacks, size_t count)
         else
             ranges[range_count++] = (struct iovec){stacks[i]->low, bytes};
     }
-    /* May fail if the program has locked its memory: then the pages stay, as the program asked. */
     if (range_count < 2 || !esi_advise_ranges(ranges, range_count, MADV_DONTNEED))
         for (size_t i = 0; i < range_count; i++)
+            /* May fail if the program has locked its memory: then the pages stay, as the program asked. */
             (void)madvise(ranges[i].iov_base, ranges[i].iov_len, MADV_DONTNEED);
     for (size_t i = 0; i < count; i++)
         esi_slab_give(slabs[i], slots[i]);
