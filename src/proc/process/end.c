@@ -240,7 +240,6 @@ static __attribute__((noinline)) int tell_some_attachments(struct esi_process *s
 static void tell_attachments(struct esi_process *self, bool may_yield)
 {
     esi_check(atomic_load_explicit(&self->inbox, memory_order_relaxed) == ESI_INBOX_CLOSED);
-    esi_check(esi_attachments_are_counted(self));
     /* Most processes have one attachment. A simulated world may run other processes after each. */
     for (int count = 0; self->attachments.root;) {
         if (count == 0 || esi_node.is_sim) {
@@ -314,6 +313,7 @@ static void end_for_others(struct esi_process *self, bool may_yield, bool keeps_
     }
     if (flags & ESI_FLAG_DECIDES)
         esi_report_undecided(self->id);
+    esi_check(esi_attachments_are_counted(self));
     if (self->serving.reference)
         end_notify_caller(self, may_yield);
     tell_attachments(self, may_yield);
