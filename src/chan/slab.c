@@ -8,7 +8,8 @@
 #include "proc/node/hooks.h"
 #include "proc/process/memory.h"
 
-enum { SLAB_CHANNELS = 128, SLAB_BYTES = SLAB_CHANNELS * sizeof(struct esi_chan) };
+/* slab_release() holds a lock for each channel, and ThreadSanitizer knows at most 64 of a thread. */
+enum { SLAB_CHANNELS = ESI_TSAN ? 32 : 128, SLAB_BYTES = SLAB_CHANNELS * sizeof(struct esi_chan) };
 
 /* What must outlast the pages of a free channel, so that no old handle matches a later channel. */
 struct slab_saved {
