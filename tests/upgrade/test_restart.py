@@ -182,6 +182,18 @@ class Restart(Node):
         self.send('1 begin')
         return old, self.restart()
 
+    def test_the_new_os_process_is_found_without_the_old_one(self) -> None:
+        old, _ = self.draining()
+        old.send_signal(signal.SIGSTOP)
+        os.waitpid(old.pid, os.WUNTRACED)
+        self.assertIn('runs version 2', self.engset('status', 'app'))
+
+    def test_the_application_can_call_the_old_os_process_while_it_starts(self) -> None:
+        self.launch(ENGSET, 'run', 'app', '--version', '1')
+        self.send('1 begin')
+        (self.home / 'calls-predecessor').touch()
+        self.restart()
+
     def replacement(self) -> int:
         pattern = r'known good version runs in the OS process (\d+)'
         self.soon(lambda: re.search(pattern, self.log()))

@@ -42,6 +42,7 @@ static struct esi_epmd_listeners node_listeners;
 /* The connection to the port mapper; -1: none. */
 static _Atomic(int) registration = -1;
 static _Atomic(bool) is_ending;
+static _Atomic(bool) awaits_mapper; /* esi_registration_allow_mapper() */
 
 /* Starts a port mapper in this node. False: another one has taken the port. */
 static bool start_mapper(void)
@@ -108,7 +109,7 @@ static int64_t register_here(const char *name, uint16_t port, uint32_t *creation
         bool is_gone = fd == ES_ECLOSED || code == ECONNREFUSED || code == ECONNRESET;
         if (fd >= 0)
             serve_node_addresses();
-        if (is_gone && esi_self()->never_mapper)
+        if (is_gone && (esi_self()->never_mapper || awaits_mapper))
             return ES_ENOTFOUND;
         if ((!is_gone && fd != ES_ETAKEN) || tries == TRIES || is_ending)
             return fd;
@@ -134,6 +135,21 @@ static void wait_for_loss(int fd)
     registration = -1;
     es_close(fd);
     esi_epmd_listeners_stop(&node_listeners); /* they would keep epmd from listening */
+}
+
+void esi_registration_allow_mapper(bool is_allowed)
+{
+    awaits_mapper = !is_allowed;
+}
+
+void esi_registration_await(const char *node)
+{
+    char name[ESI_NODE_NAME_MAX + 1];
+    const int64_t deadline_ns = register_deadline();
+    (void)snprintf(name, sizeof name, "%.*s", (int)strcspn(node, "@"), node);
+    while (!esi_self()->peer_port && es_now_ns() < deadline_ns &&
+           esi_epmd_find(esi_epmd_local(), name, deadline_ns) == ES_ENOTFOUND)
+        es_sleep(TRY_AGAIN_MS / 4);
 }
 
 void esi_registration_end(void)

@@ -12,6 +12,12 @@
  * (server.h). With .never_mapper it waits for one, but answers Caller at once. */
 void esi_registration_main(es_term argument);
 
+/* While it is not allowed, the registrar starts no port mapper, as with .never_mapper. Any thread. */
+void esi_registration_allow_mapper(bool is_allowed);
+
+/* Waits, for at most 5 s, while the port mapper of this host does not know `node`. Process only. */
+void esi_registration_await(const char *node);
+
 /* Asks the registrar to remove this node from the port mapper, and to end. */
 void esi_registration_end(void);
 

@@ -10,6 +10,7 @@
 #include <unistd.h>
 #include "behaviour/part.h"
 #include "behaviour/retry.h"
+#include "cluster/epmd/registration.h"
 #include "upgrade/switch/changeover.h"
 #include "upgrade/command/commands.h"
 #include "upgrade/command/handler.h"
@@ -194,9 +195,14 @@ static es_err open_all(const es_release_options *options)
         return error;
     open_inherit_name();
     const char *node = release->options.node;
-    if (node && (error = esi_release_join(options, node, false)) == ES_OK)
-        es_log(ES_LOG_NOTICE, "release: the node %s takes commands", node);
-    return error;
+    if (!node || (error = esi_release_join(options, node, false)) != ES_OK)
+        return error;
+    /* The port mapper may have started just now, and the application may call the predecessor at once. */
+    const es_atom predecessor = es_release_predecessor();
+    if (predecessor.w)
+        esi_registration_await(es_atom_text(predecessor));
+    es_log(ES_LOG_NOTICE, "release: the node %s takes commands", node);
+    return ES_OK;
 }
 
 /* Opens the release, and then is its server. The caller may therefore end at any time. `arguments` is

@@ -13,6 +13,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 #include "base/assert.h"
+#include "cluster/epmd/registration.h"
 #include "cluster/node/sd_notify.h"
 #include "platform/clock.h"
 #include "platform/program.h"
@@ -247,6 +248,7 @@ static void drain_check_successor(void)
     drain.successor = 0;
     if (status == 0 || (WIFSIGNALED(status) && WTERMSIG(status) == SIGTERM)) {
         esi_release_log("the new OS process %d has stopped; this one drains, and then ends", (int)pid);
+        esi_registration_allow_mapper(true);
         return;
     }
     es_log(ES_LOG_ERROR, "release: the new OS process %d has ended %s %d while this one drains", (int)pid,
@@ -333,6 +335,8 @@ static es_err restart_hand_over(int socket, struct launch *l)
     if (!es_pid_is_none(esi_release.client)) /* it must keep waiting when its connection ends */
         es_send(esi_release.client, ES_TUPLE(esi_release.tag, moves));
     (void)!es_node_leave(LEAVE_MS);
+    /* A port mapper here would end with the drain, and the new OS process could not be found for a moment. */
+    esi_registration_allow_mapper(false);
     es_err error = esi_release_join(&esi_release.options, l->node, true);
     if (error == ES_OK && (error = restart_go(socket)) == ES_OK)
         return ES_OK;
@@ -340,6 +344,7 @@ static es_err restart_hand_over(int socket, struct launch *l)
     (void)!es_blocking(launch_kill, &l->pid, sizeof l->pid, ES_INFINITY);
     l->pid = 0;
     (void)!es_node_leave(LEAVE_MS);
+    esi_registration_allow_mapper(true);
     for (int tries = 0;
          tries < 20 && esi_release_join(&esi_release.options, esi_release.options.node, false) != ES_OK;
          tries++)
