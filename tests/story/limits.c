@@ -327,94 +327,6 @@ CASE(without_any_thread_a_node_does_not_start, 1, "RES-05")
     assert_int_equal(es_node_stop(ES_INFINITY), ES_OK);
 }
 
-/* ---------------------------------------------------------------- pairs that exchange messages */
-
-static _Atomic int apart_since_100, place[2];
-static _Atomic(bool) have_met;
-
-/* STALL_NS is the shortest time between two checks of the watchdog. */
-enum { TO_COME_TOGETHER = 100, AFTER_THAT = 10000, STALL_NS = 200000 };
-
-static void note_place(int number, int round)
-{
-    struct esi_scheduler *s = esi_worker_self()->scheduler;
-    if (s) /* a thread that was without a core for long has lost its scheduler */
-        atomic_store(&place[number], s->index);
-    if (round > TO_COME_TOGETHER && place[0] != place[1])
-        apart_since_100++;
-}
-
-/* Waits until each of the two processes runs on a scheduler of its own. */
-static void part(int number)
-{
-    do {
-        note_place(number, 0);
-        if (place[0] >= 0 && place[1] >= 0 && place[0] != place[1])
-            have_met = true;
-        else
-            es_yield();
-    } while (!have_met);
-}
-
-static void pongs(void)
-{
-    es_pid from = ES_NO_PID;
-    part(1);
-    for (int i = 0; i < TO_COME_TOGETHER + AFTER_THAT; i++) {
-        es_receive {
-            es_case(ES_TUPLE(ping, &from)) {
-            }
-        }
-        note_place(1, i);
-        es_send(from, pong);
-    }
-}
-
-static uint32_t picks_of(int index)
-{
-    return atomic_load(&esi_node.schedulers[index].picks);
-}
-
-REAL_STORY(a_pair_that_talks_comes_to_one_scheduler_and_stays_there, 1, "RES-14")
-{
-    if (!EXPECT(esi_node.scheduler_count == 2))
-        return;
-    apart_since_100 = 0;
-    have_met = false;
-    place[0] = place[1] = -1;
-    es_ref ref;
-    es_pid other = es_spawn_monitor(&ref, pongs);
-    part(0);
-    uint32_t picks_elsewhere = 0;
-    bool has_moved = false, has_stalled = false;
-    int64_t end_ns = es_now_ns();
-    for (int i = 0; i < TO_COME_TOGETHER + AFTER_THAT; i++) {
-        const int elsewhere = 1 - place[0];
-        const uint32_t picks = picks_of(elsewhere);
-        es_send(other, ES_TUPLE(ping, es_self()));
-        es_receive {
-            es_case(pong) {
-            }
-        }
-        note_place(0, i);
-        const uint32_t new_picks = picks_of(elsewhere) - picks;
-        const int64_t start_ns = end_ns;
-        end_ns = es_now_ns();
-        const bool is_stalled = end_ns - start_ns >= STALL_NS;
-        has_stalled |= is_stalled;
-        if (i >= TO_COME_TOGETHER && place[0] == elsewhere)
-            has_moved = true;
-        else if (i >= TO_COME_TOGETHER && !is_stalled)
-            picks_elsewhere += new_picks;
-    }
-    /* If the kernel takes one thread from its core for long, the other scheduler is right to look for work,
-     * and to steal. The pair then comes together again, on either scheduler. */
-    EXPECT(!has_moved || has_stalled);
-    EXPECT(apart_since_100 <= AFTER_THAT / 100);
-    EXPECT(picks_elsewhere <= AFTER_THAT / 100);
-    EXPECT(got_down(ref, other, es_am_normal));
-}
-
 /* ---------------------------------------------------------------- the state of a thread */
 
 enum { VISITORS = 8, TURNS = 200 };
@@ -536,7 +448,6 @@ int main(void)
         cmocka_unit_test(where_guards_are_mappings_there_is_a_clear_limit),
         cmocka_unit_test(without_new_threads_the_node_goes_on_with_those_it_has),
         cmocka_unit_test(without_any_thread_a_node_does_not_start),
-        cmocka_unit_test(a_pair_that_talks_comes_to_one_scheduler_and_stays_there),
         cmocka_unit_test(what_a_process_sets_in_its_thread_goes_with_it_alone),
         cmocka_unit_test(a_process_that_blocks_all_signals_still_ends_alone_by_its_fault),
     };

@@ -73,7 +73,8 @@ module_tests += ['application_settings', 'supervisor_limits']
 module_tests += 'trim'
 module_thread_tests += ['trim', 'poll_spin']
 
-module_tests += ['registry', 'turns']
+module_compiler_tests += 'pair'
+module_tests += ['registry', 'turns', 'pair']
 module_thread_tests += ['registry', 'turns']
 
 module_tests += 'thread_exit'
