@@ -69,8 +69,8 @@ extern const es_behaviour old_calls_server;
 
 /* May this request be carried out? False: it was answered, or is ignored, and nothing is left to do. Asks
  * only for what begins something: not in a dialog, and no ACK, CANCEL or OPTIONS. Always true where there are
- * no passwords. Process only. */
-bool guard_admits(const struct sip_message *request);
+ * no passwords. Sets the request's `account`. Process only. */
+bool guard_admits(struct sip_message *request);
 extern const es_behaviour guard_server;
 
 #endif

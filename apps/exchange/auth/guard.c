@@ -7,6 +7,50 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
+#include <sys/random.h>
+
+enum { FOREIGN_STACK = 256 << 10, EVICTION_SAMPLES = 8 };
+
+bool guard_init(struct guard *guard)
+{
+    const es_table_options options = {.access = ES_TABLE_PRIVATE};
+    return getrandom(guard->secret, sizeof guard->secret, 0) == (ssize_t)sizeof guard->secret &&
+           es_table_new(&options, &guard->digests) == ES_OK &&
+           es_table_new(&options, &guard->guessers) == ES_OK;
+}
+
+/* ---- the passwords ---- */
+
+struct reading {
+    const char *path, *error;
+    struct passwords users;
+};
+
+static void read_passwords(void *argument)
+{
+    struct reading *r = argument;
+    r->error = passwords_read(r->path, &r->users);
+}
+
+const char *guard_read_passwords(struct guard *guard, const char *path)
+{
+    struct reading r = {.path = path, .error = "not enough memory"};
+    (void)es_uninterrupted(FOREIGN_STACK, read_passwords, &r);
+    if (r.error)
+        return r.error;
+    const struct password *users = r.users.all;
+    es_err error = users ? es_own(r.users.all, free) : ES_OK;
+    es_table_clear(guard->digests);
+    for (size_t i = 0; users && i < r.users.count; i++)
+        for (int a = 0; a < DIGEST_ALGORITHMS && error == ES_OK; a++)
+            error = es_table_insert(guard->digests, ES_TUPLE(users[i].user, a), users[i].digests[a]);
+    es_disown(r.users.all);
+    passwords_free(&r.users);
+    if (error != ES_OK)
+        es_exit(es_am_system_limit);
+    return NULL;
+}
 
 /* ---- nonces ---- */
 
@@ -36,89 +80,102 @@ static bool is_good_nonce(const struct guard *guard, const char *nonce, uint32_t
 
 /* ---- guesses ---- */
 
-static uint64_t who_is(const struct guard *guard, const struct guard_request *r, const char *user)
+/* Of the few guessers that follow `who` in the table, forgets the one whose wait ends first. The order of a set is
+ * random, so a sender cannot choose them. */
+static void evict_guesser(struct guard *guard, es_term who)
 {
-    uint64_t hash = 0xcbf29ce484222325u ^ r->ip;
-    for (size_t i = 0; i < 8; i++) /* so that nobody can choose whom to meet in the table */
-        hash = (hash ^ guard->secret[i]) * 0x100000001b3u;
-    for (; *user; user++)
-        hash = (hash ^ (unsigned char)*user) * 0x100000001b3u;
-    return hash;
+    es_term first = es_none();
+    int64_t until_ms = 0, first_ms = INT64_MAX;
+    for (int i = 0; i < EVICTION_SAMPLES; i++)
+        if ((es_table_next(guard->guessers, who, &who, ES_TUPLE(ES_ANY, &until_ms)) ||
+             es_table_next(guard->guessers, ES_ANY, &who, ES_TUPLE(ES_ANY, &until_ms))) &&
+            until_ms < first_ms) {
+            es_drop(first);
+            first = es_keep(who);
+            first_ms = until_ms;
+        }
+    es_table_delete(guard->guessers, first);
+    es_drop(first);
 }
 
-/* The place of `who`; else a free one, or that of the guesser whose wait ended first. */
-static struct guard_guesser *place_of(struct guard *guard, uint64_t who, int64_t now_ms)
-{
-    struct guard_guesser *best = NULL;
-    for (size_t i = 0; i < GUARD_PROBES; i++) {
-        struct guard_guesser *g = &guard->guessers[(who + i) % GUARD_PLACES];
-        if (g->guesses > 0 && g->until_ms + GUARD_FORGETS_MS <= now_ms)
-            g->guesses = 0;
-        if (g->guesses > 0 && g->who == who)
-            return g;
-        if (!best || (best->guesses > 0 && (g->guesses == 0 || g->until_ms < best->until_ms)))
-            best = g;
-    }
-    return best;
-}
-
-static void count_guess(struct guard_guesser *g, uint64_t who, int64_t now_ms,
-                        struct guard_decision *decision)
+static void start_wait(struct guard *guard, es_term who, int64_t now_ms, struct guard_decision *decision)
 {
     int64_t wait_ms = GUARD_FIRST_WAIT_MS;
-    if (g->who != who)
-        g->guesses = 0;
-    for (uint32_t i = 0; i < g->guesses && wait_ms < GUARD_LONGEST_WAIT_MS; i++)
+    for (uint32_t i = 1; i < decision->guesses && wait_ms < GUARD_LONGEST_WAIT_MS; i++)
         wait_ms *= 2;
     decision->wait_ms = wait_ms < GUARD_LONGEST_WAIT_MS ? wait_ms : GUARD_LONGEST_WAIT_MS;
-    decision->guesses = g->guesses + 1;
-    *g = (struct guard_guesser){who, now_ms + decision->wait_ms, decision->guesses};
+    if (es_table_insert(guard->guessers, who, ES_TUPLE(decision->guesses, now_ms + decision->wait_ms)) !=
+        ES_OK)
+        es_exit(es_am_system_limit);
+    if (es_table_size(guard->guessers) > GUARD_GUESSERS_MAX)
+        evict_guesser(guard, who);
 }
 
 /* ---- the decision ---- */
 
-/* Who is not known gets the same answer after the same work as one whose password is wrong. */
-static bool knows_password(const struct passwords *passwords, const struct digest_answer *answer,
-                           const char *method)
-{
-    const struct password *known = passwords_find(passwords, answer->user);
-    const char *kept = known ? known->digests[answer->algorithm] : "";
-    return digest_is_right(answer, method, kept) && known;
-}
-
-static enum guard_verdict check_request(struct guard *guard, const struct passwords *passwords,
-                                        const struct guard_request *r, int64_t now_ms,
-                                        struct guard_decision *decision)
-{
+/* The arguments and results of the two steps that call OpenSSL and libosip2: see digest.h. */
+struct check {
+    const struct guard *guard;
+    const struct guard_request *request;
+    int64_t now_ms;
     struct digest_answer answer;
-    if (!digest_read(r->authorization, &answer))
-        return GUARD_ASKS;
-    const uint64_t who = who_is(guard, r, answer.user);
-    struct guard_guesser *guesser = place_of(guard, who, now_ms);
-    const bool has_guessed = guesser->guesses > 0 && guesser->who == who;
-    if (has_guessed && guesser->until_ms > now_ms)
-        return GUARD_IGNORES;
-    if (!is_good_nonce(guard, answer.nonce, r->ip, now_ms / 1000)) {
-        decision->is_stale = true;
-        return GUARD_ASKS;
-    }
-    if (!knows_password(passwords, &answer, r->method)) {
-        count_guess(guesser, who, now_ms, decision);
-        return GUARD_ASKS;
-    }
-    if (has_guessed)
-        guesser->guesses = 0;
-    return strcmp(answer.user, r->user) == 0 ? GUARD_ADMITS : GUARD_FORBIDS;
+    char digest[DIGEST_TEXT_MAX]; /* "": the user is unknown */
+    bool has_answer, is_right;
+    struct guard_decision decision;
+};
+
+static void read_answer(void *argument)
+{
+    struct check *c = argument;
+    make_nonce(c->guard, c->request->ip, c->now_ms / 1000, c->decision.nonce);
+    c->has_answer = digest_read(c->request->authorization, &c->answer);
 }
 
-struct guard_decision guard_decide(struct guard *guard, const struct passwords *passwords,
-                                   const struct guard_request *request, int64_t now_ms)
+/* Who is not known gets the same answer after the same work as one whose password is wrong. */
+static void verify_answer(void *argument)
 {
-    struct guard_decision decision = {0};
-    decision.verdict = check_request(guard, passwords, request, now_ms, &decision);
-    if (decision.verdict == GUARD_ASKS)
-        make_nonce(guard, request->ip, now_ms / 1000, decision.nonce);
-    return decision;
+    struct check *c = argument;
+    c->decision.is_stale = !is_good_nonce(c->guard, c->answer.nonce, c->request->ip, c->now_ms / 1000);
+    c->is_right = digest_is_right(&c->answer, c->request->method, c->digest) && c->digest[0];
+}
+
+static bool may_speak_for(const char *account, const struct guard_request *r)
+{
+    return strcmp(r->user, account) == 0 ||
+           (strcasecmp(r->user, "anonymous") == 0 && strcmp(r->method, "REGISTER") != 0);
+}
+
+static enum guard_verdict check_answer(struct guard *guard, struct check *c)
+{
+    const es_term who = es_lend(ES_TUPLE(c->request->ip, c->answer.user));
+    uint32_t guesses = 0;
+    int64_t until_ms = 0;
+    es_bin digest;
+    if (es_table_lookup(guard->guessers, who, ES_TUPLE(&guesses, &until_ms)) && until_ms > c->now_ms)
+        return GUARD_IGNORES;
+    if (es_table_lookup(guard->digests, ES_TUPLE(c->answer.user, (int)c->answer.algorithm), &digest))
+        memcpy(c->digest, digest.data, digest.size);
+    if (es_uninterrupted(FOREIGN_STACK, verify_answer, c) != ES_OK)
+        return GUARD_IGNORES;
+    if (c->decision.is_stale)
+        return GUARD_ASKS;
+    if (!c->is_right) {
+        c->decision.guesses = c->now_ms < until_ms + GUARD_FORGETS_MS ? guesses + 1 : 1;
+        start_wait(guard, who, c->now_ms, &c->decision);
+        return GUARD_ASKS;
+    }
+    es_table_delete(guard->guessers, who);
+    memcpy(c->decision.account, c->answer.user, sizeof c->decision.account); /* a known user's name fits */
+    return may_speak_for(c->answer.user, c->request) ? GUARD_ADMITS : GUARD_FORBIDS;
+}
+
+struct guard_decision guard_decide(struct guard *guard, const struct guard_request *request, int64_t now_ms)
+{
+    struct check c = {
+        .guard = guard, .request = request, .now_ms = now_ms, .decision.verdict = GUARD_IGNORES};
+    if (es_uninterrupted(FOREIGN_STACK, read_answer, &c) == ES_OK)
+        c.decision.verdict = c.has_answer ? check_answer(guard, &c) : GUARD_ASKS;
+    return c.decision;
 }
 
 bool guard_may_offer_sha256(const char *user_agent)

@@ -7,10 +7,13 @@
  * then for one, and so on up to 30 s; who is not heard gets no answer, and SIP repeats. Others at that
  * address, and that user at other addresses, do not notice.
  *
- * No clock, no messages, no memory but the caller's. OpenSSL and libosip2 run inside: see digest.h. */
+ * A telephone speaks for the user whose password it has. It may also call as "anonymous" (RFC 3323).
+ *
+ * No clock and no messages. A guard belongs to one process, which ends if the guard's tables get no memory. */
 #ifndef EXCHANGE_GUARD_H
 #define EXCHANGE_GUARD_H
 
+#include <engset.h>
 #include "passwords.h"
 
 enum {
@@ -19,21 +22,21 @@ enum {
     GUARD_FIRST_WAIT_MS = 500,
     GUARD_LONGEST_WAIT_MS = 30000,
     GUARD_FORGETS_MS = 600000, /* after the end of the last wait */
-    GUARD_PLACES = 4096,
-    GUARD_PROBES = 8,
-};
-
-/* Who guessed: an address and a user together. */
-struct guard_guesser {
-    uint64_t who;
-    int64_t until_ms;
-    uint32_t guesses; /* 0: free */
+    GUARD_GUESSERS_MAX = 4096,
 };
 
 struct guard {
-    unsigned char secret[32]; /* random; the caller's to fill */
-    struct guard_guesser guessers[GUARD_PLACES];
+    unsigned char secret[32];
+    es_table digests;  /* {User, Algorithm} -> Digest */
+    es_table guessers; /* {Ip, User} -> {Guesses, UntilMs} */
 };
+
+/* Makes a guard that knows no user. False: there is no memory, or no random number. */
+bool guard_init(struct guard *guard);
+
+/* Replaces the users by those of the file at `path`. Returns NULL, or a sentence as passwords_read() does: then
+ * the users stay. */
+const char *guard_read_passwords(struct guard *guard, const char *path);
 
 struct guard_request {
     const char *method;        /* "INVITE" */
@@ -55,10 +58,10 @@ struct guard_decision {
     uint32_t guesses;            /* > 0: the password was wrong, so many times now */
     int64_t wait_ms;             /* and so long nothing is heard */
     char nonce[GUARD_NONCE_MAX]; /* GUARD_ASKS */
+    char account[SIP_USER_MAX];  /* GUARD_ADMITS, GUARD_FORBIDS: whose password it is */
 };
 
-struct guard_decision guard_decide(struct guard *guard, const struct passwords *passwords,
-                                   const struct guard_request *request, int64_t now_ms);
+struct guard_decision guard_decide(struct guard *guard, const struct guard_request *request, int64_t now_ms);
 
 /* Can a telephone that says so in User-Agent bear a challenge for SHA-256? baresip before 3.12 gives up when
  * one is there, also beside one for MD5. */

@@ -7,133 +7,91 @@
 #include "guard.h"
 #include "site.h"
 #include "word.h"
-#include <stdlib.h>
-#include <sys/random.h>
 
-ES_ATOMS(guard, admit, admitted, ignored);
+ES_ATOMS(guard, admit);
 
-enum { FOREIGN_STACK = 256 << 10, METHOD_MAX = 64, HEADER_MAX = 2048 };
+enum { METHOD_MAX = 64, HEADER_MAX = 2048, REFUSAL_LINES_MAX = 10, MINUTE_MS = 60000 };
 
 typedef struct {
     struct guard guard;
-    struct passwords passwords;
     es_file_info file; /* as it was when it was read */
+    int refusal_lines; /* in the minute that ends at: */
+    int64_t minute_end_ms;
 } watch;
-
-/* ---- the passwords ---- */
-
-struct reading {
-    const char *path;
-    struct passwords *into;
-    const char *what;
-};
-
-static void read_passwords(void *argument)
-{
-    struct reading *r = argument;
-    r->what = passwords_read(r->path, r->into);
-}
 
 /* The file as it is now, unless it cannot be used: then what is known stays. */
 static void look_at_file(watch *self)
 {
     char path[SITE_PATH_MAX];
-    struct passwords now = {0};
-    struct reading r = {path, &now, "not enough memory"};
     es_file_info is = {0};
     if (!site->asks || !site_path("passwords", path) ||
         (es_file_stat(path, &is) == ES_OK && is.modified_ns == self->file.modified_ns &&
          is.size_bytes == self->file.size_bytes && is.mode == self->file.mode))
         return;
     self->file = is;
-    (void)es_uninterrupted(FOREIGN_STACK, read_passwords, &r);
-    if (r.what) {
-        es_log(ES_LOG_ERROR, "the passwords of before hold: %s", r.what);
-        return;
-    }
-    if (self->passwords.all)
-        es_disown(self->passwords.all);
-    passwords_free(&self->passwords);
-    self->passwords = now;
-    if (now.all && es_own(now.all, free) != ES_OK)
-        es_exit(es_am_system_limit);
+    const char *error = guard_read_passwords(&self->guard, path);
+    if (error)
+        es_log(ES_LOG_ERROR, "the passwords of before hold: %s", error);
 }
 
-static es_answer guard_init(watch *self, es_term args)
+static es_answer guard_start(watch *self, es_term args)
 {
     (void)args;
-    if (getrandom(self->guard.secret, sizeof self->guard.secret, 0) != (ssize_t)sizeof self->guard.secret)
-        return es_stop(ES_TUPLE(es_am_error, "no random numbers"));
+    if (site->asks && !guard_init(&self->guard))
+        return es_stop(ES_TUPLE(es_am_error, "no memory, or no random numbers"));
     look_at_file(self);
     return es_ok();
 }
 
 /* ---- a request ---- */
 
-struct decision {
-    watch *self;
-    struct guard_request request;
-    int64_t now_ms;
-    struct guard_decision decided;
-};
-
-static void decide(void *argument)
+static void log_decision(watch *self, const struct guard_request *r, const struct guard_decision *d,
+                         int64_t now_ms)
 {
-    struct decision *d = argument;
-    d->decided = guard_decide(&d->self->guard, &d->self->passwords, &d->request, d->now_ms);
-}
-
-static void log_guess(const struct decision *d)
-{
-    char who[3 * SIP_USER_MAX], from[22];
-    struct line line = {.bytes = who, .room = sizeof who};
-    line_add_word(&line, d->request.user);
-    *strchr(sip_address_text((struct sip_address){d->request.ip, 0}, from), ':') = '\0';
-    es_log(ES_LOG_WARNING, "wrong password for %s from %s, %u in a row: the next is heard in %.1f s", who,
-           from, d->decided.guesses, (double)d->decided.wait_ms / 1000);
-}
-
-/* `admitted`, `ignored`, or {Status, HeaderLines}. */
-static es_answer verdict(const struct guard_decision *decided, bool has_sha256)
-{
-    char lines[512];
-    switch (decided->verdict) {
-    case GUARD_ADMITS:
-        return es_reply(admitted);
-    case GUARD_IGNORES:
-        return es_reply(ignored);
-    case GUARD_FORBIDS:
-        return es_reply(ES_TUPLE(403, ""));
-    case GUARD_ASKS:
-        break;
+    char user[3 * SIP_USER_MAX], account[3 * SIP_USER_MAX], from[22];
+    line_add_word(&(struct line){.bytes = user, .room = sizeof user}, r->user);
+    line_add_word(&(struct line){.bytes = account, .room = sizeof account}, d->account);
+    *strchr(sip_address_text((struct sip_address){r->ip, 0}, from), ':') = '\0';
+    if (d->guesses > 0)
+        es_log(ES_LOG_WARNING, "wrong password for %s from %s, %u in a row: the next is heard in %.1f s",
+               user, from, d->guesses, (double)d->wait_ms / 1000);
+    if (d->verdict != GUARD_FORBIDS)
+        return;
+    if (now_ms >= self->minute_end_ms) {
+        self->minute_end_ms = now_ms + MINUTE_MS;
+        self->refusal_lines = 0;
     }
-    guard_challenge(decided, has_sha256, lines, sizeof lines);
-    return es_reply(ES_TUPLE(401, lines));
+    if (++self->refusal_lines <= REFUSAL_LINES_MAX)
+        es_log(
+            ES_LOG_WARNING,
+            "403 for %s from %s: the telephone has the password of %s. In its account, give the user and the "
+            "authentication user the same name%s",
+            user, from, account,
+            self->refusal_lines == REFUSAL_LINES_MAX ? ". Further 403s of this minute are not logged" : "");
 }
 
+/* {admit, Method, User, Authorization, Ip}: the bytes of a struct guard_decision. */
 static es_answer guard_call(watch *self, es_term request, es_from from)
 {
     char method[METHOD_MAX], user[SIP_USER_MAX], authorization[HEADER_MAX];
     es_bin m, u, a;
     unsigned ip;
-    bool has_sha256;
     (void)from;
-    if (!es_match(request, ES_TUPLE(admit, &m, &u, &a, &ip, &has_sha256)) || m.size >= sizeof method ||
+    if (!es_match(request, ES_TUPLE(admit, &m, &u, &a, &ip)) || m.size >= sizeof method ||
         u.size >= sizeof user || a.size >= sizeof authorization)
         return es_unknown(request);
     snprintf(method, sizeof method, "%.*s", (int)m.size, (const char *)m.data);
     snprintf(user, sizeof user, "%.*s", (int)u.size, (const char *)u.data);
     snprintf(authorization, sizeof authorization, "%.*s", (int)a.size, (const char *)a.data);
     look_at_file(self);
-    struct decision d = {self, {method, user, authorization, ip}, exchange_now_ms(), {0}};
-    if (es_uninterrupted(FOREIGN_STACK, decide, &d) != ES_OK)
-        return es_reply(ignored);
-    if (d.decided.guesses > 0)
-        log_guess(&d);
-    return verdict(&d.decided, has_sha256);
+    const struct guard_request r = {method, user, authorization, ip};
+    const int64_t now_ms = exchange_now_ms();
+    const struct guard_decision decision = guard_decide(&self->guard, &r, now_ms);
+    log_decision(self, &r, &decision, now_ms);
+    return es_reply(es_bytes(&decision, sizeof decision));
 }
 
-ES_SERVER(guard_server, watch, .init = guard_init, .call = guard_call);
+ES_SERVER(guard_server, watch, .init = guard_start, .call = guard_call);
 
 /* ---- for the router ---- */
 
@@ -164,21 +122,25 @@ static bool may_offer_sha256(const struct sip_message *m)
     return site->offers_sha256 && guard_may_offer_sha256(agent);
 }
 
-bool guard_admits(const struct sip_message *m)
+bool guard_admits(struct sip_message *m)
 {
-    es_bin lines;
-    unsigned status;
-    char text[512];
+    struct guard_decision decision = {.verdict = GUARD_IGNORES};
+    char lines[512];
+    es_bin bytes;
     if (!site->asks || !begins_something(m))
         return true;
     const char *user = m->method == SIP_REGISTER ? m->to.user : m->from.user;
-    es_term answer = exchange_ask(guard, ES_TUPLE(admit, sip_text(m, SIP_METHOD), user, authorization_in(m),
-                                                  m->source.ip, may_offer_sha256(m)));
-    const bool is_admitted = es_is(answer, admitted);
-    if (es_match(answer, ES_TUPLE(&status, &lines))) {
-        snprintf(text, sizeof text, "%.*s", (int)lines.size, (const char *)lines.data);
-        exchange_answer_with(m, (uint16_t)status, NULL, text);
-    }
+    es_term answer = exchange_ask(
+        guard, ES_TUPLE(admit, sip_text(m, SIP_METHOD), user, authorization_in(m), m->source.ip));
+    if (es_get_bin(answer, &bytes) && bytes.size == sizeof decision)
+        memcpy(&decision, bytes.data, sizeof decision);
     es_drop(answer);
-    return is_admitted;
+    if (decision.verdict == GUARD_ASKS) {
+        guard_challenge(&decision, may_offer_sha256(m), lines, sizeof lines);
+        exchange_answer_with(m, 401, NULL, lines);
+    } else if (decision.verdict == GUARD_FORBIDS) {
+        exchange_answer_with(m, 403, NULL, NULL);
+    }
+    memcpy(m->account, decision.account, sizeof m->account);
+    return decision.verdict == GUARD_ADMITS;
 }

@@ -18,11 +18,6 @@ static char sentence[400];
 
 /* ---- reading ---- */
 
-static int by_name(const void *a, const void *b)
-{
-    return strcmp(((const struct password *)a)->user, ((const struct password *)b)->user);
-}
-
 static bool is_digest(const char *text, size_t length)
 {
     return strlen(text) == length && strspn(text, "0123456789abcdef") == length;
@@ -92,8 +87,6 @@ static const char *read_lines(FILE *file, const char *path, struct passwords *ou
     if (!what && !feof(file))
         what = SAY("%s cannot be read: %s", path, strerror(errno));
     free(line);
-    if (out->count > 0)
-        qsort(out->all, out->count, sizeof *out->all, by_name);
     return what;
 }
 
@@ -126,15 +119,6 @@ void passwords_free(struct passwords *passwords)
 {
     free(passwords->all);
     *passwords = (struct passwords){0};
-}
-
-const struct password *passwords_find(const struct passwords *passwords, const char *user)
-{
-    struct password wanted;
-    if (strlen(user) >= sizeof wanted.user || passwords->count == 0)
-        return NULL;
-    strcpy(wanted.user, user);
-    return bsearch(&wanted, passwords->all, passwords->count, sizeof wanted, by_name);
 }
 
 /* ---- writing ---- */

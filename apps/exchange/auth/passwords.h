@@ -17,7 +17,7 @@ struct password {
     char digests[DIGEST_ALGORITHMS][DIGEST_TEXT_MAX];
 };
 
-/* Users by name. */
+/* The users, in the order of their lines. */
 struct passwords {
     struct password *all; /* from malloc */
     size_t count;
@@ -28,9 +28,6 @@ struct passwords {
 const char *passwords_read(const char *path, struct passwords *out);
 
 void passwords_free(struct passwords *passwords);
-
-/* NULL: there is no such user. Lent. */
-const struct password *passwords_find(const struct passwords *passwords, const char *user);
 
 /* Gives `user` that password, in the file at `path`, which is made if it is not there. Its other lines and its
  * owner stay. It is replaced as a whole, and on the disk when this returns. NULL, or a sentence as above. */

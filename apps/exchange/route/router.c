@@ -177,7 +177,7 @@ static void on_message(const router *self, parcel *p)
         telephone_sent(pid, p);
     else if (m->status != 0)
         on_stray_answer(p);
-    else if (!guard_admits(m))
+    else if (!guard_admits(parcel_message(p)))
         es_free(p); /* it was asked for a password */
     else if (!may_begin(self, m))
         on_stray(p);

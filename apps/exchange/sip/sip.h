@@ -124,10 +124,11 @@ struct sip_message {
     struct sip_uri target; /* the request URI */
     struct sip_uri from;
     struct sip_uri to;
-    struct sip_uri contact_at; /* `contact` taken apart */
-    struct sip_address hop;    /* where the first of SIP_ROUTES is; 0: there is none, or it has no address */
-    char contact[SIP_URI_MAX]; /* the first Contact's URI, or "*" */
-    uint32_t at[SIP_PARTS];    /* where the texts begin; 0: there is none */
+    struct sip_uri contact_at;  /* `contact` taken apart */
+    struct sip_address hop;     /* where the first of SIP_ROUTES is; 0: there is none, or it has no address */
+    char contact[SIP_URI_MAX];  /* the first Contact's URI, or "*" */
+    char account[SIP_USER_MAX]; /* whose password came with it; "" until the guard has checked that */
+    uint32_t at[SIP_PARTS];     /* where the texts begin; 0: there is none */
 };
 
 /* One of the texts, lent as long as the message stays where it is. "" if the message has none. */

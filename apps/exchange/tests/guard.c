@@ -13,6 +13,7 @@
 
 #include "guard.h"
 #include "sip.h"
+#include "story.h"
 
 static char path[64];
 static struct guard guard;
@@ -41,11 +42,16 @@ static void a_digest_is_that_of_the_standard(void **state)
 
 /* ---- a telephone that answers challenges ---- */
 
+static void start_guard(void)
+{
+    EXPECT(guard_init(&guard) && guard_read_passwords(&guard, path) == NULL);
+}
+
 static struct guard_decision say(const char *method, const char *user, const char *authorization, uint32_t ip,
                                  int64_t now_ms)
 {
     const struct guard_request request = {method, user, authorization, ip};
-    return guard_decide(&guard, &passwords, &request, now_ms);
+    return guard_decide(&guard, &request, now_ms);
 }
 
 /* An Authorization header, as a telephone makes it for that nonce. */
@@ -57,8 +63,8 @@ static const char *answer(enum digest_algorithm algorithm, const char *user, con
     struct digest_answer a = {
         .algorithm = algorithm, .uri = "sip:office", .cnonce = "c1", .count = "00000001", .qop = "auth"};
     snprintf(a.nonce, sizeof a.nonce, "%s", nonce);
-    assert_true(digest_of_password(algorithm, user, password, of_password));
-    assert_true(digest_response(&a, method, of_password, a.response));
+    EXPECT(digest_of_password(algorithm, user, password, of_password));
+    EXPECT(digest_response(&a, method, of_password, a.response));
     snprintf(header, sizeof header,
              "Digest username=\"%s\", realm=\"exchange\", nonce=\"%s\", uri=\"sip:office\", response=\"%s\", "
              "cnonce=\"c1\", nc=00000001, qop=auth, algorithm=%s",
@@ -66,22 +72,21 @@ static const char *answer(enum digest_algorithm algorithm, const char *user, con
     return header;
 }
 
-static void a_telephone_that_knows_the_password_is_admitted_with_either_digest(void **state)
+REAL_STORY(a_telephone_that_knows_the_password_is_admitted_with_either_digest, 1, "")
 {
     char lines[600];
-    (void)state;
+    start_guard();
     for (int a = 0; a < DIGEST_ALGORITHMS; a++) {
         struct guard_decision d = say("REGISTER", "anna", "", 7, 1000);
-        assert_int_equal(d.verdict, GUARD_ASKS);
-        assert_true(guard_challenge(&d, true, lines, sizeof lines) > 0);
-        assert_non_null(strstr(lines, d.nonce));
-        assert_non_null(strstr(lines, digest_name((enum digest_algorithm)a)));
+        EXPECT(d.verdict == GUARD_ASKS);
+        EXPECT(guard_challenge(&d, true, lines, sizeof lines) > 0);
+        EXPECT(strstr(lines, d.nonce));
+        EXPECT(strstr(lines, digest_name((enum digest_algorithm)a)));
         const char *header = answer((enum digest_algorithm)a, "anna", "secret", "REGISTER", d.nonce);
-        assert_int_equal(say("REGISTER", "anna", header, 7, 2000).verdict, GUARD_ADMITS);
-        assert_int_equal(say("INVITE", "anna", header, 7, 2000).verdict,
-                         GUARD_ASKS); /* made for a REGISTER */
-        memset(guard.guessers, 0, sizeof guard.guessers);
-        assert_int_equal(say("REGISTER", "bob", header, 7, 2000).verdict, GUARD_FORBIDS);
+        EXPECT(say("REGISTER", "anna", header, 7, 2000).verdict == GUARD_ADMITS);
+        EXPECT(say("INVITE", "anna", header, 7, 2000).verdict == GUARD_ASKS); /* made for a REGISTER */
+        es_table_clear(guard.guessers);
+        EXPECT(say("REGISTER", "bob", header, 7, 2000).verdict == GUARD_FORBIDS);
     }
 }
 
@@ -100,25 +105,25 @@ static void a_telephone_that_gives_up_at_sha256_is_not_offered_it(void **state)
     assert_true(strstr(lines, "MD5") && !strstr(lines, "SHA"));
 }
 
-static void a_nonce_is_good_for_some_minutes_at_one_address(void **state)
+REAL_STORY(a_nonce_is_good_for_some_minutes_at_one_address, 1, "")
 {
-    (void)state;
+    start_guard();
     struct guard_decision d = say("REGISTER", "anna", "", 7, 1000);
     const char *header = answer(DIGEST_MD5, "anna", "secret", "REGISTER", d.nonce);
-    assert_int_equal(say("REGISTER", "anna", header, 7, 1000 + GUARD_NONCE_S * 1000).verdict, GUARD_ADMITS);
+    EXPECT(say("REGISTER", "anna", header, 7, 1000 + GUARD_NONCE_S * 1000).verdict == GUARD_ADMITS);
     struct guard_decision late = say("REGISTER", "anna", header, 7, 2000 + GUARD_NONCE_S * 1000);
-    assert_true(late.verdict == GUARD_ASKS && late.is_stale && late.guesses == 0);
+    EXPECT(late.verdict == GUARD_ASKS && late.is_stale && late.guesses == 0);
     struct guard_decision elsewhere = say("REGISTER", "anna", header, 8, 1000);
-    assert_true(elsewhere.verdict == GUARD_ASKS && elsewhere.is_stale && elsewhere.guesses == 0);
+    EXPECT(elsewhere.verdict == GUARD_ASKS && elsewhere.is_stale && elsewhere.guesses == 0);
     guard.secret[0]++;
-    assert_true(say("REGISTER", "anna", header, 7, 1000).is_stale);
+    EXPECT(say("REGISTER", "anna", header, 7, 1000).is_stale);
 }
 
-static void an_address_that_guesses_waits_longer_and_longer_and_no_other_does(void **state)
+REAL_STORY(an_address_that_guesses_waits_longer_and_longer_and_no_other_does, 1, "")
 {
     int64_t now_ms = 1000, wait_ms = 0;
     int heard = 0;
-    (void)state;
+    start_guard();
     char nonce[GUARD_NONCE_MAX];
     strcpy(nonce, say("REGISTER", "anna", "", 7, now_ms).nonce);
     const char *wrong = answer(DIGEST_MD5, "anna", "guess", "REGISTER", nonce);
@@ -126,25 +131,25 @@ static void an_address_that_guesses_waits_longer_and_longer_and_no_other_does(vo
         struct guard_decision d = say("REGISTER", "anna", wrong, 7, now_ms);
         if (d.verdict == GUARD_IGNORES)
             continue;
-        assert_true(d.verdict == GUARD_ASKS && !d.is_stale && d.guesses == (uint32_t)++heard);
-        assert_true(d.wait_ms >= wait_ms && d.wait_ms <= GUARD_LONGEST_WAIT_MS);
+        EXPECT(d.verdict == GUARD_ASKS && !d.is_stale && d.guesses == (uint32_t)++heard);
+        EXPECT(d.wait_ms >= wait_ms && d.wait_ms <= GUARD_LONGEST_WAIT_MS);
         wait_ms = d.wait_ms;
     }
-    assert_int_equal(heard, 7); /* 6,000 guesses in a minute */
+    EXPECT(heard == 7); /* 6,000 guesses in a minute */
     const char *right = answer(DIGEST_MD5, "anna", "secret", "REGISTER", nonce);
-    assert_int_equal(say("REGISTER", "anna", right, 7, now_ms).verdict, GUARD_IGNORES);
+    EXPECT(say("REGISTER", "anna", right, 7, now_ms).verdict == GUARD_IGNORES);
     strcpy(nonce, say("REGISTER", "anna", "", 8, now_ms).nonce);
     right = answer(DIGEST_MD5, "anna", "secret", "REGISTER", nonce);
-    assert_int_equal(say("REGISTER", "anna", right, 8, now_ms).verdict, GUARD_ADMITS);
+    EXPECT(say("REGISTER", "anna", right, 8, now_ms).verdict == GUARD_ADMITS);
     strcpy(nonce, say("REGISTER", "bob", "", 7, now_ms).nonce);
     right = answer(DIGEST_MD5, "bob", "other", "REGISTER", nonce);
-    assert_int_equal(say("REGISTER", "bob", right, 7, now_ms).verdict, GUARD_ADMITS);
+    EXPECT(say("REGISTER", "bob", right, 7, now_ms).verdict == GUARD_ADMITS);
     strcpy(nonce, say("REGISTER", "anna", "", 7, now_ms + 30000).nonce);
     right = answer(DIGEST_MD5, "anna", "secret", "REGISTER", nonce);
-    assert_int_equal(say("REGISTER", "anna", right, 7, now_ms + 30000).verdict, GUARD_ADMITS);
+    EXPECT(say("REGISTER", "anna", right, 7, now_ms + 30000).verdict == GUARD_ADMITS);
 }
 
-static void a_header_that_is_no_answer_is_asked_again(void **state)
+REAL_STORY(a_header_that_is_no_answer_is_asked_again, 1, "")
 {
     static const char *const headers[] = {"",
                                           "Digest",
@@ -156,16 +161,61 @@ static void a_header_that_is_no_answer_is_asked_again(void **state)
                                           "Digest username=\"anna\", realm=\"exchange\", "
                                           "nonce=\"ffffffffffffffffffff\", uri=\"x\", response=\"1\""};
     char *longest = malloc(70000);
-    (void)state;
+    start_guard();
     for (size_t i = 0; i < sizeof headers / sizeof *headers; i++) {
         struct guard_decision d = say("REGISTER", "anna", headers[i], 7, 1000);
-        assert_true(d.verdict == GUARD_ASKS && d.guesses == 0);
+        EXPECT(d.verdict == GUARD_ASKS && d.guesses == 0);
     }
     memset(longest, 'a', 69999);
     memcpy(longest, "Digest username=\"", 17);
     longest[69999] = '\0';
-    assert_int_equal(say("REGISTER", "anna", longest, 7, 1000).verdict, GUARD_ASKS);
+    EXPECT(say("REGISTER", "anna", longest, 7, 1000).verdict == GUARD_ASKS);
     free(longest);
+}
+
+/* Answers a challenge with the password of `account`. */
+static struct guard_decision log_in(const char *method, const char *user, const char *account,
+                                    const char *password, int64_t now_ms)
+{
+    const struct guard_decision challenge = say(method, user, "", 7, now_ms);
+    return say(method, user, answer(DIGEST_MD5, account, password, method, challenge.nonce), 7, now_ms);
+}
+
+REAL_STORY(a_hidden_number_may_call_with_a_right_password_but_not_register, 1, "")
+{
+    start_guard();
+    const struct guard_decision d = log_in("INVITE", "anonymous", "anna", "secret", 0);
+    EXPECT(d.verdict == GUARD_ADMITS && strcmp(d.account, "anna") == 0);
+    EXPECT(log_in("MESSAGE", "Anonymous", "anna", "secret", 0).verdict == GUARD_ADMITS);
+    EXPECT(log_in("REGISTER", "anonymous", "anna", "secret", 0).verdict == GUARD_FORBIDS);
+    EXPECT(log_in("INVITE", "anonymous", "anna", "guess", 0).verdict == GUARD_ASKS);
+    EXPECT(log_in("INVITE", "anonymous", "anonymous", "", 0).verdict == GUARD_ASKS);
+}
+
+REAL_STORY(guessers_are_bounded_and_new_ones_do_not_end_a_long_wait, 1, "")
+{
+    char user[16];
+    start_guard();
+    EXPECT(log_in("INVITE", "anna", "anna", "guess", 0).guesses == 1);
+    EXPECT(log_in("INVITE", "anna", "anna", "guess", 1000).guesses == 2);
+    for (int i = 0; i < 2 * GUARD_GUESSERS_MAX; i++) {
+        snprintf(user, sizeof user, "u%d", i);
+        EXPECT(log_in("INVITE", user, user, "guess", 1000).guesses == 1);
+    }
+    EXPECT(es_table_size(guard.guessers) == GUARD_GUESSERS_MAX);
+    EXPECT(log_in("INVITE", user, user, "guess", 1000).verdict == GUARD_IGNORES);
+    EXPECT(log_in("INVITE", "anna", "anna", "guess", 1999).verdict == GUARD_IGNORES);
+    EXPECT(log_in("INVITE", "anna", "anna", "guess", 2000 + GUARD_FORGETS_MS).guesses == 1);
+}
+
+REAL_STORY(a_new_file_replaces_all_users_and_a_refused_one_none, 1, "")
+{
+    start_guard();
+    EXPECT(unlink(path) == 0 && guard_read_passwords(&guard, path) != NULL);
+    EXPECT(log_in("INVITE", "anna", "anna", "secret", 0).verdict == GUARD_ADMITS);
+    EXPECT(passwords_set(path, "carl", "third") == NULL && guard_read_passwords(&guard, path) == NULL);
+    EXPECT(log_in("INVITE", "carl", "carl", "third", 0).verdict == GUARD_ADMITS);
+    EXPECT(log_in("INVITE", "anna", "anna", "secret", 0).verdict == GUARD_ASKS);
 }
 
 /* ---- the file ---- */
@@ -177,7 +227,6 @@ static int make_file(void **state)
     if (!path[0] && !mkdtemp(folder))
         return 1;
     snprintf(path, sizeof path, "%s/passwords", folder);
-    memset(&guard, 0, sizeof guard);
     return passwords_set(path, "anna", "secret") || passwords_set(path, "bob", "other") ||
            passwords_read(path, &passwords);
 }
@@ -223,10 +272,8 @@ static void a_new_password_takes_the_old_ones_place_and_a_damaged_line_is_named(
     assert_null(passwords_set(path, "a b:%", "x"));
     assert_null(passwords_read(path, &read));
     assert_int_equal(read.count, 3);
-    assert_string_not_equal(passwords_find(&read, "anna")->digests[DIGEST_MD5],
-                            passwords_find(&passwords, "anna")->digests[DIGEST_MD5]);
-    assert_non_null(passwords_find(&read, "a b:%"));
-    assert_null(passwords_find(&read, "ann"));
+    assert_string_not_equal(read.all[0].digests[DIGEST_MD5], passwords.all[0].digests[DIGEST_MD5]);
+    assert_string_equal(read.all[2].user, "a b:%");
     passwords_free(&read);
     assert_non_null(passwords_set(path, "", "x"));
     assert_non_null(passwords_set(path, "anna", ""));
@@ -264,8 +311,7 @@ static void a_file_of_version_1_is_read_whatever_editor_saved_it(void **state)
         write_file(files[i]);
         assert_null(passwords_read(path, &read));
         assert_int_equal(read.count, 1);
-        assert_string_equal(passwords_find(&read, "anna")->digests[DIGEST_MD5],
-                            passwords_find(&passwords, "anna")->digests[DIGEST_MD5]);
+        assert_string_equal(read.all[0].digests[DIGEST_MD5], passwords.all[0].digests[DIGEST_MD5]);
         passwords_free(&read);
     }
     write_file("exchange-passwords 1\r" ANNA "\r"); /* one line, in which no user may be overlooked */
@@ -303,6 +349,12 @@ int main(void)
         cmocka_unit_test_setup_teardown(an_address_that_guesses_waits_longer_and_longer_and_no_other_does,
                                         make_file, remove_file),
         cmocka_unit_test_setup_teardown(a_header_that_is_no_answer_is_asked_again, make_file, remove_file),
+        cmocka_unit_test_setup_teardown(a_hidden_number_may_call_with_a_right_password_but_not_register,
+                                        make_file, remove_file),
+        cmocka_unit_test_setup_teardown(guessers_are_bounded_and_new_ones_do_not_end_a_long_wait, make_file,
+                                        remove_file),
+        cmocka_unit_test_setup_teardown(a_new_file_replaces_all_users_and_a_refused_one_none, make_file,
+                                        remove_file),
         cmocka_unit_test_setup_teardown(the_file_holds_no_password_and_only_its_owner_can_read_it, make_file,
                                         remove_file),
         cmocka_unit_test_setup_teardown(a_file_that_others_can_read_is_refused_and_what_to_do_is_said,

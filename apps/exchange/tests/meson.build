@@ -1,10 +1,13 @@
 # The tests of the exchange: what it decides, and that it carries real calls.
-foreach name : ['sip', 'dialog', 'hunt', 'registrar', 'guard', 'record']
+foreach name : ['sip', 'dialog', 'hunt', 'registrar', 'record']
   test('exchange/' + name, executable('test_exchange_' + name, name + '.c', link_with: exchange_protocol_lib,
     include_directories: exchange_include, dependencies: [osip, openssl, cmocka],
     override_options: unoptimized), suite: 'exchange', env: test_env, timeout: 60)
 endforeach
 
+test('exchange/guard', executable('test_exchange_guard', 'guard.c', '../auth/guard.c', link_with: exchange_protocol_lib,
+  include_directories: [exchange_include, test_support_include], dependencies: [engset_dep, osip, openssl, cmocka],
+  override_options: unoptimized), suite: 'exchange', env: test_env, timeout: 60)
 test('exchange/histogram', executable('test_exchange_histogram', 'histogram.c', '../histogram.c',
   include_directories: exchange_include, dependencies: cmocka, override_options: unoptimized), suite: 'exchange', env: test_env, timeout: 60)
 test('exchange/routes', executable('test_exchange_routes', 'routes.c', '../route/routes.c', '../store/slab.c',
