@@ -1,13 +1,12 @@
 /* exchange/board.c - counts what the others tell, and shows it: one screen on a terminal, else a line a second.
  *
- * Each second it leaves its figures with the keeper, and begins with what the keeper has: when it crashes, the counts of a second are missing. */
+ * Each second it leaves its figures in a table, and begins with those: when it crashes, the counts of a second are missing. */
 #include "exchange.h"
 #include "bugs.h"
 #include "histogram.h"
 #include <unistd.h>
 
-ES_ATOMS(begun, set_up, crash, lost, own, other, garbage, tick, summary, keeper, keep, fetch, board,
-         hand_over);
+ES_ATOMS(begun, set_up, crash, lost, own, other, garbage, tick, summary, exchange_figures);
 
 typedef struct {
     int64_t calls_up, calls_up_max, calls;
@@ -68,7 +67,7 @@ static void show_screen(const figures *f)
         printf("     -\n");
     printf("  crashes            %6lld  ", (long long)f->crashes);
     print_crashes(f);
-    printf("\n  calls lost         %6lld  because a process of their own crashed; other calls lost: %lld\n",
+    printf("\n  calls lost         %6lld  because their crash repeated; other calls lost: %lld\n",
            (long long)f->lost_own, (long long)f->lost_other);
     printf("  garbage dropped    %6lld\n", (long long)f->garbage);
     printf("  processes          %6lld  in %lld MB\n", (long long)node.processes,
@@ -111,11 +110,6 @@ static void wait_for_next_second(const figures *f)
     es_send_at(exchange->started_ns / 1000000 + (f->seconds + 1) * 1000, es_self(), tick);
 }
 
-static void hand_to_keeper(const figures *f)
-{
-    es_cast(keeper, ES_TUPLE(keep, board, es_bytes(f, sizeof *f)));
-}
-
 static void on_second(figures *f)
 {
     enum { WARM_S = 45 }; /* a leg lingers for 32 s, and a call lasts some */
@@ -134,7 +128,7 @@ static void on_second(figures *f)
     }
     f->set_ups_before = f->set_ups;
     memset(&f->recent, 0, sizeof f->recent);
-    hand_to_keeper(f);
+    (void)!es_table_insert(exchange_figures, summary, es_bytes(f, sizeof *f));
     wait_for_next_second(f);
 }
 
@@ -168,15 +162,6 @@ static es_answer board_info(figures *f, es_term message)
     return es_noreply();
 }
 
-/* The keeper has nothing: it crashed. */
-static es_answer board_cast(figures *f, es_term message)
-{
-    if (!es_is(message, hand_over))
-        return es_unknown(message);
-    hand_to_keeper(f);
-    return es_noreply();
-}
-
 static es_answer board_call(figures *f, es_term request, es_from from)
 {
     (void)from;
@@ -188,23 +173,14 @@ static es_answer board_call(figures *f, es_term request, es_from from)
 
 static es_answer board_init(figures *f, es_term args)
 {
-    (void)f;
-    (void)args;
-    return es_with_continue(es_ok(), fetch);
-}
-
-/* Not in its start: the root waits for that, and restarts no keeper meanwhile. */
-static es_answer board_continued(figures *f, es_term what)
-{
-    es_term kept = exchange_ask(keeper, ES_TUPLE(fetch, board));
     es_bin bytes;
-    (void)what;
-    if (es_get_bin(kept, &bytes) && bytes.size == sizeof *f)
+    (void)args;
+    if (es_table_new(&(es_table_options){.name = exchange_figures, .survives_restart = true}, NULL) != ES_OK)
+        return es_stop(es_am_system_limit);
+    if (es_table_lookup(exchange_figures, summary, &bytes) && bytes.size == sizeof *f)
         memcpy(f, bytes.data, sizeof *f);
-    es_drop(kept);
     wait_for_next_second(f);
-    return es_noreply();
+    return es_ok();
 }
 
-ES_SERVER(board_server, figures, .init = board_init, .continued = board_continued, .cast = board_cast,
-          .call = board_call, .info = board_info);
+ES_SERVER(board_server, figures, .init = board_init, .call = board_call, .info = board_info);

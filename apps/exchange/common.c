@@ -5,23 +5,23 @@
 #include <netinet/in.h>
 #include <stdlib.h>
 
-ES_ATOMS(calls, legs, retired, journal, begun, registrar, lookup, farewell, farewells);
+ES_ATOMS(calls, journal, registrar, lookup);
+ES_ATOM(store, "exchange_store");
 
-enum { PATIENCE_MS = 20000, START_MS = 1000, AGAIN_MS = 1, DEEPEST = 8 };
+enum { PATIENCE_MS = 20000, AGAIN_MS = 1 };
 
 const struct exchange *exchange;
-es_atom exchange_calls, exchange_legs, exchange_retired, exchange_journal;
+es_atom exchange_calls, exchange_store, exchange_journal;
 
 /* Atoms are made before main(), in constructors of priority 200; these copies come after them. */
 __attribute__((constructor(300))) static void name_groups(void)
 {
     exchange_calls = calls;
-    exchange_legs = legs;
-    exchange_retired = retired;
+    exchange_store = store;
     exchange_journal = journal;
 }
 
-/* The keeper frees buffers of many megabytes. Unless this limit is set, malloc() then keeps twice as much in the
+/* The file of the store is read into many megabytes. Unless this limit is set, malloc() then keeps twice as much in the
  * arena of each thread. */
 __attribute__((constructor)) static void exchange_limit_arenas(void)
 {
@@ -37,12 +37,6 @@ void *exchange_persistent(const char *name, size_t size_bytes)
         abort();
     }
     return memory;
-}
-
-void exchange_join(es_atom group)
-{
-    if (es_join(group, es_self()) != ES_OK)
-        es_exit(es_am_system_limit);
 }
 
 es_pid *exchange_members(es_atom group, int64_t *count)
@@ -134,44 +128,18 @@ void exchange_lookup(const char *user, struct bindings *out)
     *out = (struct bindings){0};
     if (es_get_bin(answer, &found) && found.size == sizeof *out)
         memcpy(out, found.data, sizeof *out);
+    snprintf(out->user, sizeof out->user, "%s", user);
     es_drop(answer);
 }
 
-es_err exchange_start_term(es_atom supervisor, es_term args, es_pid *out)
-{
-    const int64_t give_up_ns = es_now_ns() + START_MS * INT64_C(1000000);
-    for (;;) {
-        es_err error = es_start_child(supervisor, args, out, NULL);
-        if (error == ES_OK || error == ES_EIGNORE || es_now_ns() > give_up_ns)
-            return error;
-        es_sleep(AGAIN_MS);
-    }
-}
-
-es_err exchange_say_goodbye(const struct leg_card *card)
-{
-    char folded[sizeof *card];
-    es_pid pid;
-    const size_t size = leg_card_fold(card, folded);
-    return exchange_start(farewells, ES_TUPLE(farewell, es_bytes(folded, size)), &pid);
-}
-
-/* From the parent up, as far as they live. */
-static es_term ancestors(es_pid pid, int depth)
+es_term exchange_ancestors(es_pid pid)
 {
     es_info info;
-    if (depth == DEEPEST || !es_process_info(pid, &info) || es_pid_is_none(info.parent))
+    if (!es_process_info(pid, &info) || es_pid_is_none(info.parent))
         return es_nil();
-    es_term above = ancestors(info.parent, depth + 1), all = es_keep(ES_CONS(info.parent, above));
+    es_term above = exchange_ancestors(info.parent), all = es_keep(ES_CONS(info.parent, above));
     es_drop(above);
     return all;
-}
-
-void exchange_note_begun(es_atom what, const char *call_id)
-{
-    es_term above = ancestors(es_self(), 0);
-    exchange_note(begun, what, call_id, es_self(), above);
-    es_drop(above);
 }
 
 /* ---- parcels ---- */
@@ -180,9 +148,7 @@ parcel *parcel_new(size_t size)
 {
     void *p;
     uint32_t room;
-    if (size == 0)
-        p = es_new(bare_parcel), room = 0;
-    else if (size <= (room = sizeof((parcel *)0)->message))
+    if (size <= (room = sizeof((parcel *)0)->message))
         p = es_new(parcel);
     else if (size <= (room = sizeof((large_parcel *)0)->message))
         p = es_new(large_parcel);
@@ -198,20 +164,6 @@ parcel *parcel_in(es_term content)
 {
     void *p = es_struct_of(parcel, content);
     if (!p)
-        p = es_struct_of(bare_parcel, content);
-    if (!p)
         p = es_struct_of(large_parcel, content);
     return p ? p : es_struct_of(huge_parcel, content);
-}
-
-parcel *parcel_copy(const parcel *p, bool is_head)
-{
-    const struct sip_message *m = parcel_message(p);
-    parcel *copy = parcel_new(is_head ? sip_keep_head(m, NULL) : m->size);
-    copy->arrived_ns = p->arrived_ns;
-    if (is_head)
-        sip_keep_head(m, copy->message);
-    else
-        memcpy(copy->message, m, m->size);
-    return copy;
 }

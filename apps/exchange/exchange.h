@@ -1,10 +1,8 @@
 /* exchange/exchange.h - the processes of the exchange, and what they say to each other.
  *
- *   telephones <==UDP==> listener --> router --> leg <--wish-- call --wish--> leg
- *                                       |         |  --news->      <-news--   |
- *                                  directory      +--------- UDP -------------+
+ *   telephones ==UDP==> listener --> router --> call ==UDP==> telephones
  *
- * All that goes along these arrows is a parcel.
+ * All that goes from the listener to a call is a parcel.
  *
  * Who starts whom, and what goes with whom, is in tree.c. Everybody is found by name, and may be gone just
  * now: what is sent to him meanwhile is lost, as a datagram may be, and SIP repeats it; who must have an
@@ -21,7 +19,7 @@
 /* What every process may look at. Filled by the root before it starts the others, never written after: so it
  * may be shared. */
 struct exchange {
-    int fd;                     /* the socket; legs, router and registrar send through it */
+    int fd;                     /* the socket; calls, router and registrar send through it */
     struct sip_address address; /* where it is bound */
     struct leg_times times;
     uint16_t uas_port; /* where those are who are not registered; 0: nowhere */
@@ -36,32 +34,23 @@ extern const struct exchange *exchange;
 /* ---- what they say ---- */
 
 /* What goes from process to process: a SIP message, and what it is about. Made by parcel_new(), which takes
- * as much memory as the message needs; so there are four types of one shape. It is given on by es_give() or by a
+ * as much memory as the message needs; so there are three types of one shape. It is given on by es_give() or by a
  * function of talks.contract, and taken by parcel_in(). */
 #define PARCEL_OF(bytes)                                                               \
     {                                                                                  \
         int64_t arrived_ns; /* when the datagram came */                               \
-        es_pid leg;         /* of news: whose */                                       \
         uint32_t what;      /* what it means: see talks.contract */                    \
-        int32_t reason;                                                                \
-        uint32_t number;                                                               \
-        uint32_t room; /* for the message; 0: there is none */                         \
-        uint16_t status;                                                               \
-        bool is_done; /* news: nothing more comes, the telephone is released */        \
-        bool is_over; /* news: the leg ends */                                         \
-        bool is_new;  /* it begins a call, whoever has its Call-ID */                  \
-        uint8_t padding[3];                                                            \
+        uint32_t room;      /* for the message */                                      \
+        bool is_stray;      /* the call with its Call-ID has no use for it */          \
+        uint8_t padding[7];                                                            \
         uint8_t message[bytes]; /* as a term one binary; words would be a long list */ \
     }
-#define PARCEL_FIELDS \
-    arrived_ns, leg, what, reason, number, room, status, is_done, is_over, is_new, padding, message
+#define PARCEL_FIELDS arrived_ns, what, room, is_stray, padding, message
 typedef struct parcel PARCEL_OF(3968) parcel;
-typedef struct bare_parcel PARCEL_OF(8) bare_parcel;
 typedef struct large_parcel PARCEL_OF(16000) large_parcel;
 typedef struct huge_parcel PARCEL_OF(160000) huge_parcel;
 _Static_assert(offsetof(parcel, message) % 8 == 0, "a struct sip_message lies there");
 ES_STRUCT(parcel, PARCEL_FIELDS);
-ES_STRUCT(bare_parcel, PARCEL_FIELDS);
 ES_STRUCT(large_parcel, PARCEL_FIELDS);
 ES_STRUCT(huge_parcel, PARCEL_FIELDS);
 
@@ -74,17 +63,18 @@ struct bindings {
         struct sip_address address; /* where datagrams go: the Contact's, or that of who registered it */
         char uri[SIP_URI_MAX];      /* the Contact's, which stands in the request line */
     } all[BINDINGS_MAX];
+    char user[SIP_USER_MAX];
 };
 
 /* ---- who they are ---- */
 
 extern const es_behaviour exchange_root, calls_supervisor; /* tree.c, and all the other supervisors */
-extern const es_behaviour keeper_server; /* keeps what must outlive those who work with it */
+extern const es_behaviour keeper_server;                   /* writes the store: see keeper.h */
 extern const es_behaviour
     journal_server;                     /* writes {Ns, What, Details...}, a line each; see exchange_note() */
 extern const es_behaviour board_server; /* counts what it is told, and shows it each second */
-extern const es_behaviour registrar_server, directory_server, router_server, listener_server;
-extern const es_behaviour call_machine, leg_machine;
+extern const es_behaviour registrar_server, router_server, listener_server;
+extern const es_behaviour call_server, recovery_server;
 
 /* Their settings as the environment of the application has them. Process only. */
 void exchange_read_settings(struct exchange *to);
@@ -103,13 +93,11 @@ void exchange_find_callee(const struct sip_message *invite, struct bindings *out
 /* As es_persistent(), for a constructor: it ends the OS process where that returns NULL. */
 void *exchange_persistent(const char *name, size_t size_bytes);
 
-/* The groups: calls, legs, and those of both whose telephones are released: the injector does not choose
- * them. Groups are the node's, and outlive
- * every process: who must know after a restart who is there asks the members. */
-extern es_atom exchange_calls, exchange_legs, exchange_retired;
+/* The group of the calls whose telephones are not all released, and the registry of all calls (calls.h). */
+extern es_atom exchange_calls;
 
-/* Joins the caller; who cannot be found after a restart is of no use, and ends. Process only. */
-void exchange_join(es_atom group);
+/* The table of keeper.h. */
+extern es_atom exchange_store;
 
 /* The members of `group`, in memory of the caller's (es_free()); how many goes to `*count`. Process only. */
 es_pid *exchange_members(es_atom group, int64_t *count);
@@ -140,30 +128,18 @@ es_term exchange_ask_term(es_atom server, es_term request);
 /* Asks the registrar where `user` is. Process only. */
 void exchange_lookup(const char *user, struct bindings *out);
 
-/* Starts one more child of the supervisor that has that name; when it is just being restarted, or has no
- * memory, again, for a second. */
-es_err exchange_start_term(es_atom supervisor, es_term args, es_pid *out);
-#define exchange_start(supervisor, args, out) exchange_start_term((supervisor), es_lend(ES_T(args)), (out))
-
-/* Starts a leg that says goodbye in place of the one with that card. */
-es_err exchange_say_goodbye(const struct leg_card *card);
-
 /* Has the journal write {Now, x...}. When this returns it is written, whatever becomes of the journal. */
 #define exchange_note(...) es_drop(exchange_ask(exchange_journal, ES_TUPLE(es_now_ns(), __VA_ARGS__)))
 extern es_atom exchange_journal;
 
-/* Notes that this process begins to work for the call with that Call-ID, and under whom: {begun, What,
- * CallId, Self, Ancestors}. */
-void exchange_note_begun(es_atom what, const char *call_id);
+/* The list of the parent of `pid` and those above it, as far as they live. The caller owns it. */
+es_term exchange_ancestors(es_pid pid);
 
-/* A parcel with room for a message of `size` bytes, or for none; NULL: there is no such message. */
+/* A parcel with room for a message of `size` bytes; NULL: there is no such message. */
 parcel *parcel_new(size_t size);
 
 /* The parcel that a process was sent, from now on its own; NULL: it is something else. */
 parcel *parcel_in(es_term content);
-
-/* A copy of a parcel, this process's own; of its message only what an answer needs, if `is_head`. */
-parcel *parcel_copy(const parcel *p, bool is_head);
 
 /* The message in a parcel, lent. */
 static inline struct sip_message *parcel_message(const parcel *p)

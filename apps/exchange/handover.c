@@ -1,9 +1,10 @@
 /* exchange/handover.c - see handover.h. */
 #include "handover.h"
 #include <engset/release.h>
+#include "calls.h"
 #include "exchange.h"
 
-ES_ATOMS(directory, find, listener, datagram, farewells);
+ES_ATOMS(listener, datagram);
 ES_ATOM(no_node, "nonode@nohost");
 
 es_atom handover_node(void)
@@ -19,11 +20,8 @@ bool handover_is_old(void)
 
 bool handover_is_known(const struct sip_message *m)
 {
-    es_pid pid;
-    es_term answer = exchange_ask(directory, ES_TUPLE(find, sip_text(m, SIP_CALL_ID)));
-    const bool is_known = es_get_pid(answer, &pid);
-    es_drop(answer);
-    return is_known;
+    char key[SIP_CALL_ID_MAX];
+    return calls_find(sip_text(m, SIP_CALL_ID), key) == CALLS_OURS;
 }
 
 /* What begins something new stays here, so it does not depend on the old OS process. */
@@ -31,16 +29,16 @@ bool handover_pass_on(const struct sip_message *m, es_bin bytes)
 {
     const es_atom old = es_release_predecessor();
     const bool is_in_call = m->status != 0 || m->at[SIP_TO_TAG] || m->method == SIP_CANCEL;
-    if (!old.w || !is_in_call || handover_is_known(m))
+    char key[SIP_CALL_ID_MAX];
+    const enum calls_owner owner = old.w ? calls_find(sip_text(m, SIP_CALL_ID), key) : CALLS_OURS;
+    if (owner == CALLS_OURS || (owner == CALLS_NONE && !is_in_call))
         return false;
     es_send(ES_AT(listener, old), ES_TUPLE(datagram, m->source.ip, m->source.port, bytes));
     return true;
 }
 
-/* Legs that only linger do not count: the new OS process answers a repeated BYE, too. */
+/* The new OS process takes over the calls that only linger, or wait for a process. */
 bool handover_is_drained(void)
 {
-    es_child_counts saying_goodbye;
-    return es_members(exchange_calls, NULL, 0) == 0 &&
-           es_count_children(farewells, &saying_goodbye) == ES_OK && saying_goodbye.active == 0;
+    return es_members(exchange_calls, NULL, 0) == 0;
 }

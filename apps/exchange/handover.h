@@ -1,7 +1,7 @@
 /* exchange/handover.h - `engset upgrade --restart`: a new OS process takes the socket, and the old one finishes
  * its calls.
  *
- *   telephones ==UDP==> new listener --{datagram, Ip, Port, Bytes}--> old listener --> router --> leg ==UDP==>
+ *   telephones ==UDP==> new listener --{datagram, Ip, Port, Bytes}--> old listener --> router --> call ==UDP==>
  *                       new keeper  <--{keep, Name, Text}------------ old keeper
  *
  * Only the new OS process reads the socket and writes the store. It passes on the datagrams of calls that it

@@ -5,7 +5,7 @@
  *   sha256    false: telephones are asked for MD5 digests only, since some give up at others
  *   folder    where these are; <<>>: nowhere
  *     passwords    who may register and call; see passwords.h
- *     store        registrations, and the dialogs that are up; see store.h
+ *     store        registrations and calls; see keeper.h
  *     calls.log    a line a call; see records.h
  *     certs        of this node, where there are several; see neighbours.h */
 #ifndef EXCHANGE_SITE_H
@@ -39,31 +39,6 @@ bool site_path(const char *name, char out[static SITE_PATH_MAX]);
 /* Milliseconds since 1970. Where there is no folder, nothing outlives this run, and any clock does:
  * exchange_now_ms(). Process only. */
 int64_t site_wall_ms(void);
-
-/* ---- what the keeper has on disk ---- */
-
-/* `name` has `text` from now on, see store.h; "": it is forgotten. Does not wait for the disk. Process
- * only. */
-void keeper_keep(const char *name, const char *text);
-
-/* As keeper_keep(), and when it is on the disk, the datagram `bytes` is sent to `to`. A disk that cannot be
- * written delays nothing: that is logged, and sent. */
-void keeper_keep_and_tell(const char *name, const char *text, struct sip_address to, const char *bytes,
-                          size_t length);
-
-/* ---- calls that outlive a restart (old_calls.c) ----
- *
- * A call's two dialogs are on disk as long as they are up. After a restart nobody works for them, but when
- * one telephone hangs up, the other is told. */
-
-/* Tells them where a leg stands, whenever that has changed: its dialog is kept as long as it is up. Call it
- * in the leg's own process, which is a child of its call's supervisor. */
-void old_calls_note(const struct leg_card *card);
-
-/* Gives them a BYE that no leg is there for; it is kept. They answer it. */
-struct parcel;
-void old_calls_hang_up(struct parcel *bye);
-extern const es_behaviour old_calls_server;
 
 /* ---- passwords (guard_server.c) ---- */
 

@@ -1,10 +1,12 @@
 /* exchange/tree.c - the supervisors: who starts whom, and who goes with whom. README.md has the picture.
  *
- * What is below the root does not depend on its neighbours' lives: each is found by name, asks anew who it
- * needs, and asks for what it forgot. So every strategy is one_for_one. Only the processes of a call end
- * together. */
+ * What is below the root does not depend on its neighbours' lives: each is found by name, and all that must
+ * outlive it is in a table. So every strategy is one_for_one. */
+#include "calls.h"
 #include "exchange.h"
 #include "handover.h"
+#include "keeper.h"
+#include "migrate.h"
 #include "neighbours.h"
 #include "records.h"
 #include "site.h"
@@ -13,37 +15,37 @@
 #include <stdlib.h>
 #include <sys/socket.h>
 
-ES_ATOMS(port, uas_port, log, quiet, shut, router, hangup, summary, board, settings);
+ES_ATOMS(port, uas_port, log, quiet, shut, router, hangup, summary, board, settings, folder);
 ES_ATOM(named_exchange, "exchange");
 
 enum { FAREWELL_MS = 4000, SOCKET_ROOM = 8 << 20, OFTEN = 100, WITHIN_S = 10, PARTITIONS = 64 };
 
 /* ---- calls ----
  *
- * A call starts its legs itself (call.c): they are linked, so they end together. */
+ * Calls are temporary: recovery.c starts them again. It counts the crashes of each call alone, and outlives their
+ * supervisor. */
 
 ES_SUPERVISOR(calls_supervisor, .strategy = ES_SIMPLE_ONE_FOR_ONE, .partitions = PARTITIONS,
               .intensity = OFTEN, .period_s = WITHIN_S,
-              ES_CHILDREN({.id = "call", ES_START(call_machine), .restart = ES_TEMPORARY}));
+              ES_CHILDREN({.id = "call", ES_START(call_server), .restart = ES_TEMPORARY}));
 
-/* Legs that say goodbye in place of others. */
+/* Calls that are being ended, since their crash repeats. */
 ES_SUPERVISOR(farewells_supervisor, .strategy = ES_SIMPLE_ONE_FOR_ONE, .intensity = OFTEN,
               .period_s = WITHIN_S,
-              ES_CHILDREN({.id = "farewell", ES_START(leg_machine), .restart = ES_TEMPORARY}));
+              ES_CHILDREN({.id = "farewell", ES_START(call_server), .restart = ES_TEMPORARY}));
 
 /* ---- those who take messages to where they belong ---- */
 
 ES_SUPERVISOR(front_supervisor, .intensity = OFTEN, .period_s = WITHIN_S,
               ES_CHILDREN({.id = "guard", ES_START(guard_server, .name = "guard")},
                           {.id = "registrar", ES_START(registrar_server, .name = "registrar")},
-                          {.id = "old_calls", ES_START(old_calls_server, .name = "old_calls")},
                           {.id = "router", ES_START(router_server, .name = "router")},
                           {.id = "listener", ES_START(listener_server, .name = "listener")},
                           {.id = "neighbours", ES_START(neighbours_server, .name = "neighbours")}));
 
 /* ---- the root ----
  *
- * The socket is its own, as an ets table is that a supervisor makes for its workers: it does nothing that
+ * The socket and the tables are its own: it does nothing that
  * could fail, and who reads and writes there may come and go. */
 
 static struct exchange *office;
@@ -126,7 +128,7 @@ static es_answer open_office(es_supervisor_spec *spec, es_term args)
     exchange_read_settings(office);
     if (es_register(named_exchange, es_self()) != ES_OK)
         return es_stop(ES_TUPLE(es_am_error, "another exchange runs"));
-    if (sip_prepare() != SIP_GOOD)
+    if (sip_prepare() != SIP_GOOD || calls_open() != ES_OK)
         return es_stop(es_am_system_limit);
     int64_t fd = es_release_take_fd("sip");
     if (fd == ES_ENOTFOUND)
@@ -135,6 +137,11 @@ static es_answer open_office(es_supervisor_spec *spec, es_term args)
         return es_stop(ES_TUPLE(es_am_error, es_last_detail()));
     office->fd = (int)fd;
     office->address.port = port_of(office->fd);
+    if ((what = keeper_open())) {
+        es_log(ES_LOG_ERROR, "%s", what);
+        return es_stop(ES_TUPLE(es_am_error, folder));
+    }
+    migrate_dialogs();
     return es_ok();
 }
 
@@ -144,8 +151,7 @@ static es_answer open_office(es_supervisor_spec *spec, es_term args)
     ES_START(supervisor), .type = ES_CHILD_SUPERVISOR, \
                           .backoff = {.first_ms = 5, .max_ms = 500, .reset_ms = 1000}
 
-/* While there is no memory, a start fails again and again: that must not use up the root's restarts. The
- * directory is no child of `front`, since it takes a second to start with 25,000 calls. */
+/* While there is no memory, a start fails again and again: that must not use up the root's restarts. */
 #define A_SERVER(server, name_) \
     ES_START(server, .name = (name_)), .backoff = {.first_ms = 1, .max_ms = 500, .reset_ms = 1000}
 
@@ -156,18 +162,23 @@ ES_SUPERVISOR(exchange_root, .intensity = OFTEN, .period_s = WITHIN_S, .init = o
                           {.id = "board", A_SERVER(board_server, "board")},
                           {.id = "farewells", A_SUPERVISOR(farewells_supervisor), .name = "farewells"},
                           {.id = "calls", A_SUPERVISOR(calls_supervisor)},
-                          {.id = "directory", A_SERVER(directory_server, "directory")},
+                          {.id = "recovery", A_SERVER(recovery_server, "recovery")},
                           {.id = "front", A_SUPERVISOR(front_supervisor)}));
 
 /* ---- its end ---- */
 
+/* Also the calls that wait for a new process. */
 static void hang_up_all(void)
 {
-    int64_t count;
-    es_pid *calls = exchange_members(exchange_calls, &count);
-    for (int64_t i = 0; i < count; i++)
-        es_send(calls[i], hangup);
-    es_free(calls);
+    char text[STORE_NAME_MAX], key[SIP_CALL_ID_MAX];
+    es_bin name;
+    es_pid pid;
+    es_table_each(exchange_store, &name, ES_ANY) {
+        snprintf(text, sizeof text, "%.*s", (int)name.size, (const char *)name.data);
+        if (calls_check_entry(text, key) && calls_owner_of(key) == CALLS_OURS &&
+            calls_process(key, &pid) == ES_OK)
+            es_send(pid, hangup);
+    }
 }
 
 void exchange_close(void)
@@ -177,7 +188,8 @@ void exchange_close(void)
         return;
     es_drop(exchange_ask(router, shut));
     hang_up_all();
-    while (es_members(exchange_calls, NULL, 0) > 0 && es_now_ns() < deadline_ns)
+    do
         es_sleep(50);
+    while (es_members(exchange_calls, NULL, 0) > 0 && es_now_ns() < deadline_ns);
     es_drop(exchange_ask(board, summary));
 }

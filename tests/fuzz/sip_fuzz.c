@@ -143,7 +143,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         set_tag(&page, SIP_TO_TAG, leg.card.local_tag);
         live(&leg, m, choice);
     }
-    struct leg_callee callee = {"b.1", m->contact[0] ? m->contact : "sip:a@h", source, m};
+    struct leg_callee callee = {"b.1", m->contact[0] ? m->contact : "sip:a@h", source, m, m->target.user};
     leg_open_outgoing(&leg, &setup, &callee, 0, &plan);
     check_plan();
     set_tag(&page, SIP_FROM_TAG, leg.card.local_tag);

@@ -1,567 +1,465 @@
-/* exchange/call.c - what connects two telephones: one process a call, with a leg for each telephone.
+/* exchange/call.c - connects the legs of a call: what one leg learns, the other one is told. See call.h.
  *
- * What one leg learns, the other is told. There is no code for a leg that crashes: this process starts its
- * legs and is linked to them, so when one of them crashes, all end; the directory says goodbye to their
- * telephones. In order, this process ends as the last.
- *
- *   idle --INVITE--> setting_up --2xx--> up --released--> over --all legs have ended--> (normal)
- *                        +--------- refused, cancelled ---->+
- *
- * All telephones of the callee's number ring. The first that answers is the callee, the others are
- * cancelled. */
+ * Each function of dialog.h gets the plan of a new step. call_settle() then handles the events of these plans in
+ * their order, which may add more steps. */
+#include "call.h"
+#include <assert.h>
 #include "exchange.h"
-#include "bugs.h"
-#include "hunt.h"
-#include "records.h"
-#include "talks.h"
+#include "site.h"
 
-ES_ATOMS(hangup, crash, set_up, lost, other, board, directory, serve, in, out, declare, begun, none, too_late,
-         news);
-ES_ATOM(of_call, "call");
-ES_ATOM(over_, "over");
+enum { SILENCE_T1 = 4 }; /* a telephone that is there has had three INVITEs by then */
 
-enum { INVITE_MS = 5000 };
-
-/* How far the news of a leg has come. */
-enum stage { EARLY, ANSWERED, RELEASED };
-
-/* One leg, as its call sees it. */
-struct side {
-    es_pid pid;
-    bool is_done;  /* released */
-    bool is_over;  /* its process ends */
-    uint8_t stage; /* enum stage */
-};
-
-/* Who calls, those who are called, and who takes the place of one of them. */
-enum { CALLER = 0, SIDES_MAX = HUNT_MAX + 4, FIRST_SIDES = 2 };
-
-typedef struct {
-    struct side *sides;
-    union {
-        es_ref patience; /* idle: the timer that ends it when no INVITE comes */
-        struct side first[FIRST_SIDES];
-    };
-    int8_t side_count, side_room;
-    int8_t ends[2]; /* who talks to whom: places in `sides`; -1: nobody yet */
-    int8_t next;    /* who is to take the place of another; -1: nobody */
-    int8_t left;    /* whose place */
-    bool has_left;  /* he has hung up already, and the other one waits for `next` */
-    bool is_answered : 1, is_retired : 1;
-    int64_t arrived_ns;         /* when the INVITE came */
-    parcel *invite;             /* until it is answered, or refused */
-    struct bindings *where;     /* whom to call, until the caller's leg works */
-    struct hunt *hunt;          /* until it is answered */
-    struct call_record *record; /* NULL: all telephones are released */
-} connection;
-_Static_assert(sizeof(connection) <= 112, "with what the state machine adds it fits into 160 bytes");
-
-static es_step idle(connection *c, const es_event *event);
-static es_step setting_up(connection *c, const es_event *event);
-static es_step up(connection *c, const es_event *event);
-static es_step over(connection *c, const es_event *event);
-
-/* ---- telling the legs ---- */
-
-/* A function of talks.contract. */
-typedef es_err wish(es_term leg, parcel *about);
-
-/* `p` is the message to pass on, and is given away; NULL: there is none. */
-static void tell(const connection *c, int side, wish *wish, uint16_t status, parcel *p)
+struct call *call_new(int64_t now_ms)
 {
-    if (!p)
-        p = parcel_new(0);
-    p->status = status;
-    wish(es_lend(ES_T(c->sides[side].pid)), p);
+    struct call *c = es_alloc(sizeof *c);
+    c->ends[1] = c->joining = c->leaving = CALL_NOBODY;
+    c->now_ms = now_ms;
+    return c;
 }
 
-static void hang_up(const connection *c, int side)
+void *call_alloc(struct call *c, size_t size_bytes)
 {
-    if (side >= 0 && !c->sides[side].is_done)
-        tell(c, side, wish_hangup, 0, NULL);
+    void **block = es_alloc(sizeof *block + size_bytes);
+    *block = c->blocks;
+    c->blocks = block;
+    return block + 1;
 }
 
-static void hang_up_all_but(const connection *c, int one, int another)
+void call_free(struct call *c)
 {
-    for (int i = 0; i < c->side_count; i++)
-        if (i != one && i != another)
-            hang_up(c, i);
+    for (void **block; (block = c->blocks); es_free(block))
+        c->blocks = *block;
+    es_free(c);
 }
 
-/* Who talks to `side`; -1: nobody. */
-static int other_end(const connection *c, int side)
+/* ---- sides and steps ---- */
+
+struct call_side *call_add_side(struct call *c)
 {
-    return side == c->ends[0] ? c->ends[1] : side == c->ends[1] ? c->ends[0] : -1;
+    assert(c->side_count < CALL_SIDES_MAX);
+    return c->sides[c->side_count++] = call_alloc(c, sizeof(struct call_side));
 }
 
-/* ---- its record ---- */
-
-/* The directory has it written if this process crashes. */
-static void hand_in_record(const connection *c)
+static struct leg *leg_at(const struct call *c, int side)
 {
-    if (es_send(directory, ES_TUPLE(begun, records_call_id(c->record), es_self(),
-                                    records_bytes(c->record))) == ES_ENOMEM)
-        es_exit(es_am_system_limit);
+    assert(side < c->side_count);
+    return &c->sides[side]->leg;
 }
 
-static void end_record(const connection *c, enum leg_reason reason, unsigned status)
+static bool leg_is_released(const struct leg *leg)
 {
-    records_ended(c->record, reason, status);
-    hand_in_record(c);
+    return leg->card.state == LEG_LINGERING || leg_is_over(leg);
 }
 
-/* ---- its beginning ---- */
-
-static void add_room(connection *c)
+static int call_other_end(const struct call *c, int side)
 {
-    const int room = 2 * c->side_room;
-    struct side *sides = es_alloc((size_t)room * sizeof *sides);
-    memcpy(sides, c->sides, (size_t)c->side_count * sizeof *sides);
-    if (c->sides != c->first)
-        es_free(c->sides);
-    c->sides = sides;
-    c->side_room = (int8_t)room;
+    return side == c->ends[0] ? c->ends[1] : side == c->ends[1] ? c->ends[0] : CALL_NOBODY;
 }
 
-/* `callee` is none for a leg of who calls; `invite` is given away. Gives its place, or -1: there are too
- * many. */
-static int new_side(connection *c, es_atom way, es_term callee, parcel *invite)
+static size_t size_of(const struct sip_message *m)
 {
-    if (c->side_count == SIDES_MAX) {
-        es_free(invite);
-        return -1;
+    return m ? m->size : 0;
+}
+
+/* Appends a step, and returns its plan. Its datagrams may quote `quoted`, the event's message and the leg's
+ * INVITE. */
+static struct leg_plan *call_plan(struct call *c, int side, const struct sip_message *quoted)
+{
+    const size_t size =
+        LEG_ROOM + 2 * (size_of(c->message) + size_of(quoted)) + size_of(leg_at(c, side)->invite);
+    struct call_step *step = call_alloc(c, sizeof *step + size), **last = &c->steps;
+    *step = (struct call_step){.side = side, .plan = {.room = (char *)(step + 1), .size = size}};
+    while (*last)
+        last = &(*last)->next;
+    *last = step;
+    return &step->plan;
+}
+
+static struct leg_setup new_setup(void)
+{
+    return (struct leg_setup){.times = exchange->times, .local = exchange->address, .seed = es_random()};
+}
+
+static void call_hang_up(struct call *c, int side)
+{
+    if (!leg_is_released(leg_at(c, side)))
+        leg_hangup(leg_at(c, side), c->now_ms, call_plan(c, side, NULL));
+}
+
+/* ---- the record, and the end ---- */
+
+static void call_open_record(struct call *c, const struct sip_message *invite, const char *whom)
+{
+    struct record *r = &c->record;
+    *r = (struct record){.begun_ms = site_wall_ms()};
+    snprintf(r->who, sizeof r->who, "%s", invite->from.user);
+    snprintf(r->whom, sizeof r->whom, "%s", whom);
+    snprintf(r->call_id, sizeof r->call_id, "%s", sip_text(invite, SIP_CALL_ID));
+}
+
+static struct record *call_close_record(struct call *c, const char *how)
+{
+    struct record *r = call_alloc(c, sizeof *r);
+    *r = c->record;
+    r->ended_ms = site_wall_ms();
+    snprintf(r->end, sizeof r->end, "%s", how);
+    return r;
+}
+
+static void call_close(struct call *c, const char *how, uint16_t status)
+{
+    if (c->has_ended)
+        return;
+    c->has_ended = true;
+    c->ended[1] = call_close_record(c, how);
+    for (int side = 0; side < c->side_count; side++)
+        if (leg_at(c, side)->card.state == LEG_TRYING)
+            leg_refuse(leg_at(c, side), status, c->now_ms, call_plan(c, side, NULL));
+        else
+            call_hang_up(c, side);
+}
+
+static void call_close_for(struct call *c, enum leg_reason reason, uint16_t status)
+{
+    char how[sizeof c->record.end];
+    record_end_text(reason, status, how);
+    if (reason == LEG_UNREACHABLE || reason == LEG_NO_ACK || reason == LEG_TOO_LARGE)
+        c->lost = leg_reason_text(reason);
+    call_close(c, how, status);
+}
+
+/* ---- until a telephone answers ---- */
+
+/* A telephone that was tried before is not tried again, nor the one that calls. */
+static void call_ring(struct call *c, const char *user, const char *uri, struct sip_address address)
+{
+    const struct sip_message *invite = leg_at(c, CALL_CALLER)->invite;
+    const struct leg_setup setup = new_setup();
+    char call_id[SIP_CALL_ID_MAX];
+    if (strcmp(uri, invite->contact) == 0 || !leg_call_id(c->record.call_id, c->hunt.count, call_id) ||
+        hunt_try(&c->hunt, uri, address) < 0)
+        return;
+    const struct leg_callee callee = {call_id, uri, address, invite, user};
+    struct leg *leg = &call_add_side(c)->leg;
+    leg_open_outgoing(leg, &setup, &callee, c->now_ms, call_plan(c, c->side_count - 1, invite));
+    c->silence_ends_ms = c->now_ms + SILENCE_T1 * (int64_t)setup.times.t1_ms;
+}
+
+static void call_ring_all(struct call *c, const struct bindings *where)
+{
+    for (uint32_t i = 0; i < where->count; i++)
+        call_ring(c, where->user, where->all[i].uri, where->all[i].address);
+}
+
+/* A telephone says that its user is elsewhere: at another number of ours, or at an address. */
+static void call_follow(struct call *c, const struct sip_message *m)
+{
+    struct sip_contact to;
+    struct sip_address address = {0};
+    struct bindings *where = call_alloc(c, sizeof *where);
+    for (int i = 0; sip_contact(m, i, &to); i++) {
+        exchange_lookup(to.at.user, where);
+        call_ring_all(c, where);
+        if (!sip_ip_parse(to.at.host, &address.ip))
+            continue;
+        address.port = to.at.port ? to.at.port : 5060;
+        const bool is_here = address.ip == exchange->address.ip && address.port == exchange->address.port;
+        if (where->count == 0 && !is_here)
+            call_ring(c, NULL, to.uri, address);
     }
-    es_pid pid = es_start_link(&leg_machine, way);
-    if (es_pid_is_none(pid) || es_send(pid, ES_TUPLE(serve, way, es_self(), callee)) != ES_OK)
-        es_exit(es_am_system_limit);
-    telephone_sent(pid, invite);
-    if (c->side_count == c->side_room)
-        add_room(c);
-    c->sides[c->side_count] = (struct side){.pid = pid};
-    return c->side_count++;
 }
 
-/* A telephone that was tried before is not tried again, nor that which calls. */
-static void call_telephone(connection *c, const char *uri, struct sip_address address)
+/* Where several telephones ring, the sound of one would mislead: the caller hears only that it rings. */
+static void call_on_ringing(struct call *c, uint16_t status)
 {
-    const struct sip_message *m = parcel_message(c->invite);
-    if (strcmp(uri, m->contact) == 0)
+    const bool is_alone = c->hunt.count == 1;
+    leg_ring(leg_at(c, CALL_CALLER), is_alone ? status : 180,
+             is_alone ? sip_body_of(c->message) : (struct sip_body){0}, call_plan(c, CALL_CALLER, NULL));
+}
+
+static void call_on_accepted(struct call *c, int side)
+{
+    c->ends[1] = side;
+    c->record.answered_ms = site_wall_ms();
+    c->hunt = (struct hunt){0};
+    leg_answer(leg_at(c, CALL_CALLER), sip_body_of(c->message), c->now_ms, call_plan(c, CALL_CALLER, NULL));
+    for (int other = CALL_CALLER + 1; other < c->side_count; other++)
+        if (other != side)
+            call_hang_up(c, other);
+}
+
+static void call_on_refusal(struct call *c, const struct leg_plan *plan)
+{
+    if (plan->status / 100 == 3)
+        call_follow(c, c->message);
+    if (hunt_fail(&c->hunt, leg_reason_status(plan->reason, plan->status)))
+        call_close_for(c, plan->reason, hunt_status(&c->hunt));
+}
+
+/* Whether a telephone has rejected the call, and none of the others has responded. Those may have crashed, and
+ * SIP would wait 32 s for them. */
+static bool call_waits_for_silent(const struct call *c)
+{
+    for (int side = 0; side < c->side_count; side++)
+        if (leg_at(c, side)->card.state == LEG_PROCEEDING)
+            return false;
+    return !c->has_ended && c->hunt.best >= 400;
+}
+
+/* ---- an attended transfer ---- */
+
+/* The telephone that stays has answered the offer of the new one. The new pair gets a record of its own. */
+static void call_on_introduced(struct call *c, int stays, uint16_t status)
+{
+    const int joining = c->joining;
+    struct leg *leg = leg_at(c, joining);
+    c->joining = CALL_NOBODY;
+    if (status >= 300) {
+        leg_refuse(leg, status, c->now_ms, call_plan(c, joining, NULL));
+        if (leg_at(c, c->leaving)->is_told)
+            call_close_for(c, LEG_HUNG_UP, status);
         return;
-    int index = hunt_try(c->hunt, uri, address);
-    if (index < 0)
+    }
+    const struct record *before = c->ended[0] = call_close_record(c, "transferred");
+    call_open_record(c, leg->invite, stays == c->ends[0] ? before->who : before->whom);
+    c->record.answered_ms = c->record.begun_ms;
+    c->ends[0] = joining;
+    c->ends[1] = stays;
+    leg_answer(leg, sip_body_of(c->message), c->now_ms, call_plan(c, joining, NULL));
+    call_hang_up(c, c->leaving);
+}
+
+/* Returns the side whose dialog `invite` may replace, or CALL_NOBODY. */
+static int call_replaced_side(const struct call *c, const struct sip_message *invite)
+{
+    for (int i = 0; i < 2 && c->ends[1] != CALL_NOBODY && !c->has_ended; i++)
+        if (leg_is_replaced_by(&leg_at(c, c->ends[i])->card, invite))
+            return c->ends[i];
+    return CALL_NOBODY;
+}
+
+/* Returns a side that is over, or a new one, or CALL_NOBODY. */
+static int call_free_side(struct call *c)
+{
+    int side = 0;
+    while (side < c->side_count && !leg_is_over(leg_at(c, side)))
+        side++;
+    if (side == c->side_count && side != CALL_NOBODY)
+        call_add_side(c);
+    return side;
+}
+
+/* ---- requests that the other telephone answers ---- */
+
+static int side_find_request(const struct call_side *side, uint32_t cseq)
+{
+    int i = 0;
+    while (i < side->asked_count && side->asked[i]->head.cseq != cseq)
+        i++;
+    return i;
+}
+
+static void side_forget_request(struct call_side *side, int index)
+{
+    side->asked_count -= index < side->asked_count;
+    for (int i = index; i < side->asked_count; i++)
+        side->asked[i] = side->asked[i + 1];
+}
+
+static void call_on_asked(struct call *c, struct call_side *asking, int other)
+{
+    side_forget_request(asking, side_find_request(asking, c->message->head.cseq));
+    if (asking->asked_count == CALL_ASKED_MAX)
+        side_forget_request(asking, 0);
+    if (c->message->method != SIP_ACK)
+        asking->asked[asking->asked_count++] = c->message;
+    leg_ask(leg_at(c, other), c->message, call_plan(c, other, NULL));
+}
+
+static void call_on_replied(struct call *c, int other, const struct leg_plan *plan)
+{
+    struct call_side *asking = c->sides[other];
+    const int index = side_find_request(asking, plan->number);
+    if (index == asking->asked_count)
         return;
-    es_term callee = es_keep(ES_TUPLE(index, uri, address.ip, address.port));
-    new_side(c, out, callee, parcel_copy(c->invite, false));
-    es_drop(callee);
+    const struct sip_message *request = asking->asked[index];
+    const struct sip_message *answer = c->message && c->message->status ? c->message : NULL;
+    leg_reply(&asking->leg, request, plan->status, answer, call_plan(c, other, request));
+    if (request->method != SIP_INVITE && plan->status >= 200)
+        side_forget_request(asking, index);
+    /* A telephone has forgotten the call. The other one may now end it without a BYE (RFC 3261, 12.2.1.2). */
+    if (request->method == SIP_INVITE && plan->status == 481)
+        call_close_for(c, LEG_HUNG_UP, plan->status);
 }
 
-static void call_all(connection *c, const struct bindings *where)
+/* ---- the events of legs ---- */
+
+static void call_on_released(struct call *c, int side, const struct leg_plan *plan)
 {
-    for (uint32_t i = 0; i < where->count && i < BINDINGS_MAX; i++)
-        call_telephone(c, where->all[i].uri, where->all[i].address);
+    bool is_end = side == c->ends[0] || side == c->ends[1];
+    if (side == c->joining) {
+        c->joining = CALL_NOBODY;
+        is_end = leg_at(c, c->leaving)->is_told;
+    } else if (c->joining != CALL_NOBODY && side == c->leaving) {
+        is_end = false;
+    }
+    if (is_end)
+        call_close_for(c, plan->reason, leg_reason_status(plan->reason, plan->status));
+    else if (c->ends[1] == CALL_NOBODY)
+        call_on_refusal(c, plan);
 }
 
-static void refuse(connection *c, uint16_t status)
+static void call_on_event(struct call *c, int side, const struct leg_plan *plan)
 {
-    end_record(c, LEG_REJECTED, status);
-    tell(c, CALLER, wish_refuse, status, NULL);
+    const int other = call_other_end(c, side);
+    const bool is_introduced = c->joining != CALL_NOBODY && other == c->leaving;
+    if (plan->event == LEG_RINGING)
+        call_on_ringing(c, plan->status);
+    else if (plan->event == LEG_ACCEPTED)
+        call_on_accepted(c, side);
+    else if (plan->event == LEG_RELEASED)
+        call_on_released(c, side, plan);
+    else if (other == CALL_NOBODY)
+        return;
+    else if (plan->event == LEG_CONFIRMED)
+        leg_confirm(leg_at(c, other), sip_body_of(c->message), c->now_ms, call_plan(c, other, NULL));
+    else if (plan->event == LEG_ASKED)
+        call_on_asked(c, c->sides[side], other);
+    else if (plan->event == LEG_REPLIED && !is_introduced)
+        call_on_replied(c, other, plan);
+    else if (plan->event == LEG_REPLIED && plan->status >= 200)
+        call_on_introduced(c, side, plan->status);
 }
 
-/* As soon as the caller has heard that somebody works for him: else he would ask again, and the callee be
- * called twice. */
-static void begin_out(connection *c)
+/* Handles the new steps. Afterwards each datagram of a plan has its bytes. */
+static void call_settle(struct call *c)
 {
-    call_all(c, c->where);
-    if (c->hunt->count == 0)
-        refuse(c, c->where->count == 0 ? 404 : 486); /* who calls himself is busy */
-    es_free(c->where);
-    c->where = NULL;
+    for (struct call_step *step = c->steps; step; step = step->next) {
+        struct leg_plan *plan = &step->plan;
+        es_bin *kept = &c->sides[step->side]->kept;
+        if (step->is_settled)
+            continue;
+        step->is_settled = true;
+        if (plan->keep >= 0)
+            *kept = es_bytes(plan->send[plan->keep].bytes, plan->send[plan->keep].length);
+        for (int i = 0; i < plan->send_count; i++)
+            if (!plan->send[i].bytes)
+                plan->send[i] = (struct leg_send){plan->send[i].to, (const char *)kept->data, kept->size};
+        if (!c->has_ended)
+            call_on_event(c, step->side, plan);
+    }
 }
 
-/* It is noted before anybody outside hears of it. */
-static void introduce(connection *c, const struct sip_message *m)
+/* ---- the events of the call ---- */
+
+/* False: the leg has refused the INVITE. */
+static bool call_open_incoming(struct call *c, int side, const struct sip_message *invite)
 {
-    c->record = records_begin(m);
-    es_label("call %s", records_call_id(c->record));
-    hand_in_record(c);
-    exchange_note_begun(of_call, records_call_id(c->record));
-    exchange_join(exchange_calls);
+    const struct leg_setup setup = new_setup();
+    c->message = invite;
+    leg_open_incoming(leg_at(c, side), &setup, invite, c->now_ms, call_plan(c, side, NULL));
+    return leg_at(c, side)->card.state == LEG_TRYING;
 }
 
-/* `invite` is kept. */
-static es_step begin(connection *c, parcel *invite)
+void call_begin(struct call *c, const struct sip_message *invite)
 {
-    const struct sip_message *m = parcel_message(invite);
-    c->arrived_ns = invite->arrived_ns;
-    c->invite = invite;
-    c->ends[1] = c->next = -1;
-    (void)es_cancel_timer(c->patience);
-    memset(c->first, 0, sizeof c->first);
-    c->sides = c->first;
-    c->side_room = FIRST_SIDES;
-    c->hunt = es_alloc(sizeof *c->hunt);
-    introduce(c, m);
-    new_side(c, in, es_from_atom(none), parcel_copy(invite, false));
-    c->where = es_alloc(sizeof *c->where);
-    exchange_find_callee(m, c->where);
-    return es_next_state(setting_up);
+    struct bindings *where = call_alloc(c, sizeof *where);
+    assert(c->side_count == 0);
+    call_add_side(c);
+    call_open_record(c, invite, invite->target.user);
+    if (call_open_incoming(c, CALL_CALLER, invite)) {
+        exchange_find_callee(invite, where);
+        call_ring_all(c, where);
+        if (c->hunt.count == 0) /* a telephone that calls itself is busy */
+            call_close_for(c, LEG_REJECTED, where->count == 0 ? 404 : 486);
+    }
+    call_settle(c);
 }
 
-/* ---- until somebody answers ---- */
-
-static bool are_all_done(const connection *c)
+void call_refuse(struct call *c, const struct sip_message *invite, const char *how, uint16_t status)
 {
-    for (int i = 0; i < c->side_count; i++)
-        if (!c->sides[i].is_done)
+    assert(c->side_count == 0);
+    call_add_side(c);
+    call_open_record(c, invite, invite->target.user);
+    call_open_incoming(c, CALL_CALLER, invite);
+    call_end(c, how, status);
+}
+
+bool call_message(struct call *c, const struct sip_message *m)
+{
+    c->message = m;
+    for (int side = c->side_count - 1; side >= 0; side--) {
+        struct leg *leg = leg_at(c, side);
+        if (leg_is_over(leg) || strcmp(leg->card.call_id, sip_text(m, SIP_CALL_ID)) != 0)
+            continue;
+        struct leg_plan *plan = call_plan(c, side, NULL);
+        leg_message(leg, m, c->now_ms, plan);
+        call_settle(c);
+        return plan->event != LEG_ANOTHER;
+    }
+    return false;
+}
+
+void call_replace(struct call *c, const struct sip_message *invite)
+{
+    if (call_message(c, invite) || c->joining != CALL_NOBODY) /* it is a repetition, or will be repeated */
+        return;
+    const int leaving = call_replaced_side(c, invite);
+    const int joining = leaving != CALL_NOBODY && invite->body_length > 0 ? call_free_side(c) : CALL_NOBODY;
+    if (joining == CALL_NOBODY) {
+        exchange_answer(invite, leaving == CALL_NOBODY ? 481 : 488, NULL, -1);
+    } else if (call_open_incoming(c, joining, invite)) {
+        const int stays = call_other_end(c, leaving);
+        c->joining = joining;
+        c->leaving = leaving;
+        leg_meet(leg_at(c, stays), invite, c->now_ms, call_plan(c, stays, NULL));
+    }
+    call_settle(c);
+}
+
+void call_tick(struct call *c)
+{
+    if (call_waits_for_silent(c) && c->silence_ends_ms <= c->now_ms)
+        call_close_for(c, LEG_REJECTED, hunt_status(&c->hunt));
+    call_settle(c);
+    for (int side = 0; side < c->side_count; side++)
+        while (leg_deadline_ms(leg_at(c, side)) <= c->now_ms) {
+            leg_tick(leg_at(c, side), c->now_ms, call_plan(c, side, NULL));
+            call_settle(c);
+        }
+}
+
+void call_end(struct call *c, const char *how, uint16_t status)
+{
+    call_close(c, how, status);
+    call_settle(c);
+}
+
+/* ---- questions ---- */
+
+int64_t call_deadline_ms(const struct call *c)
+{
+    int64_t first_ms = call_waits_for_silent(c) ? c->silence_ends_ms : INT64_MAX;
+    for (int side = 0; side < c->side_count; side++)
+        if (leg_deadline_ms(leg_at(c, side)) < first_ms)
+            first_ms = leg_deadline_ms(leg_at(c, side));
+    return first_ms;
+}
+
+static bool call_has_only(const struct call *c, bool (*holds)(const struct leg *leg))
+{
+    for (int side = 0; side < c->side_count; side++)
+        if (!holds(leg_at(c, side)))
             return false;
     return true;
 }
 
-/* From now on only the legs have something to do: they answer what the network repeats. */
-static void finish(connection *c)
+bool call_is_released(const struct call *c)
 {
-    exchange_note(over_, records_call_id(c->record));
-    es_free(c->record);
-    c->record = NULL;
-    es_send(directory, ES_TUPLE(over_, es_self()));
-    es_leave(exchange_calls, es_self());
+    return call_has_only(c, leg_is_released);
 }
 
-static es_step leave_service(connection *c)
+bool call_is_over(const struct call *c)
 {
-    if (!c->is_retired)
-        (void)!es_join(exchange_retired, es_self());
-    c->is_retired = true;
-    if (c->record && are_all_done(c))
-        finish(c);
-    for (int i = 0; i < c->side_count; i++)
-        if (!c->sides[i].is_over)
-            return es_next_state(over);
-    return es_stop_machine(es_am_normal);
+    return call_has_only(c, leg_is_over);
 }
-
-/* Where several telephones ring, what one of them plays would not be what the callee says: the caller hears
- * only that it rings. */
-static void on_ringing(connection *c, parcel *p)
-{
-    const bool has_several = !c->hunt || c->hunt->count > 1;
-    const uint16_t status = has_several ? 180 : p->status;
-    if (has_several) {
-        es_free(p);
-        p = NULL;
-    }
-    tell(c, CALLER, wish_ring, status, p);
-}
-
-static es_step on_answer(connection *c, int side, parcel *p)
-{
-    if (c->ends[1] >= 0) { /* two have answered at once: the first has the call */
-        es_free(p);
-        hang_up(c, side);
-        return es_keep_state();
-    }
-    c->ends[1] = (int8_t)side;
-    c->is_answered = true;
-    records_answered(c->record);
-    hand_in_record(c);
-    tell(c, CALLER, wish_answer, 200, p);
-    hang_up_all_but(c, CALLER, side);
-    es_free(c->invite);
-    c->invite = NULL;
-    es_free(c->hunt);
-    c->hunt = NULL;
-    es_send(board, ES_TUPLE(set_up, (es_now_ns() - c->arrived_ns) / 1000));
-    return es_next_state(up);
-}
-
-/* A telephone says that its user is elsewhere: at another number of ours, or at an address. */
-static void follow(connection *c, const struct sip_message *m)
-{
-    struct sip_contact to;
-    struct sip_address address = {0};
-    struct bindings *where = es_alloc(sizeof *where);
-    for (int i = 0; sip_contact(m, i, &to); i++) {
-        exchange_lookup(to.at.user, where);
-        call_all(c, where);
-        if (!sip_ip_parse(to.at.host, &address.ip))
-            continue;
-        address.port = to.at.port ? to.at.port : 5060;
-        bool is_here = address.ip == exchange->address.ip && address.port == exchange->address.port;
-        if (where->count == 0 && !is_here)
-            call_telephone(c, to.uri, address);
-    }
-    es_free(where);
-}
-
-/* ---- the end ---- */
-
-static bool is_an_ordinary_end(enum leg_reason reason)
-{
-    return reason == LEG_HUNG_UP || reason == LEG_CANCELLED || reason == LEG_REJECTED ||
-           reason == LEG_NO_ANSWER || reason == LEG_TOO_LONG;
-}
-
-static es_step end_call(connection *c, enum leg_reason reason)
-{
-    end_record(c, reason, 0);
-    if (!is_an_ordinary_end(reason)) {
-        exchange_note(lost, records_call_id(c->record), leg_reason_text(reason));
-        es_send(board, ES_TUPLE(lost, other));
-    }
-    hang_up_all_but(c, -1, -1);
-    return leave_service(c);
-}
-
-/* One of those who are called does not take the call. */
-static es_step on_refusal(connection *c, const parcel *p)
-{
-    const enum leg_reason reason = (enum leg_reason)p->reason;
-    if (p->status / 100 == 3 && p->room && c->invite)
-        follow(c, parcel_message(p));
-    if (!hunt_fail(c->hunt, leg_reason_status(reason, p->status)))
-        return es_keep_state();
-    end_record(c, reason, hunt_status(c->hunt));
-    refuse(c, hunt_status(c->hunt));
-    return end_call(c, reason);
-}
-
-static es_step on_released(connection *c, int side, const parcel *p)
-{
-    if (!c->is_answered && side != CALLER)
-        return on_refusal(c, p);
-    if (side == c->next) {
-        c->next = -1;
-        if (!c->has_left)
-            return es_keep_state();
-    } else if (c->next >= 0 && side == c->left) {
-        c->has_left = true;
-        return es_keep_state();
-    } else if (c->is_answered && other_end(c, side) < 0) {
-        return es_keep_state();
-    }
-    return end_call(c, (enum leg_reason)p->reason);
-}
-
-/* ---- somebody takes the place of another (an attended transfer) ---- */
-
-/* A telephone calls to speak to the one that `side` speaks to. Its INVITE may come twice. `p` is given
- * away. */
-static void on_replacement(connection *c, int side, parcel *p)
-{
-    const struct sip_message *m = parcel_message(p);
-    if (c->next < 0 && (other_end(c, side) < 0 || m->body_length == 0 || c->side_count == SIDES_MAX))
-        exchange_answer(m, m->body_length == 0 ? 488 : 481, NULL, -1);
-    if (c->next >= 0 || other_end(c, side) < 0 || m->body_length == 0 || c->side_count == SIDES_MAX) {
-        es_free(p);
-        return;
-    }
-    c->left = (int8_t)side;
-    c->has_left = false;
-    es_free(c->invite);
-    c->invite = parcel_copy(p, false);
-    c->next = (int8_t)new_side(c, in, es_from_atom(none), p);
-}
-
-/* The one who stays has heard the offer of the new one, and says what it thinks of it. `p` is given away. */
-static es_step on_introduced(connection *c, int stays, parcel *p)
-{
-    const int next = c->next;
-    if (p->status < 200) {
-        es_free(p);
-        return es_keep_state();
-    }
-    c->next = -1;
-    if (p->status < 300) {
-        c->ends[0] = (int8_t)stays;
-        c->ends[1] = (int8_t)next;
-        tell(c, next, wish_answer, 200, p);
-        hang_up(c, c->left);
-        return es_keep_state();
-    }
-    tell(c, next, wish_refuse, p->status, NULL);
-    es_free(p);
-    return c->has_left ? end_call(c, LEG_HUNG_UP) : es_keep_state();
-}
-
-/* ---- what the legs tell ---- */
-
-/* A leg works, or has changed. */
-static void on_progress(connection *c, int side)
-{
-    if (side == CALLER && c->where && !c->sides[side].is_done)
-        begin_out(c);
-    if (side == c->next && c->invite) {
-        tell(c, other_end(c, c->left), wish_meet, 0, c->invite);
-        c->invite = NULL;
-    }
-}
-
-/* `p` is given away. */
-static void on_confirmed(const connection *c, int side, parcel *p)
-{
-    if (other_end(c, side) >= 0)
-        tell(c, other_end(c, side), wish_confirm, 0, p);
-    else
-        es_free(p);
-}
-
-/* `p` is given away. */
-static void on_asked(connection *c, int side, parcel *p)
-{
-    if (other_end(c, side) >= 0)
-        tell(c, other_end(c, side), wish_ask, 0, p);
-    else
-        es_free(p);
-}
-
-/* `p` is given away. */
-static es_step on_replied(connection *c, int side, parcel *p)
-{
-    if (c->next >= 0 && side == other_end(c, c->left))
-        return on_introduced(c, side, p);
-    if (other_end(c, side) >= 0)
-        tell(c, other_end(c, side), wish_reply, p->status, p);
-    else
-        es_free(p);
-    return es_keep_state();
-}
-
-static int side_of(const connection *c, es_pid pid)
-{
-    int side = 0;
-    while (side < c->side_count && !es_pid_equal(c->sides[side].pid, pid))
-        side++;
-    return side;
-}
-
-/* The order of talks.contract: the news `name` may come until the stage `latest`, and leads to `next`. */
-static void keep_order(struct side *side, const char *name, enum stage latest, enum stage next)
-{
-    static const char *const stages[] = {"early", "answered", "released"};
-    if (side->stage > latest)
-        es_exit(ES_TUPLE(es_am_protocol, news, stages[side->stage], name));
-    side->stage = (uint8_t)next;
-}
-
-/* `p` is given away. */
-static es_step on_news(connection *c, int side, parcel *p)
-{
-    es_step step = es_keep_state();
-    c->sides[side].is_done = c->sides[side].is_done || p->is_done;
-    news_GIVEN_parcel(p) ES_ON(changed)
-    {
-        on_progress(c, side);
-        es_free(p);
-    }
-    ES_ON(ringing) {
-        keep_order(&c->sides[side], "ringing", EARLY, EARLY);
-        on_ringing(c, p);
-    }
-    ES_ON(accepted) {
-        keep_order(&c->sides[side], "accepted", EARLY, ANSWERED);
-        step = on_answer(c, side, p);
-    }
-    ES_ON(confirmed) {
-        keep_order(&c->sides[side], "confirmed", EARLY, ANSWERED);
-        on_confirmed(c, side, p);
-    }
-    ES_ON(asked)
-        on_asked(c, side, p);
-    ES_ON(replied)
-        step = on_replied(c, side, p);
-    ES_ON(released) {
-        keep_order(&c->sides[side], "released", ANSWERED, RELEASED);
-        step = on_released(c, side, p);
-        es_free(p);
-    }
-    ES_ON(replaced)
-        on_replacement(c, side, p);
-    ES_ON(UNKNOWN)
-        es_free(p);
-ES_ON_END
-return step;
-}
-
-/* What was sent to a leg that is not in the directory yet comes here: it will be repeated. `p` is given
- * away. */
-static es_step on_parcel(connection *c, parcel *p)
-{
-    const int side = side_of(c, p->leg);
-    if (side == c->side_count) {
-        es_free(p);
-        return es_keep_state();
-    }
-    c->sides[side].is_over = p->is_over;
-    if (!c->record) {
-        es_free(p);
-        return leave_service(c);
-    }
-    es_step step = on_news(c, side, p);
-    return are_all_done(c) ? leave_service(c) : step;
-}
-
-/* ---- its states ---- */
-
-/* Started, and told what for in the next moment; if not, who started it has crashed. */
-static es_step idle(connection *c, const es_event *event)
-{
-    parcel *invite;
-    if (es_is(event->content, too_late))
-        return es_stop_machine(es_am_normal);
-    if (event->type != ES_EVENT_INFO || !(invite = parcel_in(event->content)))
-        return es_unknown_event(event);
-    return begin(c, invite);
-}
-
-/* What it does in every state but the first. */
-static es_step on_event(connection *c, const es_event *event)
-{
-    parcel *p;
-    int bug;
-    if (event->type != ES_EVENT_INFO)
-        return es_unknown_event(event);
-    if ((p = parcel_in(event->content)))
-        return on_parcel(c, p);
-    if (!c->record && (es_is(event->content, declare) || es_is(event->content, hangup)))
-        return es_keep_state();
-    if (es_is(event->content, declare)) { /* the directory has forgotten all */
-        hand_in_record(c);
-        return es_keep_state();
-    }
-    if (es_is(event->content, hangup)) {
-        records_closed(c->record);
-        hand_in_record(c);
-        hang_up_all_but(c, -1, -1);
-        return leave_service(c);
-    }
-    if (es_is(event->content, too_late)) /* the INVITE was in time */
-        return es_keep_state();
-    if (es_match(event->content, ES_TUPLE(crash, &bug)))
-        bug_commit(bug);
-    return es_unknown_event(event);
-}
-
-static es_step setting_up(connection *c, const es_event *event)
-{
-    return on_event(c, event);
-}
-
-static es_step up(connection *c, const es_event *event)
-{
-    return on_event(c, event);
-}
-
-static es_step over(connection *c, const es_event *event)
-{
-    return on_event(c, event);
-}
-
-static es_step call_init(connection *c, es_term args)
-{
-    (void)args;
-    /* A time-out of the state machine would take memory as long as the call lasts. */
-    c->patience = es_send_after(INVITE_MS, es_self(), too_late);
-    return es_next_state(idle);
-}
-
-ES_STATEM(call_machine, connection, .init = call_init, .states = ES_STATES(idle, setting_up, up, over));

@@ -32,7 +32,7 @@ bool hunt_fail(struct hunt *h, uint16_t status)
 {
     if (rank(status) > rank(h->best))
         h->best = status;
-    return ++h->failed >= h->count;
+    return ++h->failed >= h->count || status >= 600;
 }
 
 /* A telephone that points elsewhere is followed here: the caller hears only that nobody was found. */

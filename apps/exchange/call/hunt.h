@@ -22,7 +22,8 @@ struct hunt {
  * were too many. */
 int hunt_try(struct hunt *h, const char *uri, struct sip_address address);
 
-/* A telephone did not take the call, with that status. True: there is none left that might. */
+/* A telephone did not take the call, with that status. True: none is left that might, or the
+ * user declines for all of them (6xx). */
 bool hunt_fail(struct hunt *h, uint16_t status);
 
 /* What the caller is told when none is left. */

@@ -119,7 +119,7 @@ static bool note_one_in(struct tree *tree, es_atom group, es_pid parent, const c
 static void note_one_call(struct tree *tree, es_pid partition)
 {
     if (note_one_in(tree, exchange_calls, partition, "call"))
-        note_one_in(tree, exchange_legs, tree->all[tree->count - 1].pid, "leg");
+        note_one_in(tree, exchange_calls, tree->all[tree->count - 1].pid, "leg");
 }
 
 static es_term nth(es_term list, uint64_t n)

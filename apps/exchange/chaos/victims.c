@@ -16,28 +16,14 @@ static int bag_draw(struct bug_bag *bag)
     return bug;
 }
 
-static bool has(const es_pid *pids, int64_t count, es_pid pid)
-{
-    for (int64_t i = 0; i < count; i++)
-        if (es_pid_equal(pids[i], pid))
-            return true;
-    return false;
-}
-
 int victims_draw(es_pid *out, int most)
 {
-    int64_t calls, legs, count;
-    es_pid *call = exchange_members(exchange_calls, &calls), *leg = exchange_members(exchange_legs, &legs),
-           *retired = exchange_members(exchange_retired, &count);
+    int64_t count;
+    es_pid *calls = exchange_members(exchange_calls, &count);
     int found = 0;
-    for (int tries = 0; tries < TRIES * most && calls + legs > 0 && found < most; tries++) {
-        const int64_t drawn = (int64_t)(es_random() % (uint64_t)(calls + legs));
-        out[found] = drawn < calls ? call[drawn] : leg[drawn - calls];
-        found += !has(retired, count, out[found]);
-    }
-    es_free(call);
-    es_free(leg);
-    es_free(retired);
+    while (count > 0 && found < most)
+        out[found++] = calls[es_random() % (uint64_t)count];
+    es_free(calls);
     return found;
 }
 

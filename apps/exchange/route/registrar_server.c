@@ -3,6 +3,7 @@
  * What changed is with the keeper before the telephone hears that it is registered, and where there is a
  * folder, on the disk: the keeper sends the answer. What the keeper has this process begins with. */
 #include "registrar_server.h"
+#include "keeper.h"
 #include "neighbours.h"
 #include "saved.h"
 #include "site.h"
@@ -43,18 +44,15 @@ static void take_number(clerk *self, const char *name, const char *text)
 /* Takes what the keeper kept for who was here before: a line for each number, see store_list(). */
 static void take_from_keeper(clerk *self)
 {
-    es_term kept = exchange_ask(keeper, ES_TUPLE(fetch, registrar));
-    es_bin all = es_bytes("", 0);
-    es_get_bin(kept, &all);
-    char *lines = es_alloc(all.size + 1), *rest = lines, *name;
-    memcpy(lines, all.data, all.size);
-    while ((name = strsep(&rest, "\n")) && *name) {
-        char *text = strstr(name, " = ");
-        *text = '\0';
-        take_number(self, name, text + 3);
+    char name[SAVED_NAME_MAX], text[SAVED_TEXT_MAX];
+    es_bin key, value;
+    es_table_each(exchange_store, &key, &value) {
+        if (memcmp(key.data, "user", 4) != 0)
+            continue;
+        snprintf(name, sizeof name, "%.*s", (int)key.size, (const char *)key.data);
+        snprintf(text, sizeof text, "%.*s", (int)value.size, (const char *)value.data);
+        take_number(self, name, text);
     }
-    es_free(lines);
-    es_drop(kept);
 }
 
 es_answer registrar_start(clerk *self, es_term args)

@@ -1,15 +1,15 @@
-/* exchange/router.c - who gets a message: the leg that has its Call-ID, the registrar, a new call, or nobody:
+/* exchange/router.c - who gets a message: the call that has its Call-ID, the registrar, a new call, or nobody:
  * then it is answered here.
  *
- * The router has no state: the directory knows who has which Call-ID, the registrar who is where. So there is
- * nothing to save when it crashes. */
+ * The router has no state: calls.h knows which call has which Call-ID. */
+#include "calls.h"
 #include "exchange.h"
 #include "talks.h"
 #include "post.h"
 #include "site.h"
 #include <strings.h>
 
-ES_ATOMS(find, registrar, directory, begun, board, shut);
+ES_ATOMS(registrar, shut);
 
 enum { LONG_QUEUE = 100, LONG_WAIT_NS = 250000000 };
 
@@ -17,44 +17,40 @@ typedef struct {
     bool is_closed; /* no new calls: the exchange is about to end */
 } router;
 
-static es_pid who_has(const char *call_id)
+/* While the call can get no process, the message is dropped, and will be repeated. `send` is a function of
+ * talks.contract. */
+static void give_to_call(const char *key, es_err (*send)(es_term call, parcel *about), parcel *p)
 {
-    es_pid pid = ES_NO_PID;
-    es_term answer = exchange_ask(directory, ES_TUPLE(find, call_id));
-    (void)!es_match(answer, &pid);
-    es_drop(answer);
-    return pid;
+    es_pid pid;
+    if (calls_process(key, &pid) == ES_OK)
+        send(es_lend(pid), p);
+    else
+        es_free(p);
 }
 
-/* A supervisor that is just being restarted starts nobody: the INVITE is dropped, and will be repeated. */
 static void begin_call(parcel *invite)
 {
-    const struct sip_message *m = parcel_message(invite);
-    const char *call_id = sip_text(m, SIP_CALL_ID);
-    es_pid part = es_partition(&calls_supervisor, call_id), pid = ES_NO_PID;
-    es_err error = es_pid_is_none(part) ? es_last_error() : es_start_child(part, begun, &pid, NULL);
-    if (error != ES_OK && error != ES_ECLOSED)
-        exchange_answer(m, 503, NULL, -1);
-    if (es_pid_is_none(pid)) {
-        es_free(invite);
+    es_pid pid;
+    const es_err error = calls_process(sip_text(parcel_message(invite), SIP_CALL_ID), &pid);
+    if (error == ES_OK) {
+        telephone_begins(pid, invite);
         return;
     }
-    es_send(directory, ES_TUPLE(begun, call_id, pid));
-    es_send(board, begun);
-    es_give(pid, invite);
+    if (error == ES_ELIMIT) /* other errors pass, and the caller repeats the INVITE */
+        exchange_answer(parcel_message(invite), 503, NULL, -1);
+    es_free(invite);
 }
 
-/* An INVITE that wants the place of a telephone in another call goes to that telephone's leg, who knows
- * whether it may. */
+/* An INVITE that wants the place of a telephone in another call goes to that call, which knows whether it may. */
 static void replace(parcel *invite, const struct sip_replaces *wanted)
 {
-    es_pid pid = who_has(wanted->call_id);
-    if (es_pid_is_none(pid)) {
-        exchange_answer(parcel_message(invite), 481, NULL, -1);
-        es_free(invite);
+    char key[SIP_CALL_ID_MAX];
+    if (calls_find(wanted->call_id, key) == CALLS_OURS) {
+        give_to_call(key, telephone_replaces, invite);
         return;
     }
-    telephone_replaces(pid, invite);
+    exchange_answer(parcel_message(invite), 481, NULL, -1);
+    es_free(invite);
 }
 
 /* A request that belongs to no process, and is no INVITE that may begin a call. */
@@ -68,9 +64,6 @@ static void on_stray(parcel *p)
     case SIP_REGISTER:
         exchange_give(registrar, p);
         return;
-    case SIP_BYE: /* of a call of before a restart, if of any */
-        old_calls_hang_up(p);
-        return;
     case SIP_OPTIONS:
         exchange_answer(m, 200, NULL, -1);
         break;
@@ -80,6 +73,7 @@ static void on_stray(parcel *p)
             break;
         }
         /* fallthrough */
+    case SIP_BYE:
     case SIP_CANCEL:
     case SIP_INFO:
     case SIP_UPDATE:
@@ -168,13 +162,13 @@ static void on_message(const router *self, parcel *p)
 {
     const struct sip_message *m = parcel_message(p);
     struct sip_replaces wanted;
+    char key[SIP_CALL_ID_MAX];
     if (is_too_much(p) || (m->status == 0 && !is_acceptable(m))) {
         es_free(p);
         return;
     }
-    es_pid pid = p->is_new ? ES_NO_PID : who_has(sip_text(m, SIP_CALL_ID));
-    if (!es_pid_is_none(pid))
-        telephone_sent(pid, p);
+    if (!p->is_stray && calls_find(sip_text(m, SIP_CALL_ID), key) == CALLS_OURS)
+        give_to_call(key, telephone_sent, p);
     else if (m->status != 0)
         on_stray_answer(p);
     else if (!guard_admits(parcel_message(p)))

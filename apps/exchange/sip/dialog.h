@@ -123,9 +123,10 @@ struct leg_callee {
     const char *target;               /* the URI to call */
     struct sip_address remote;        /* where that is */
     const struct sip_message *invite; /* the caller's name, number and offer; none: see leg_confirm() */
+    const char *user;                 /* the number that is called; NULL: an address elsewhere */
 };
 
-/* What makes a dialog: enough to end it in place of a leg that died. Plain data: copy it as you like. */
+/* What makes a dialog. */
 struct leg_card {
     enum leg_state state;
     bool outgoing;
@@ -153,7 +154,7 @@ enum leg_timer {
     LEG_TIMERS
 };
 
-/* One leg. Read `card.state` as you like; write nothing. */
+/* One leg. Only its functions, and saved_call.c, write its fields. */
 struct leg {
     struct leg_card card;
     struct leg_times times;
@@ -173,16 +174,6 @@ struct leg {
     uint32_t repeat_ms; /* while something is repeated */
 };
 
-/* Writes a leg, or its card, to `out` without what is unused in it, and gives the size: a few hundred bytes,
- * never more than that of the struct and 8. Without `out`: gives the size that this needs. A card begins with
- * its Call-ID. For this program only, not for disks. */
-size_t leg_fold(const struct leg *leg, void *out);
-size_t leg_card_fold(const struct leg_card *card, void *out);
-
-/* Reads what these wrote. `times` are those of the leg's setup. False: it is something else. */
-bool leg_unfold(struct leg *leg, const struct leg_times *times, const void *folded, size_t size);
-bool leg_card_unfold(struct leg_card *card, const void *folded, size_t size);
-
 /* Whether the leg still needs the INVITE that it was opened with. */
 bool leg_needs_invite(const struct leg *leg);
 
@@ -201,14 +192,9 @@ void leg_open_incoming(struct leg *leg, const struct leg_setup *setup, const str
 void leg_open_outgoing(struct leg *leg, const struct leg_setup *setup, const struct leg_callee *callee,
                        int64_t now_ms, struct leg_plan *plan);
 
-/* Begins a leg whose only work is to say goodbye (BYE, or CANCEL while it rings) in place of the one that
- * `card` was copied from. False, and nothing is begun, if there is nothing to say: an incoming leg that was
- * not answered (open it again with its INVITE and refuse it), or one that had ended. */
-bool leg_farewell(struct leg *leg, const struct leg_setup *setup, const struct leg_card *card, int64_t now_ms,
-                  struct leg_plan *plan);
-
-/* Is there something to say in place of the leg with that card? */
-bool leg_may_say_goodbye(const struct leg_card *card);
+/* Begins a leg in the dialog of `card`, which has been up since `since_ms`. */
+void leg_open_established(struct leg *leg, const struct leg_setup *setup, const struct leg_card *card,
+                          int64_t since_ms);
 
 /* A message with this leg's Call-ID came. */
 void leg_message(struct leg *leg, const struct sip_message *message, int64_t now_ms, struct leg_plan *plan);

@@ -1,5 +1,4 @@
-/* dialog_begin.c - how a leg begins: called by a telephone, calling one, or in place of a leg that
- * crashed. */
+/* dialog_begin.c - how a leg begins: called by a telephone, calling one, or in a dialog that is up. */
 #include "dialog_parts.h"
 
 #include <stdio.h>
@@ -106,31 +105,14 @@ void leg_open_outgoing(struct leg *leg, const struct leg_setup *setup, const str
     leg_set_alarm(leg, LEG_T_RING, now_ms, leg->times.ring_max_ms);
 }
 
-/* Our INVITE has no final answer yet. */
-static bool is_early(enum leg_state state)
+void leg_open_established(struct leg *leg, const struct leg_setup *setup, const struct leg_card *card,
+                          int64_t since_ms)
 {
-    return state == LEG_CALLING || state == LEG_PROCEEDING || state == LEG_CANCELLING;
-}
-
-bool leg_may_say_goodbye(const struct leg_card *card)
-{
-    return is_early(card->state) || card->state == LEG_UP || card->state == LEG_ANSWERED ||
-           card->state == LEG_UNCONFIRMED || card->state == LEG_ENDING;
-}
-
-bool leg_farewell(struct leg *leg, const struct leg_setup *setup, const struct leg_card *card, int64_t now_ms,
-                  struct leg_plan *plan)
-{
-    plan_clear(plan);
-    if (!leg_may_say_goodbye(card))
-        return false;
     begin(leg, setup);
     leg->card = *card;
     leg->card.state = LEG_NEW;
-    leg->leaving = leg->is_told = true;
-    if (is_early(card->state))
-        leg_send_cancel(leg, now_ms, plan);
-    else
-        leg_send_bye(leg, now_ms, plan);
-    return true;
+    leg->card.local = setup->local;
+    leg_write_branch(leg);
+    leg_go(leg, LEG_UP);
+    leg_set_alarm(leg, LEG_T_LIMIT, since_ms, leg->times.call_max_ms);
 }

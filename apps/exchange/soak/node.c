@@ -134,7 +134,7 @@ static es_term soak_figures(es_term arguments)
     clock_gettime(CLOCK_REALTIME, &now);
     exchange_note(wall_us, (int64_t)now.tv_sec * 1000000 + now.tv_nsec / 1000);
     es_node_info_get(&info);
-    return es_keep(ES_TUPLE(es_members(exchange_calls, NULL, 0), es_members(exchange_legs, NULL, 0),
+    return es_keep(ES_TUPLE(es_members(exchange_calls, NULL, 0), es_members(exchange_calls, NULL, 0),
                             info.processes, es_timer_count()));
 }
 ES_EXPORT(soak, figures, 0, soak_figures);

@@ -1,10 +1,9 @@
 /* exchange/journal.c - what happened and when, a line each: milliseconds since the start, what, details.
  *
  *      1.003 begun call 17-4711@127.0.0.1 <0.93.0> [<0.92.0>,<0.51.0>,<0.40.0>]   a process begins to work for this Call-ID; its ancestors
- *   1402.107 over 17-4711@127.0.0.1                    both telephones are released, as they wished
- *   1503.214 crashed call 17-4711@127.0.0.1 null_read   a process of this call crashed, and so all of them
- *   1503.300 releasing out b.17-4711@127.0.0.1          somebody else says goodbye in place of a leg that crashed
- *   1503.911 released out b.17-4711@127.0.0.1           and its telephone has acknowledged
+ *   1402.107 over 17-4711@127.0.0.1                    both telephones are released
+ *   1503.214 crashed call 17-4711@127.0.0.1 null_read   the process of this call crashed
+ *   1503.300 resumed call 17-4711@127.0.0.1 <0.99.0> [...]   a new process has taken the call over
  *   1700.001 lost 17-4711@127.0.0.1 unreachable         a call ended for another reason than its telephones' wish
  *   1800.000 killed <0.51.0> partition                  by attack.c
  *   2000.000 garbage 311                                dropped in the last second

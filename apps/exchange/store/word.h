@@ -8,6 +8,7 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include "sip.h"
 
 /* A text that grows in the caller's memory. `is_full`: something did not fit, and nothing was added since. */
 struct line {
@@ -18,6 +19,7 @@ struct line {
 
 /* Adds `text` as a word, after a blank unless the line is empty. */
 void line_add_word(struct line *line, const char *text);
+void line_add_bytes(struct line *line, const char *bytes, size_t length);
 
 /* Adds what printf() makes of `format`, as it is. */
 void line_add(struct line *line, const char *format, ...) __attribute__((format(printf, 2, 3)));
@@ -28,5 +30,14 @@ bool word_read(const char **at, char *out, size_t room);
 
 /* As word_read(), for a whole decimal number that is not negative. */
 bool word_read_number(const char **at, long long *out);
+
+/* As word_read(), for bytes that may be zero. */
+bool word_read_bytes(const char **at, char *out, size_t room, size_t *out_length);
+
+/* As word_read(), for "10.0.0.7:5060". */
+bool word_read_address(const char **at, struct sip_address *out);
+
+/* Reads the second word of `name`. False also if the first one is not `kind`. */
+bool word_read_name(const char *name, const char *kind, char *out, size_t room);
 
 #endif

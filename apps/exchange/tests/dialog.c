@@ -80,21 +80,6 @@ static void tell_event(char *out, size_t size)
         tell_body(&heard.m, out, size);
 }
 
-/* Every leg of these tests is folded after each event, as those of the exchange are. */
-static void fold_and_unfold(void)
-{
-    static char folded[sizeof leg + 8];
-    const size_t used = leg_fold(&leg, folded);
-    assert_true(used == leg_fold(&leg, NULL) && used < 1000);
-    const struct leg before = leg;
-    memset(&leg, 'x', sizeof leg);
-    assert_false(leg_unfold(&leg, &before.times, folded, used - 1));
-    assert_true(leg_unfold(&leg, &before.times, folded, used));
-    assert_string_equal(leg.card.local_tag, before.card.local_tag);
-    assert_string_equal(leg.card.remote_tag, before.card.remote_tag);
-    assert_string_equal(leg.card.peer, before.card.peer);
-}
-
 static void tell_plan(char *out, size_t size)
 {
     if (plan.keep >= 0) {
@@ -106,7 +91,6 @@ static void tell_plan(char *out, size_t size)
     for (int i = 0; i < plan.send_count; i++)
         tell_sent(&plan.send[i], out, size);
     tell_event(out, size);
-    fold_and_unfold();
 }
 
 /* ---- the telephone's messages ----------------------------------------------------------------- */
@@ -157,7 +141,8 @@ static void open_incoming(void)
 
 static void open_outgoing(const char *offer)
 {
-    struct leg_callee callee = {"b.c1", "sip:bob@127.0.0.1:5070", telephone, request("INVITE", 1, "", offer)};
+    struct leg_callee callee = {"b.c1", "sip:bob@127.0.0.1:5070", telephone, request("INVITE", 1, "", offer),
+                                "bob"};
     leg_open_outgoing(&leg, &setup, &callee, now, &plan);
 }
 
@@ -166,7 +151,7 @@ static void open_outgoing(const char *offer)
 /* `what` is one of: in, out, out bare (without a body); METHOD CSEQ (of the telephone, in the dialog),
  * METHOD CSEQ outside; STATUS METHOD CSEQ; ring, answer, refuse STATUS, confirm, hangup; ask METHOD CSEQ,
  * a request of the other telephone; meet CSEQ, the leg that replaces this one; reply STATUS, the other
- * telephone's answer; die (a farewell process takes over from the leg's card); until. A body stands behind
+ * telephone's answer; until. A body stands behind
  * "with". */
 struct line {
     int64_t at_ms;
@@ -237,14 +222,7 @@ static void happen(const char *what)
         leg_confirm(&leg, accepted, now, &plan);
     else if (strcmp(what, "hangup") == 0)
         leg_hangup(&leg, now, &plan);
-    else if (strcmp(what, "die") == 0) {
-        struct leg_card card = leg.card;
-        struct leg_setup other = setup;
-        other.seed++;
-        plan = (struct leg_plan){.room = room, .size = sizeof room, .keep = -1};
-        if (!leg_farewell(&leg, &other, &card, now, &plan))
-            assert_int_equal(plan.send_count, 0);
-    } else
+    else
         hear(first, body);
 }
 
@@ -478,23 +456,6 @@ STORY(byes_that_cross_are_both_answered, {0, "out", "> INVITE 1 with v=offer"},
       {10, "200 INVITE 1 with v=answer", "> ACK 1 ! accepted 200 with v=answer"}, {20, "hangup", "> BYE 2"},
       {30, "BYE 1", "> 200 BYE"}, {40, "200 BYE 2", "."}, {32030, "until", "32030: over"})
 
-/* ---- a farewell process in place of a leg that crashed ------------------------------------------ */
-
-STORY(a_farewell_ends_a_call_in_place_of_a_leg_that_died, {0, "out", "> INVITE 1 with v=offer"},
-      {10, "200 INVITE 1 with v=answer", "> ACK 1 ! accepted 200 with v=answer"}, {20, "die", "> BYE 2"},
-      {600, "until", "520: > BYE 2"}, {610, "200 BYE 2", "."}, {5610, "until", "5610: over"})
-
-STORY(a_farewell_cancels_what_still_rings, {0, "out", "> INVITE 1 with v=offer"},
-      {10, "180 INVITE 1", "! ringing 180"}, {20, "die", "> CANCEL 1"}, {30, "200 CANCEL 1", "."},
-      {40, "487 INVITE 1", "> ACK 1"})
-
-STORY(a_farewell_of_an_incoming_call_is_a_bye, {0, "in", "> 100 INVITE"},
-      {10, "answer", "> 200 INVITE with v=answer"}, {20, "ACK 1", "! confirmed"}, {30, "die", "> BYE 1"},
-      {40, "200 BYE 1", "."})
-
-STORY(there_is_no_farewell_where_nothing_is_to_be_ended, {0, "in", "> 100 INVITE"}, {10, "die", "."},
-      {10, "refuse 500", "> 500 INVITE"}, {20, "die", "."})
-
 /* ---- cases that a table cannot express ---------------------------------------------------------- */
 
 /* The branch of the last message that the leg sent. */
@@ -614,7 +575,7 @@ static void the_callee_sees_the_callers_name(void **state)
         "From: \"J\303\266rg \\\"Jo\\\" <x>\" <sip:al@h>;tag=tel\r\nTo: <sip:bob@h>\r\nCall-ID: c1\r\nCSeq: "
         "1 INVITE\r\n"
         "Contact: <sip:al@127.0.0.1:5070>\r\nMax-Forwards: 5\r\n\r\n");
-    struct leg_callee callee = {"b.c1", "sip:bob@127.0.0.1:5070", telephone, &heard.m};
+    struct leg_callee callee = {"b.c1", "sip:bob@127.0.0.1:5070", telephone, &heard.m, "bob"};
     leg_open_outgoing(&leg, &setup, &callee, now, &plan);
     branch_sent();
     assert_string_equal(sip_text(&sent.m, SIP_FROM_NAME), "\"J\303\266rg \\\"Jo\\\" <x>\"");
@@ -715,10 +676,6 @@ int main(void)
         cmocka_unit_test(what_rings_too_long_is_cancelled),
         cmocka_unit_test(the_callee_may_hang_up_too),
         cmocka_unit_test(byes_that_cross_are_both_answered),
-        cmocka_unit_test(a_farewell_ends_a_call_in_place_of_a_leg_that_died),
-        cmocka_unit_test(a_farewell_cancels_what_still_rings),
-        cmocka_unit_test(a_farewell_of_an_incoming_call_is_a_bye),
-        cmocka_unit_test(there_is_no_farewell_where_nothing_is_to_be_ended),
         cmocka_unit_test(cancel_and_ack_of_a_rejection_carry_the_branch_of_the_invite),
         cmocka_unit_test(an_ack_of_a_2xx_and_a_bye_have_branches_of_their_own),
         cmocka_unit_test(an_answer_to_a_request_of_another_leg_is_no_answer),

@@ -40,7 +40,7 @@ static void a_search_comes_to_its_end(void **state)
 static void the_caller_is_told_what_says_most(void **state)
 {
     static const uint16_t table[][4] = {
-        {408, 486, 404, 486}, {603, 486, 408, 603}, {302, 500, 408, 500}, {408, 404, 302, 404}};
+        {408, 486, 404, 486}, {486, 408, 603, 603}, {302, 500, 408, 500}, {408, 404, 302, 404}};
     (void)state;
     for (size_t i = 0; i < sizeof table / sizeof table[0]; i++) {
         struct hunt h = {.count = 3};
@@ -50,12 +50,21 @@ static void the_caller_is_told_what_says_most(void **state)
     }
 }
 
+static void a_6xx_ends_the_search(void **state)
+{
+    struct hunt h = {.count = 3};
+    (void)state;
+    assert_true(hunt_fail(&h, 603));
+    assert_int_equal(hunt_status(&h), 603);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_address_is_tried_once),
         cmocka_unit_test(a_search_comes_to_its_end),
         cmocka_unit_test(the_caller_is_told_what_says_most),
+        cmocka_unit_test(a_6xx_ends_the_search),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

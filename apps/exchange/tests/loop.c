@@ -232,7 +232,7 @@ static void on_new_call(struct exchange *x, const struct sip_message *m, struct 
         carry_out(x, call, false, &plan);
         return;
     }
-    struct leg_callee to = {call_id, callee->contact, callee->address, m};
+    struct leg_callee to = {call_id, callee->contact, callee->address, m, m->target.user};
     setup.seed = draw(x);
     call->has_out = true;
     leg_open_outgoing(&call->out.leg, &setup, &to, now_ms(), &plan);

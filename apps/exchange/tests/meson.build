@@ -10,25 +10,23 @@ test('exchange/guard', executable('test_exchange_guard', 'guard.c', '../auth/gua
   override_options: unoptimized), suite: 'exchange', env: test_env, timeout: 60)
 test('exchange/histogram', executable('test_exchange_histogram', 'histogram.c', '../histogram.c',
   include_directories: exchange_include, dependencies: cmocka, override_options: unoptimized), suite: 'exchange', env: test_env, timeout: 60)
-test('exchange/routes', executable('test_exchange_routes', 'routes.c', '../route/routes.c', '../store/slab.c',
-  link_with: exchange_protocol_lib,
-  include_directories: [exchange_include, test_support_include], dependencies: [engset_dep, osip, openssl, cmocka],
-  override_options: unoptimized), suite: 'exchange', env: test_env, timeout: 60)
 
-tree_program = executable('test_exchange_tree', 'tree.c', exchange_talks[0], objects: exchange_objects,
+tree_program = executable('test_exchange_tree', 'tree.c', objects: exchange_objects,
   link_with: [exchange_protocol_lib, exchange_talks_lib],
   include_directories: [exchange_include, test_support_include], dependencies: [engset_dep, engset_tls_dep, osip, openssl, cmocka],
   override_options: cold_options)
 test('exchange/tree', tree_program, suite: 'exchange', env: test_env, timeout: 120)
-test('exchange/store', executable('test_exchange_store', 'store.c', '../store/store.c', '../store/slab.c',
+test('exchange/store', executable('test_exchange_store', 'store.c', objects: exchange_objects,
   link_with: [exchange_protocol_lib, exchange_talks_lib],
   include_directories: [exchange_include, test_support_include], dependencies: [engset_dep, engset_tls_dep, osip, openssl, cmocka],
   override_options: unoptimized),
-  args: files('store-1'), suite: 'exchange', env: test_env, timeout: 60)
-test('exchange/restart', executable('test_exchange_restart', 'restart.c', objects: exchange_objects, link_with: [exchange_protocol_lib, exchange_talks_lib],
-  include_directories: [exchange_include, test_support_include], dependencies: [engset_dep, engset_tls_dep, osip, openssl, cmocka],
-  override_options: unoptimized),
-  suite: 'exchange', env: test_env, timeout: 120)
+  args: files('store-1', 'store-2'), suite: 'exchange', env: test_env, timeout: 60)
+foreach name : ['restart', 'takeover']
+  test('exchange/' + name, executable('test_exchange_' + name, name + '.c', objects: exchange_objects, link_with: [exchange_protocol_lib, exchange_talks_lib],
+    include_directories: [exchange_include, test_support_include], dependencies: [engset_dep, engset_tls_dep, osip, openssl, cmocka],
+    override_options: unoptimized),
+    suite: 'exchange', env: test_env, timeout: 120)
+endforeach
 # MALLOC_PERTURB_ would fill pages that nobody uses.
 test('exchange/memory', executable('test_exchange_memory', 'memory.c', objects: exchange_objects, link_with: [exchange_protocol_lib, exchange_talks_lib],
   include_directories: [exchange_include, test_support_include], dependencies: [engset_dep, engset_tls_dep, osip, openssl, cmocka],

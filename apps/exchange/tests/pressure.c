@@ -28,7 +28,7 @@ enum { ONE_OF = 500, TAKEN_MAX = 1024, MEETINGS_A_SECOND = 50, CALM_AFTER_S = 5 
 static _Atomic bool is_pressed;
 static _Atomic int64_t pressed_until_ns; /* the thread that resets is_pressed may be late */
 static _Atomic uint64_t asked, failed;
-static const char *const names[] = {"listener", "router",  "registrar", "directory",
+static const char *const names[] = {"listener", "router",  "registrar", "recovery",
                                     "keeper",   "journal", "board",     "farewells"};
 enum { NAMES = sizeof names / sizeof *names, SPARED = 8 };
 static _Atomic uint64_t spared[SPARED], named[NAMES]; /* ids of processes */

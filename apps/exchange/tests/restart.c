@@ -1,31 +1,19 @@
-/* exchange/tests/restart.c - what the exchange knows after a restart, and what it asks the telephones for.
- *
- * The telephones are sockets that receive the exchange's messages, and parcels that the test gives to the
- * exchange. */
-#include <arpa/inet.h>
-#include <netinet/in.h>
+/* exchange/tests/restart.c - what the exchange knows after a restart, and what it asks the telephones for. */
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
-#include "bugs.h"
-#include "exchange.h"
+#include "keeper.h"
 #include "mapper_port.h"
 #include "passwords.h"
-#include "registrar.h"
-#include "saved.h"
-#include "site.h"
-#include "store.h"
-#include "story.h"
+#include "phone.h"
 
-ES_ATOMS(port, quiet, folder, directory, old_calls, find, node, neighbours, crash, declare, keeper, fetch);
-ES_ATOM(registrar_, "registrar");
+ES_ATOMS(node, neighbours, keeper, written, reader);
 ES_ATOM(new_node, "exchange@10.0.0.2");
 ES_ATOM(front_, "front");
 ES_ATOM(named_exchange, "exchange");
-ES_ATOM(log_, "log");
 
 static char office[] = "/tmp/exchange-restart-XXXXXX";
 
@@ -36,109 +24,9 @@ static const char *path_of(const char *name)
     return path;
 }
 
-static void open_exchange_in(const char *in_folder, const char *journal)
-{
-    EXPECT(es_application_set_env("exchange", port, 0) == ES_OK);
-    EXPECT(es_application_set_env("exchange", quiet, true) == ES_OK);
-    EXPECT(es_application_set_env("exchange", log_, journal) == ES_OK);
-    EXPECT(es_application_set_env("exchange", folder, in_folder) == ES_OK);
-    EXPECT(es_application_start("exchange", ES_START_TEMPORARY, ES_INFINITY, NULL) == ES_OK);
-}
-
 static void open_exchange(void)
 {
     open_exchange_in(office, path_of("journal"));
-}
-
-static void close_exchange(void)
-{
-    EXPECT(es_application_stop("exchange", ES_INFINITY) == ES_OK);
-}
-
-/* ------------------------------------------------------------ telephones */
-
-struct phone {
-    int fd;
-    struct sip_address address;
-    char heard[4000];
-    uint64_t hashes[32]; /* of the messages that it has received */
-    size_t count;
-};
-
-static struct phone new_phone(void)
-{
-    struct phone p = {0};
-    es_address local;
-    struct sockaddr_in in = {0};
-    EXPECT(es_address_parse("127.0.0.1:0", &local) == ES_OK);
-    p.fd = (int)es_udp_open(&local);
-    EXPECT(p.fd >= 0 && es_udp_local(p.fd, &local) == ES_OK);
-    memcpy(&in, &local.storage, sizeof in);
-    p.address = (struct sip_address){0x7f000001, ntohs(in.sin_port)};
-    return p;
-}
-
-/* Notes the last message. Has it come before? The exchange repeats a message when no answer comes in 500 ms,
- * and the test may wait that long for a core. */
-static bool is_repeated(struct phone *p)
-{
-    uint64_t hash = 0;
-    for (const char *at = p->heard; *at; at++)
-        hash = (hash ^ (uint8_t)*at) * UINT64_C(1099511628211);
-    for (size_t i = 0; i < p->count; i++)
-        if (p->hashes[i] == hash)
-            return true;
-    if (EXPECT(p->count < sizeof p->hashes / sizeof *p->hashes))
-        p->hashes[p->count++] = hash;
-    return false;
-}
-
-/* Waits for the next new message. Does it begin with `beginning`? */
-static bool hears(struct phone *p, const char *beginning)
-{
-    es_address from;
-    const int64_t deadline_ns = es_now_ns() + STORY_PATIENCE_MS * INT64_C(1000000);
-    int64_t length;
-    do {
-        length = es_recvfrom(p->fd, p->heard, sizeof p->heard - 1, &from, deadline_ns);
-        p->heard[length > 0 ? length : 0] = '\0';
-    } while (length > 0 && is_repeated(p));
-    return strncmp(p->heard, beginning, strlen(beginning)) == 0;
-}
-
-/* Sends the text that printf() makes of `format`, with a Via in front of the other headers. */
-static void says(const struct phone *p, const char *method, const char *headers)
-{
-    char text[4000];
-    es_address to;
-    char at[22];
-    snprintf(text, sizeof text,
-             "%s sip:bob@127.0.0.1 SIP/2.0\r\nVia: SIP/2.0/UDP "
-             "127.0.0.1:%u;branch=z9hG4bK%llx\r\nMax-Forwards: 70\r\n"
-             "%sContent-Length: 0\r\n\r\n",
-             method, p->address.port, (unsigned long long)es_random(), headers);
-    EXPECT(es_address_parse(sip_address_text(exchange->address, at), &to) == ES_OK);
-    EXPECT(es_sendto(p->fd, text, strlen(text), &to, ES_INFINITY) > 0);
-}
-
-static void registers(const struct phone *p, const char *user, int expires_s, const char *more)
-{
-    char headers[2000];
-    snprintf(headers, sizeof headers,
-             "From: <sip:%s@x>;tag=1\r\nTo: <sip:%s@x>\r\nCall-ID: r%u@x\r\nCSeq: 1 REGISTER\r\n"
-             "Contact: <sip:%s@127.0.0.1:%u>;expires=%d\r\n%s",
-             user, user, p->address.port, user, p->address.port, expires_s, more);
-    says(p, "REGISTER", headers);
-}
-
-static void calls(const struct phone *p, const char *user, int number, const char *more)
-{
-    char headers[2000];
-    snprintf(headers, sizeof headers,
-             "From: <sip:%s@x>;tag=1\r\nTo: <sip:bob@x>\r\nCall-ID: c%u@x\r\nCSeq: %d INVITE\r\n"
-             "Contact: <sip:%s@127.0.0.1:%u>\r\n%s",
-             user, p->address.port, number, user, p->address.port, more);
-    says(p, "INVITE", headers);
 }
 
 /* ------------------------------------------------------------ registrations */
@@ -219,201 +107,99 @@ static int count_lines(const char *name, const char *text)
     return count;
 }
 
-/* The value of a header in the last message that `p` received, with its line end. */
-static const char *heard(const struct phone *p, const char *name, char out[static 400])
-{
-    const char *at = strstr(p->heard, name);
-    snprintf(out, 400, "%.*s\r\n", at ? (int)strcspn(at, "\r\n") : 0, at ? at : "");
-    return out;
-}
-
-/* Answers the last message that `p` received. */
-static void answers(const struct phone *p, const char *status)
-{
-    char text[3000], via[400], from[400], to[400], id[400], cseq[400], at[22];
-    es_address there;
-    heard(p, "To:", to);
-    to[strcspn(to, "\r")] = '\0';
-    snprintf(text, sizeof text,
-             "SIP/2.0 %s\r\n%s%s%s%s\r\n%s%sContact: <sip:p@127.0.0.1:%u>\r\nContent-Length: 0\r\n\r\n",
-             status, heard(p, "Via:", via), heard(p, "From:", from), to, strstr(to, ";tag=") ? "" : ";tag=b",
-             heard(p, "Call-ID:", id), heard(p, "CSeq:", cseq), p->address.port);
-    EXPECT(es_address_parse(sip_address_text(exchange->address, at), &there) == ES_OK);
-    EXPECT(es_sendto(p->fd, text, strlen(text), &there, ES_INFINITY) > 0);
-}
-
-/* Sends `method` within the call of `a`. The exchange has given that call's To a tag. */
-static void says_in_call(const struct phone *a, const char *method, int number, const char *to)
-{
-    char headers[1000];
-    snprintf(
-        headers, sizeof headers,
-        "From: <sip:anna@x>;tag=1\r\n%sCall-ID: c%u@x\r\nCSeq: %d %s\r\nContact: <sip:anna@127.0.0.1:%u>\r\n",
-        to, a->address.port, number, method, a->address.port);
-    says(a, method, headers);
-}
-
-static void hangs_up(struct phone *a, struct phone *b, int number, const char *to)
-{
-    says_in_call(a, "BYE", number, to);
-    EXPECT(hears(a, "SIP/2.0 200 "));
-    EXPECT(hears(b, "BYE sip:p@127.0.0.1"));
-    EXPECT(strstr(b->heard, "Call-ID: b.c") && strstr(b->heard, ";tag=b\r\n"));
-    answers(b, "200 OK");
-}
-
-/* Anna calls bob. `to` gets the To of her requests. */
-static void connects(struct phone *a, struct phone *b, char to[static 400])
-{
-    registers(b, "bob", 3600, "");
-    EXPECT(hears(b, "SIP/2.0 200 "));
-    calls(a, "anna", 1, "");
-    EXPECT(hears(b, "INVITE "));
-    answers(b, "200 OK");
-    while (hears(a, "SIP/2.0 1"))
-        continue;
-    EXPECT(strncmp(a->heard, "SIP/2.0 200 ", 12) == 0);
-    heard(a, "To:", to);
-    says_in_call(a, "ACK", 1, to);
-    EXPECT(hears(b, "ACK "));
-}
-
-/* As connects(). Returns the content of the disk during the call. */
-static es_term store_during_a_call(struct phone *a, struct phone *b, char to[static 400])
+/* As after SIGKILL: the exchange starts again with what the file holds at this moment. */
+static void restart_exchange(void)
 {
     es_term store = es_none();
-    es_bin bytes = es_bytes("", 0);
-    connects(a, b, to);
-    while (!memmem(bytes.data, bytes.size, " in 1", 5) || !memmem(bytes.data, bytes.size, " out 1", 6)) {
-        es_drop(store);
-        es_sleep(1);
-        EXPECT(es_file_read_all(path_of("store"), &store) == ES_OK && es_get_bin(store, &bytes));
-    }
-    return store;
+    es_bin bytes = {0};
+    const es_pid root = es_whereis(named_exchange);
+    EXPECT(es_file_read_all(path_of("store"), &store) == ES_OK && es_get_bin(store, &bytes));
+    EXPECT(es_unregister(named_exchange) == ES_OK); /* so it hangs up no call */
+    close_exchange();
+    EXPECT(!es_is_alive(root) && es_file_write_all(path_of("store"), bytes) == ES_OK);
+    open_exchange();
 }
 
-/* The exchange restarts with the content that the disk had during the call, as after a crash. */
-REAL_STORY(a_call_of_before_a_restart_ends_for_both_when_one_hangs_up, 1, "")
+REAL_STORY(a_call_goes_on_after_a_restart_while_it_rings_and_while_it_is_up, 1, "")
 {
-    char to[400], wrong[400], rotated[80];
-    es_bin bytes;
-    snprintf(rotated, sizeof rotated, "%s.1", path_of("calls.log"));
+    char to[400], wrong[400];
     remove(path_of("store"));
     open_exchange();
     struct phone a = new_phone(), b = new_phone();
-    es_term store = store_during_a_call(&a, &b, to);
-    hangs_up(&a, &b, 2, to);
-    close_exchange();
-    EXPECT(count_lines("calls.log", " anna bob ") == 1);
-    EXPECT(rename(path_of("calls.log"), rotated) == 0); /* as logrotate does */
-    EXPECT(es_get_bin(store, &bytes) && es_file_write_all(path_of("store"), bytes) == ES_OK);
-    open_exchange();
+    rings(&a, &b);
+    restart_exchange();
+    picks_up(&a, &b, 1, to);
+    restart_exchange();
+    holds(&a, &b, 2, to);
     snprintf(wrong, sizeof wrong, "%.*sx\r\n", (int)strcspn(to, "\r"), to);
     says_in_call(&a, "BYE", 3, wrong);
     EXPECT(hears(&a, "SIP/2.0 481 "));
     hangs_up(&a, &b, 4, to);
-    says_in_call(&a, "BYE", 5, to); /* the exchange has forgotten the call */
-    EXPECT(hears(&a, "SIP/2.0 481 "));
-    close_exchange();
+    restart_exchange();
     EXPECT(count_lines("calls.log", " anna bob ") == 1);
-    remove(rotated);
-    EXPECT(es_file_read_all(path_of("store"), &store) == ES_OK && es_get_bin(store, &bytes));
-    EXPECT(memmem(bytes.data, bytes.size, "- dialog ", 9) != NULL);
-}
-
-static es_info info_of(es_pid pid)
-{
-    es_info info = {0};
-    EXPECT(es_process_info(pid, &info));
-    return info;
-}
-
-static void kill_and_await(es_pid pid)
-{
-    es_info info;
-    es_send_exit(pid, es_am_kill);
-    while (es_process_info(pid, &info))
-        es_sleep(1);
-}
-
-/* With 50,000 calls up, a copy of their dialogs takes more memory than the calls, and to write them takes a
- * second. */
-REAL_STORY(restarted_processes_neither_copy_nor_write_the_dialogs_that_are_up, 1, "")
-{
-    char to[400];
-    es_term after;
-    es_bin bytes = {0}, bytes_after = {0};
-    remove(path_of("store"));
-    open_exchange();
-    struct phone a = new_phone(), b = new_phone();
-    const int64_t memory_bytes = info_of(es_whereis(old_calls)).memory_bytes;
-    EXPECT(es_get_bin(store_during_a_call(&a, &b, to), &bytes));
-    kill_and_await(es_whereis(old_calls));
-    kill_and_await(es_whereis(directory));
-    es_drop(exchange_ask(directory, ES_TUPLE(find, ""))); /* it has the cards of both legs now */
-    EXPECT(info_of(es_whereis(old_calls)).memory_bytes < memory_bytes + (int64_t)sizeof(struct leg_card));
-    registers(&a, "anna", 3600, ""); /* its line is written behind all others */
-    EXPECT(hears(&a, "SIP/2.0 200 "));
-    EXPECT(es_file_read_all(path_of("store"), &after) == ES_OK && es_get_bin(after, &bytes_after));
-    EXPECT(!memmem((const char *)bytes_after.data + bytes.size, bytes_after.size - bytes.size, "dialog", 6));
+    EXPECT(remove(path_of("calls.log")) == 0); /* logrotate moves it away */
+    a = new_phone();
+    connects(&a, &b, to);
     hangs_up(&a, &b, 2, to);
     close_exchange();
+    EXPECT(count_lines("calls.log", " anna bob ") == 1);
 }
 
-static int questions;
-
-static es_next counts_questions(void *unused, es_term message)
+SIMULATED_STORY(a_call_sends_nothing_before_it_is_written_unless_the_disk_hangs, "")
 {
-    (void)unused;
-    questions += es_is(message, declare);
-    return ES_CONTINUE;
-}
-
-static void silent_call(void)
-{
-    es_react(counts_questions, NULL);
-}
-
-/* While memory is short, thousands of calls would find none for their answers, and end. */
-SIMULATED_STORY(a_restarted_directory_asks_few_calls_at_a_time_and_all_in_the_end, "")
-{
-    enum { CALLS = 300 };
-    es_pid all[CALLS];
-    open_exchange_in("", "/dev/null");
-    questions = 0;
-    for (int i = 0; i < CALLS; i++)
-        EXPECT(es_join(exchange_calls, all[i] = es_spawn(silent_call)) == ES_OK);
-    kill_and_await(es_whereis(directory));
-    es_sleep(50);
-    EXPECT(questions > 0 && questions < CALLS / 2);
-    es_sleep(1000);
-    EXPECT(questions == CALLS);
-    for (int i = 0; i < CALLS; i++)
-        es_send_exit(all[i], es_am_kill);
+    es_file_remove(path_of("store"));
+    open_exchange();
+    struct phone a = new_phone();
+    EXPECT(es_suspend(es_whereis(keeper)) == ES_OK);
+    const int64_t begun_ms = exchange_now_ms();
+    calls(&a, "anna", 1, "");
+    EXPECT(hears(&a, "SIP/2.0 100 "));
+    EXPECT(exchange_now_ms() - begun_ms >= 400 && exchange_now_ms() - begun_ms < 500);
+    EXPECT(es_resume(es_whereis(keeper)) == ES_OK);
     close_exchange();
 }
 
-/* The clock is simulated, so the time does not depend on the machine. */
-SIMULATED_STORY(both_telephones_of_a_crashed_call_are_released_within_a_second, "")
+/* Whether the file, read at this moment, says what the table says. */
+static bool file_has_the_table(void)
 {
-    char to[400];
-    es_pid all[3];
-    open_exchange_in("", "/dev/null");
-    for (int victim = 0; victim < 3; victim++) {
-        struct phone a = new_phone(), b = new_phone();
-        connects(&a, &b, to);
-        es_sleep(1000); /* the caller's ACK has arrived */
-        EXPECT(es_members(exchange_calls, all, 1) == 1 && es_members(exchange_legs, all + 1, 2) == 2);
-        const int64_t crashed_ms = exchange_now_ms();
-        es_send(all[victim], ES_TUPLE(crash, (int)BUG_ABORT));
-        EXPECT(hears(&a, "BYE ") && hears(&b, "BYE ") && exchange_now_ms() - crashed_ms < 1000);
-        answers(&a, "200 OK");
-        answers(&b, "200 OK");
-        es_sleep(1000 + leg_times_standard.t4_ms); /* they linger for that time */
-        EXPECT(es_members(exchange_legs, NULL, 0) == 0);
-        registers(&b, "bob", 0, "");
-        EXPECT(hears(&b, "SIP/2.0 200 "));
+    es_term file, name, text;
+    es_table read;
+    es_bin bytes = {0};
+    int64_t line;
+    if (es_table_new(NULL, &read) != ES_OK || es_file_read_all(path_of("store"), &file) != ES_OK)
+        return false;
+    bool is_same = es_get_bin(file, &bytes) && store_read(read, bytes, &line) == STORE_GOOD &&
+                   es_table_size(read) == es_table_size(exchange_store);
+    es_table_each(exchange_store, &name, &text)
+        is_same &= es_table_lookup(read, name, text);
+    es_table_free(read);
+    es_drop(file);
+    return is_same;
+}
+
+/* Each round changes one entry again, and one for the only time. */
+REAL_STORY(the_file_is_replaced_when_it_is_long_and_loses_no_change, 1, "")
+{
+    static char text[50000];
+    char name[32];
+    es_file_info before = {0}, now = {0};
+    memset(text, 'x', sizeof text - 1);
+    remove(path_of("store"));
+    open_exchange();
+    for (int i = 0, replaced = 0; replaced < 3; i++, before = now) {
+        snprintf(name, sizeof name, "note %d", i);
+        keeper_keep(name, "once");
+        keeper_keep("note long", text + i % 100);
+        es_drop(exchange_ask(keeper, written));
+        EXPECT(es_file_stat(path_of("store"), &now) == ES_OK && now.mode == 0600);
+        if (now.size_bytes < before.size_bytes && ++replaced)
+            EXPECT(file_has_the_table());
     }
+    EXPECT(es_suspend(es_whereis(keeper)) == ES_OK);
+    keeper_keep("note lost", "in the mailbox");
+    kill_and_await(es_whereis(keeper));
+    es_drop(exchange_ask(keeper, written));
+    EXPECT(file_has_the_table());
     close_exchange();
 }
 
@@ -427,78 +213,51 @@ SIMULATED_STORY(an_exchange_whose_root_has_ended_does_not_wait_for_its_router, "
     EXPECT(es_application_unload("exchange") != ES_EEXIST);
 }
 
-/* No process knows of the crash, so the telephones talk on. */
-REAL_STORY(a_call_that_crashed_while_there_was_no_directory_ends_for_both_when_one_hangs_up, 1, "")
+/* Writes `count` dialogs of one call as format 1 has them. Their Call-IDs have nothing in common, as after a
+ * transfer. */
+static void write_dialogs(const struct phone *phones, int count, long long since_s)
 {
-    char to[400];
-    es_pid call = ES_NO_PID;
-    remove(path_of("store"));
-    open_exchange();
-    struct phone a = new_phone(), b = new_phone();
-    es_drop(store_during_a_call(&a, &b, to));
-    const es_pid supervisor = info_of(es_whereis(directory)).parent;
-    EXPECT(es_suspend(supervisor) == ES_OK && es_members(exchange_calls, &call, 1) == 1);
-    kill_and_await(es_whereis(directory));
-    kill_and_await(call);
-    while (es_members(exchange_legs, NULL, 0) > 0)
-        es_sleep(1);
-    EXPECT(es_resume(supervisor) == ES_OK);
-    hangs_up(&a, &b, 2, to);
-    close_exchange();
-}
-
-/* Writes a store with two dialogs of one call whose Call-IDs have nothing in common, as after a transfer. */
-static void write_transferred_call(const struct phone *a, const struct phone *b, int64_t since_s)
-{
-    char name[SAVED_NAME_MAX], text[SAVED_TEXT_MAX];
-    struct store *store = es_alloc(sizeof *store);
-    struct saved_dialog d = {
-        .call = "7",
-        .since_s = since_s,
-        .card = {.self = "<sip:bob@x>;tag=x", .peer = "<sip:anna@x>;tag=1", .target = "sip:p@127.0.0.1"}};
-    size_t length;
-    for (int i = 0; i < 2; i++) {
-        d.card.remote = i == 0 ? a->address : b->address;
-        snprintf(d.card.call_id, sizeof d.card.call_id, "c%u@x", d.card.remote.port);
-        EXPECT(saved_dialog(&d, name, text));
-        EXPECT(store_change(store, es_bytes(name, strlen(name)), es_bytes(text, strlen(text))));
+    char name[100], text[300];
+    es_table table = es_none();
+    EXPECT(es_table_new(NULL, &table) == ES_OK);
+    for (int i = 0; i < count; i++) {
+        snprintf(name, sizeof name, "dialog c%u@x", phones[i].address.port);
+        snprintf(text, sizeof text,
+                 "7 in %lld 127.0.0.1:%u 0 sip:p@127.0.0.1 <sip:bob@x>;tag=x <sip:anna@x>;tag=1 %%", since_s,
+                 phones[i].address.port);
+        EXPECT(es_table_insert(table, name, text) == ES_OK);
     }
-    const char *file = store_write_all(store, &length);
-    EXPECT(es_file_write_all(path_of("store"), es_bytes(file, length)) == ES_OK);
+    EXPECT(store_write(path_of("store"), table));
 }
 
-REAL_STORY(a_transferred_call_outlives_a_restart_unless_it_is_older_than_a_call_may_be, 1, "")
+REAL_STORY(a_call_of_format_1_goes_on_unless_it_is_older_than_a_call_may_be, 1, "")
 {
-    es_term store;
-    es_bin bytes = {0};
-    struct phone a = new_phone(), b = new_phone();
-    write_transferred_call(&a, &b, time(NULL));
+    char to[400] = "To: <sip:bob@x>;tag=x\r\n";
+    struct phone both[] = {new_phone(), new_phone()}, *a = &both[0], *b = &both[1];
+    write_dialogs(both, 2, time(NULL));
     open_exchange();
-    says_in_call(&a, "BYE", 2, "To: <sip:bob@x>;tag=x\r\n");
-    EXPECT(hears(&a, "SIP/2.0 200 ") && hears(&b, "BYE sip:p@127.0.0.1"));
+    holds(a, b, 2, to);
+    holds(b, a, 2, to);
+    says_in_call(a, "BYE", 3, to);
+    EXPECT(hears(a, "SIP/2.0 200 ") && hears(b, "BYE "));
+    answers(b, "200 OK");
     close_exchange();
-    write_transferred_call(&a, &b, time(NULL) - leg_times_standard.call_max_ms / 1000 - 1);
+    write_dialogs(both, 2, time(NULL) - leg_times_standard.call_max_ms / 1000 - 1);
     open_exchange();
-    says_in_call(&a, "BYE", 2, "To: <sip:bob@x>;tag=x\r\n");
-    EXPECT(hears(&a, "SIP/2.0 481 "));
-    EXPECT(es_file_read_all(path_of("store"), &store) == ES_OK && es_get_bin(store, &bytes));
-    EXPECT(!memmem(bytes.data, bytes.size, "dialog", 6));
+    says_in_call(a, "BYE", 2, to);
+    EXPECT(hears(a, "SIP/2.0 481 ") && count_lines("store", "@x") == 0);
     close_exchange();
 }
 
-REAL_STORY(the_goodbye_of_an_old_call_is_not_repeated_when_it_is_answered, 1, "")
+REAL_STORY(a_dialog_of_format_1_without_its_partner_gets_a_bye, 1, "")
 {
-    struct phone a = new_phone(), b = new_phone();
-    write_transferred_call(&a, &b, time(NULL));
-    remove(path_of("journal"));
+    struct phone a = new_phone();
+    write_dialogs(&a, 1, time(NULL));
     open_exchange();
-    says_in_call(&a, "BYE", 2, "To: <sip:bob@x>;tag=x\r\n");
-    EXPECT(hears(&b, "BYE "));
-    answers(&b, "200 OK");
-    const int64_t give_up_ns = es_now_ns() + 30 * INT64_C(1000000000); /* the leg gives up after 32 s */
-    while (count_lines("journal", " released ") == 0 && es_now_ns() < give_up_ns)
+    EXPECT(hears(&a, "BYE "));
+    answers(&a, "200 OK");
+    while (es_members(exchange_calls, NULL, 0) > 0)
         es_sleep(1);
-    EXPECT(count_lines("journal", " released ") == 1);
     close_exchange();
 }
 
@@ -525,25 +284,32 @@ REAL_STORY(the_neighbours_of_a_node_that_has_joined_start_without_a_file, 1, "")
 
 /* ------------------------------------------------------------ a new OS process */
 
+static es_answer reader_call(int *self, es_term name, es_from from)
+{
+    (void)self;
+    (void)from;
+    return es_reply(es_table_lookup(exchange_store, name, "text") ? es_am_true : es_am_false);
+}
+
+ES_SERVER(reader_server, int, .call = reader_call);
+
 /* Machine 0 is the old OS process: the exchange's name is no longer that of its node. Machine 1 is the new one,
  * and comes up late. */
 static void hands_over(void *unused)
 {
     const es_join_options options = {.cookie = "secret", .insecure_cleartext = true};
     const bool is_new = es_simulated_machine() == 1;
-    es_bin users;
     (void)unused;
     es_sleep(is_new ? 10000 : 0);
     if (es_node_join(is_new ? "exchange@10.0.0.2" : "old@10.0.0.1", &options) != ES_OK)
         es_exit(es_am_error);
     open_exchange_in("", "/dev/null");
-    if (is_new)
+    if (is_new && es_register(reader, es_start(&reader_server, 0)) == ES_OK)
         es_sleep(ES_INFINITY);
     ((struct exchange *)exchange)->node = new_node;
-    keeper_keep("user anna", "4000000000 10.0.0.7:5060 sip:anna@10.0.0.7");
+    keeper_keep("note 1", "text");
     es_sleep(30000);
-    if (!es_get_bin(es_call(ES_AT(keeper, new_node), ES_TUPLE(fetch, registrar_), 5000), &users) ||
-        !memmem(users.data, users.size, "sip:anna@", strlen("sip:anna@")))
+    if (!es_is(es_call(ES_AT(reader, new_node), "note 1", 5000), es_am_true))
         es_exit(es_am_error);
     close_exchange();
 }
@@ -608,23 +374,21 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_registration_outlives_a_restart),
         cmocka_unit_test(a_full_disk_stops_no_telephone_and_what_was_not_written_is_written_later),
-        cmocka_unit_test(a_call_of_before_a_restart_ends_for_both_when_one_hangs_up),
-        cmocka_unit_test(restarted_processes_neither_copy_nor_write_the_dialogs_that_are_up),
-        cmocka_unit_test(a_restarted_directory_asks_few_calls_at_a_time_and_all_in_the_end),
-        cmocka_unit_test(both_telephones_of_a_crashed_call_are_released_within_a_second),
+        cmocka_unit_test(a_call_goes_on_after_a_restart_while_it_rings_and_while_it_is_up),
+        cmocka_unit_test(a_call_sends_nothing_before_it_is_written_unless_the_disk_hangs),
+        cmocka_unit_test(the_file_is_replaced_when_it_is_long_and_loses_no_change),
         cmocka_unit_test(an_exchange_whose_root_has_ended_does_not_wait_for_its_router),
-        cmocka_unit_test(a_call_that_crashed_while_there_was_no_directory_ends_for_both_when_one_hangs_up),
-        cmocka_unit_test(a_transferred_call_outlives_a_restart_unless_it_is_older_than_a_call_may_be),
-        cmocka_unit_test(the_goodbye_of_an_old_call_is_not_repeated_when_it_is_answered),
-        cmocka_unit_test(registrations_and_calls_are_asked_for_a_password),
+        cmocka_unit_test(a_call_of_format_1_goes_on_unless_it_is_older_than_a_call_may_be),
+        cmocka_unit_test(a_dialog_of_format_1_without_its_partner_gets_a_bye),
         cmocka_unit_test(the_neighbours_of_a_node_that_has_joined_start_without_a_file),
         cmocka_unit_test(a_change_of_the_old_os_process_waits_until_the_new_one_is_up),
+        cmocka_unit_test(registrations_and_calls_are_asked_for_a_password),
     };
     signal(SIGXFSZ, SIG_IGN);
     choose_mapper_port();
     int failed = mkdtemp(office) ? cmocka_run_group_tests(tests, NULL, NULL) : 1;
-    for (const char *const *name =
-             (const char *const[]){"store", "calls.log", "passwords", "journal", ".erlang.cookie", "", NULL};
+    for (const char *const *name = (const char *const[]){"store", "store.new", "calls.log", "passwords",
+                                                         "journal", ".erlang.cookie", "", NULL};
          *name; name++)
         remove(path_of(*name));
     return failed;

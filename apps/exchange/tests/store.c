@@ -2,34 +2,35 @@
  * failure, or damaged. */
 #include <stdlib.h>
 #include <string.h>
+#include "calls.h"
+#include "exchange.h"
+#include "migrate.h"
 #include "saved.h"
+#include "saved_call.h"
 #include "store.h"
 #include "story.h"
 
-static const char *sample_path;
+static char **sample_paths; /* by format */
 
-static es_bin text(const char *bytes)
+/* Reads a file into a new table exchange_store. */
+static enum store_finding found_in(const char *file, size_t length, int64_t *line)
 {
-    return es_bytes(bytes, strlen(bytes));
+    if (es_table_new(&(es_table_options){.name = exchange_store}, NULL) != ES_OK)
+        es_table_clear(exchange_store);
+    return store_read(es_from_atom(exchange_store), es_bytes(file, length), line);
 }
 
-/* The names with their texts, one a line. The caller frees the result with es_free(). */
-static char *listed(const struct store *store, const char *beginning)
+static char *text_of(const char *name)
 {
-    size_t length;
-    return store_list(store, beginning, &length);
+    es_bin text = es_bytes("", 0);
+    (void)es_table_lookup(exchange_store, name, &text);
+    return memcpy(es_alloc(text.size + 1), text.data, text.size);
 }
 
-static enum store_finding found_in(const char *file, size_t length, struct store **out, int64_t *line)
-{
-    *out = es_alloc(sizeof **out);
-    return store_read(*out, es_bytes(file, length), line);
-}
-
-static char *read_sample(size_t *length)
+static char *read_sample(int format, size_t *length)
 {
     char *bytes = es_alloc(1 << 16);
-    FILE *file = fopen(sample_path, "r");
+    FILE *file = fopen(sample_paths[format], "r");
     EXPECT(file != NULL);
     *length = file ? fread(bytes, 1, (1 << 16) - 1, file) : 0;
     if (file)
@@ -39,98 +40,133 @@ static char *read_sample(size_t *length)
 
 REAL_STORY(a_file_of_version_1_is_understood, 1, "")
 {
-    struct store *store;
     static struct registrar_binding places[8];
     static struct registrar r;
     const struct registrar_binding *all[REGISTRAR_BINDINGS_A_USER];
-    struct saved_dialog d;
     size_t length;
     int64_t line;
-    const char *file = read_sample(&length);
-    EXPECT(found_in(file, length, &store, &line) == STORE_GOOD && line == 0);
-    EXPECT(store->count == 4 && store->changes == 7);
-    EXPECT(strcmp(listed(store, "user anna"), "user anna = 1797642000 10.0.0.7:5060 sip:anna@10.0.0.7\n") ==
-           0);
-    EXPECT(strcmp(listed(store, "user carl"), "") == 0);
+    const char *file = read_sample(1, &length);
+    EXPECT(found_in(file, length, &line) == STORE_GOOD && line == 0);
+    EXPECT(es_table_size(exchange_store) == 4);
+    EXPECT(strcmp(text_of("user anna"), "1797642000 10.0.0.7:5060 sip:anna@10.0.0.7") == 0);
+    EXPECT(strcmp(text_of("user carl"), "") == 0);
 
     registrar_init(&r, places, 8);
-    char *bob = listed(store, "user bob"), *at = strstr(bob, " = ");
-    *at = *strchr(at + 1, '\n') = '\0';
-    EXPECT(saved_user_restore(&r, bob, at + 3, 5000, 1797638400000));
+    EXPECT(saved_user_restore(&r, "user bob", text_of("user bob"), 5000, 1797638400000));
     EXPECT(registrar_find_all(&r, "bob", 5000, all) == 2);
     EXPECT(strcmp(all[0]->contact, "sip:bob-0x1f @10.0.0.9:5062") == 0 && all[0]->until_ms == 105000);
     EXPECT(all[1]->address.ip == 0x0a000008 && all[1]->address.port == 5060 && all[1]->until_ms == 65000);
 
-    char *dialog = listed(store, "dialog 4711@10.0.0.7");
-    at = strstr(dialog, " = ");
-    *at = *strchr(at + 1, '\n') = '\0';
-    EXPECT(saved_dialog_read(dialog, at + 3, &d));
-    EXPECT(strcmp(d.card.call_id, "4711@10.0.0.7") == 0 && strcmp(d.call, "9f3c2a-1f") == 0);
-    EXPECT(d.card.state == LEG_UP && !d.card.outgoing && d.card.cseq > 2 && d.since_s == 1797634800);
-    EXPECT(strcmp(d.card.peer, "\"Anna A.\" <sip:anna@10.0.0.1>;tag=a1") == 0);
+    migrate_dialogs();
+    const struct call *c = calls_load("4711@10.0.0.7");
+    if (!EXPECT(es_table_size(exchange_store) == 3 && c->side_count == 2))
+        return;
+    const struct leg_card *in = &c->sides[c->ends[0]]->leg.card, *out = &c->sides[c->ends[1]]->leg.card;
+    EXPECT(strcmp(c->record.who, "anna") == 0 && strcmp(c->record.whom, "bob") == 0);
+    EXPECT(in->state == LEG_UP && !in->outgoing && in->cseq > 2 && c->record.answered_ms == 1797634800000);
+    EXPECT(strcmp(in->peer, "\"Anna A.\" <sip:anna@10.0.0.1>;tag=a1") == 0 &&
+           strcmp(in->local_tag, "x1") == 0);
+    EXPECT(out->outgoing && strcmp(out->routes, "Route: <sip:10.0.0.2;lr>\r\n") == 0);
+}
+
+/* The sample has a call that rings, and one that is up, whose re-INVITE waits for its answer. */
+REAL_STORY(a_file_of_version_2_is_understood_and_written_the_same, 1, "")
+{
+    size_t length;
+    int64_t line;
+    const char *file = read_sample(2, &length);
+    EXPECT(found_in(file, length, &line) == STORE_GOOD);
+    struct call *ringing = calls_load("ringing@x"), *up = calls_load("up@x");
+    if (!EXPECT(ringing->side_count == 2 && up->side_count == 2 && up->sides[0]->asked_count == 1))
+        return;
+    EXPECT(ringing->sides[0]->leg.card.state == LEG_TRYING &&
+           ringing->sides[1]->leg.card.state == LEG_PROCEEDING);
+    EXPECT(strcmp(sip_body_of(ringing->sides[0]->leg.invite).bytes, "v=0\r\n") == 0 &&
+           ringing->hunt.count == 1);
+    EXPECT(up->sides[0]->asked[0]->method == SIP_INVITE && up->sides[0]->asked[0]->head.cseq == 2);
+    EXPECT(up->sides[1]->leg.card.state == LEG_UP && up->sides[1]->leg.card.cseq == 2 && up->ends[1] == 1);
+    EXPECT(strcmp(up->record.who, "anna") == 0 && strcmp(up->sides[1]->leg.card.remote_tag, "b") == 0);
+    EXPECT(strcmp(strchr(saved_call_write(ringing), ' '), strchr(text_of("call ringing@x"), ' ')) == 0);
+    EXPECT(strcmp(strchr(saved_call_write(up), ' '), strchr(text_of("call up@x"), ' ')) == 0);
+}
+
+/* A fuzzer with a fixed seed. What is read can be written, and read again. */
+REAL_STORY(a_call_with_random_changes_is_read_or_refused, 1, "")
+{
+    size_t length;
+    int64_t line;
+    unsigned seed = 1;
+    int counts[2] = {0};
+    const char *file = read_sample(2, &length);
+    found_in(file, length, &line);
+    for (int round = 0; round < 5000; round++) {
+        char *text = text_of(round % 2 ? "call up@x" : "call ringing@x");
+        length = strlen(text);
+        for (int changes = 1 + rand_r(&seed) % 4; changes > 0; changes--)
+            text[(size_t)rand_r(&seed) % length] = "0123789 %-F"[rand_r(&seed) % 12];
+        struct call *c = call_new(0), *again = call_new(0);
+        const bool is_read = saved_call_read(c, es_bytes(text, length));
+        const char *written = is_read ? saved_call_write(c) : "";
+        EXPECT(saved_call_read(again, es_bytes(written, strlen(written))) == is_read);
+        counts[is_read]++;
+        call_free(c);
+        call_free(again);
+        es_free(text);
+    }
+    EXPECT(counts[false] > 0 && counts[true] > 0);
 }
 
 /* However much of the last line the file holds, the other lines are read, and the file does not count as
  * damaged. */
 REAL_STORY(a_torn_last_line_is_left_out_wherever_it_was_torn, 1, "")
 {
-    struct store *store;
     size_t length;
     int64_t line;
-    char *file = read_sample(&length);
+    char *file = read_sample(1, &length);
     const size_t last = (size_t)((char *)memrchr(file, '\n', length - 1) + 1 - file);
     for (size_t cut = last + 1; cut < length; cut++) {
-        EXPECT(found_in(file, cut, &store, &line) == STORE_TORN && line == 8 && store->count == 4);
-        es_free(listed(store, ""));
+        EXPECT(found_in(file, cut, &line) == STORE_TORN && line == 8 && es_table_size(exchange_store) == 4);
     }
     memset(file + last + 20, 0, length - last - 20); /* the disk never wrote this block */
-    EXPECT(found_in(file, length, &store, &line) == STORE_TORN && store->count == 4);
+    EXPECT(found_in(file, length, &line) == STORE_TORN && es_table_size(exchange_store) == 4);
 }
 
 REAL_STORY(a_damaged_line_is_named_and_the_others_hold, 1, "")
 {
-    struct store *store;
     size_t length;
     int64_t line;
-    char *file = read_sample(&length);
+    char *file = read_sample(1, &length);
     *strstr(file, "10.0.0.8") = '2';
-    EXPECT(found_in(file, length, &store, &line) == STORE_DAMAGED && line == 3);
-    EXPECT(store->count == 3 && strcmp(listed(store, "user bob"), "") == 0);
-    EXPECT(found_in("exchange-store 2\n", 17, &store, &line) == STORE_FOREIGN);
-    EXPECT(found_in("something else", 14, &store, &line) == STORE_FOREIGN);
-    EXPECT(found_in("", 0, &store, &line) == STORE_GOOD);
+    EXPECT(found_in(file, length, &line) == STORE_DAMAGED && line == 3);
+    EXPECT(es_table_size(exchange_store) == 3 && strcmp(text_of("user bob"), "") == 0);
+    EXPECT(found_in("exchange-store 3\n", 17, &line) == STORE_FOREIGN);
+    EXPECT(found_in("something else", 14, &line) == STORE_FOREIGN);
+    EXPECT(found_in("", 0, &line) == STORE_GOOD);
 }
 
-/* A file that was written change by change reads as one that was written at once, and its size has a
- * limit. */
-REAL_STORY(a_file_of_changes_says_what_the_table_says, 1, "")
+SIMULATED_STORY(a_name_may_look_like_the_separator, "")
 {
-    struct store *store = es_alloc(sizeof *store), *again;
-    char *changes = es_alloc(1 << 20), name[32], value[32];
-    size_t length = (size_t)sprintf(changes, "exchange-store 1\n"), whole_length;
+    es_term file = es_none();
+    es_bin bytes = {0};
     int64_t line;
-    for (int i = 0; i < 3000; i++) {
-        snprintf(name, sizeof name, "user %d", i % 7);
-        snprintf(value, sizeof value, "%d", i);
-        if (store_change(store, text(name), text(i % 3 ? value : "")))
-            length += store_write_change(store, text(name), changes + length);
-    }
-    EXPECT(store->count > 0 && store_is_long(store));
-    EXPECT(found_in(changes, length, &again, &line) == STORE_GOOD && again->count == store->count);
-    EXPECT(strcmp(listed(again, ""), listed(store, "")) == 0);
-    const char *whole = store_write_all(store, &whole_length);
-    EXPECT(!store_is_long(store) && whole_length < 1000);
-    EXPECT(found_in(whole, whole_length, &again, &line) == STORE_GOOD && again->count == store->count);
+    found_in("", 0, &line);
+    EXPECT(es_table_insert(exchange_store, "call =", "= text") == ES_OK);
+    EXPECT(store_write("store", es_from_atom(exchange_store)));
+    EXPECT(es_file_read_all("store", &file) == ES_OK && es_get_bin(file, &bytes));
+    EXPECT(found_in((const char *)bytes.data, bytes.size, &line) == STORE_GOOD);
+    EXPECT(es_table_lookup(exchange_store, "call =", "= text"));
 }
 
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_file_of_version_1_is_understood),
+        cmocka_unit_test(a_file_of_version_2_is_understood_and_written_the_same),
+        cmocka_unit_test(a_call_with_random_changes_is_read_or_refused),
         cmocka_unit_test(a_torn_last_line_is_left_out_wherever_it_was_torn),
         cmocka_unit_test(a_damaged_line_is_named_and_the_others_hold),
-        cmocka_unit_test(a_file_of_changes_says_what_the_table_says),
+        cmocka_unit_test(a_name_may_look_like_the_separator),
     };
-    sample_path = argc > 1 ? argv[1] : "store-1";
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    sample_paths = argv;
+    return argc != 3 ? 2 : cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -425,10 +425,18 @@ static int descriptors(void)
     return count;
 }
 
+static bool has_saved_calls(void)
+{
+    es_bin name;
+    es_table_each(exchange_store, &name, ES_ANY)
+        if (memcmp(name.data, "user", 4) != 0)
+            return true;
+    return false;
+}
+
 static bool is_idle(int64_t processes_before)
 {
-    return processes() <= processes_before && !es_members(exchange_calls, NULL, 0) &&
-           !es_members(exchange_legs, NULL, 0) && !es_members(exchange_retired, NULL, 0);
+    return processes() <= processes_before && !es_members(exchange_calls, NULL, 0) && !has_saved_calls();
 }
 
 /* Prints the processes that work for a call, and how many messages each has. */

@@ -6,12 +6,12 @@
 #include <stdlib.h>
 #include <unistd.h>
 #include "bugs.h"
+#include "calls.h"
 #include "exchange.h"
 #include "story.h"
-#include "talks.h"
 
-ES_ATOMS(port, uas_port, quiet, find, fetch, crash, farewells, keeper, journal, board, registrar, directory,
-         router, listener, noted, shut, records, news);
+ES_ATOMS(port, uas_port, quiet, find, crash, farewells, keeper, journal, board, registrar, recovery, router,
+         listener, noted, shut, records);
 ES_ATOM(log_, "log");
 ES_ATOM(named_exchange, "exchange");
 
@@ -37,13 +37,10 @@ static void await_members(es_atom group, int64_t count)
         es_sleep(1);
 }
 
+/* Without its name the exchange does not wait for telephones. */
 static void close_exchange(void)
 {
-    es_pid pid;
-    while (es_members(exchange_calls, &pid, 1) > 0) {
-        es_send_exit(pid, es_am_kill);
-        es_sleep(1);
-    }
+    EXPECT(es_unregister(named_exchange) == ES_OK);
     EXPECT(es_application_stop("exchange", ES_INFINITY) == ES_OK);
 }
 
@@ -72,19 +69,14 @@ static parcel *new_parcel(enum sip_method method, const char *call_id)
 /* Begins a call with both legs, which no telephone answers. */
 static void begin_call(const char *call_id)
 {
-    int64_t legs = es_members(exchange_legs, NULL, 0);
     exchange_give(router, new_parcel(SIP_INVITE, call_id));
-    await_members(exchange_legs, legs + 2);
+    while (calls_owner_of(call_id) == CALLS_NONE)
+        es_sleep(1);
 }
 
-/* The process that has that Call-ID in the directory. */
 static es_pid process_with(const char *call_id)
 {
-    es_pid pid = ES_NO_PID;
-    es_term answer = exchange_ask(directory, ES_TUPLE(find, call_id));
-    (void)!es_match(answer, &pid);
-    es_drop(answer);
-    return pid;
+    return es_registry_whereis(exchange_calls, call_id);
 }
 
 static void await_gone(es_pid pid)
@@ -121,68 +113,30 @@ static void await_line(const char *text)
 
 /* ------------------------------------------------------------ a call's processes */
 
-REAL_STORY(a_calls_processes_die_together_and_others_do_not_notice, 1, "")
+REAL_STORY(a_crash_is_noted_once_and_other_calls_do_not_notice, 1, "")
 {
     open_exchange();
     begin_call("1@here");
     begin_call("2@here");
-    es_pid in = process_with("1@here"), out = process_with("b.1@here"), other = process_with("2@here"),
-           all[2];
-    kill_and_await(out);
-    await_gone(in);
-    await_members(exchange_calls, 1);
-    EXPECT(es_members(exchange_calls, all, 2) == 1 && es_is_alive(all[0]));
-    EXPECT(es_is_alive(other) && es_pid_equal(process_with("2@here"), other));
+    const es_pid other = process_with("2@here");
+    es_send(process_with("1@here"), ES_TUPLE(crash, (int)BUG_ABORT));
+    await_line("resumed call 1@here");
+    EXPECT(lines_with("crashed call 1@here abort") == 1 && lines_with("crashed") == 1);
+    EXPECT(es_is_alive(other));
     close_exchange();
 }
 
-REAL_STORY(a_call_that_crashed_is_told_of_once_and_goodbye_is_said_for_both_legs, 1, "")
-{
-    es_pid call;
-    open_exchange();
-    begin_call("1@here");
-    EXPECT(es_members(exchange_calls, &call, 1) == 1);
-    await_line("begun call 1@here");
-    /* When the directory answers, it monitors the call. Otherwise it would learn no reason. */
-    EXPECT(!es_pid_is_none(process_with("1@here")));
-    es_send(call, ES_TUPLE(crash, (int)BUG_ABORT));
-    await_line("releasing out b.1@here");
-    await_line("begun farewell b.1@here");
-    /* The leg, and the process that refuses the call in its place. */
-    while (lines_with("begun in 1@here") < 2)
-        es_sleep(1);
-    EXPECT(lines_with("crashed call 1@here abort") == 1);
-    EXPECT(lines_with("crashed") == 1);
-    close_exchange();
-}
-
-REAL_STORY(a_leg_that_rings_after_its_answer_ends_its_call, 1, "")
-{
-    es_pid call, legs[2];
-    parcel *first = parcel_new(0), *second = parcel_new(0);
-    open_exchange();
-    begin_call("1@here");
-    EXPECT(es_members(exchange_calls, &call, 1) == 1);
-    es_ref ref = es_monitor(call);
-    EXPECT(es_members(exchange_legs, legs, 2) == 2);
-    first->leg = second->leg = legs[1];
-    news_accepted(call, first);
-    news_ringing(call, second);
-    EXPECT(got_down(ref, call, ES_TUPLE(es_am_protocol, news, "answered", "ringing")));
-    close_exchange();
-}
-
-REAL_STORY(a_partition_takes_its_own_calls_along_and_no_other, 1, "")
+REAL_STORY(only_the_calls_of_a_killed_partition_get_new_processes, 1, "")
 {
     char id[24];
     int taken = 0;
     bool is_taken[20];
-    es_pid legs[20];
+    es_pid calls[20];
     open_exchange();
     for (int i = 0; i < 20; i++) {
         snprintf(id, sizeof id, "%d@here", i);
         begin_call(id);
-        legs[i] = process_with(id);
+        calls[i] = process_with(id);
     }
     es_pid victim = es_partition(&calls_supervisor, "7@here");
     for (int i = 0; i < 20; i++) {
@@ -192,23 +146,20 @@ REAL_STORY(a_partition_takes_its_own_calls_along_and_no_other, 1, "")
     }
     EXPECT(taken > 0 && taken < 20);
     kill_and_await(victim);
-    await_gone(legs[7]);
-    await_members(exchange_calls, 20 - taken);
+    while (lines_with("resumed call") < taken)
+        es_sleep(1);
+    await_members(exchange_calls, 20);
+    EXPECT(lines_with("crashed") == 0);
     for (int i = 0; i < 20; i++)
-        EXPECT(es_is_alive(legs[i]) != is_taken[i]);
+        EXPECT(es_is_alive(calls[i]) != is_taken[i]);
     close_exchange();
 }
 
 /* ------------------------------------------------------------ state that outlives a crash */
 
-static int64_t bytes_kept(void)
+static bool is_kept(void)
 {
-    es_bin kept = {0};
-    es_term answer = exchange_ask(keeper, ES_TUPLE(fetch, registrar));
-    (void)!es_get_bin(answer, &kept);
-    int64_t size = (int64_t)kept.size;
-    es_drop(answer);
-    return size;
+    return es_table_lookup(exchange_store, "user bob", ES_ANY);
 }
 
 static bool is_registered(void)
@@ -222,35 +173,18 @@ static bool is_registered(void)
     return is_there;
 }
 
-/* The registrar and the keeper may crash one after the other, in any order: the other one still has the
- * table. */
 REAL_STORY(the_registrars_table_outlives_the_registrar_and_the_keeper, 1, "")
 {
     open_exchange();
-    EXPECT(bytes_kept() == 0);
+    EXPECT(!is_kept());
     exchange_give(router, new_parcel(SIP_REGISTER, "r@here"));
-    while (bytes_kept() == 0)
+    while (!is_kept())
         es_sleep(1);
     kill_and_await(es_whereis(registrar));
     EXPECT(is_registered());
     kill_and_await(es_whereis(keeper));
-    /* The test asks the registrar, which answers when it has handled the messages before. */
-    while (bytes_kept() == 0)
-        es_sleep(1);
     kill_and_await(es_whereis(registrar));
     EXPECT(is_registered());
-    close_exchange();
-}
-
-REAL_STORY(the_directory_asks_for_all_that_it_has_forgotten, 1, "")
-{
-    open_exchange();
-    begin_call("1@here");
-    es_pid in = process_with("1@here"), out = process_with("b.1@here");
-    kill_and_await(es_whereis(directory));
-    EXPECT(es_pid_equal(process_with("1@here"), in) && es_pid_equal(process_with("b.1@here"), out));
-    es_send_exit(out, es_am_kill);
-    await_line("releasing out b.1@here"); /* the farewell process has the cards of both legs, too */
     close_exchange();
 }
 
@@ -315,7 +249,7 @@ static void await_another(es_atom name, es_pid than)
 /* The call that existed before goes on, and a new one begins. */
 REAL_STORY(a_process_that_is_killed_comes_back_and_calls_go_on, 1, "")
 {
-    const es_atom names[] = {keeper, journal, board, registrar, directory, router, listener, farewells};
+    const es_atom names[] = {keeper, journal, board, registrar, recovery, router, listener, farewells};
     char id[24];
     open_exchange();
     begin_call("0@here");
@@ -328,10 +262,8 @@ REAL_STORY(a_process_that_is_killed_comes_back_and_calls_go_on, 1, "")
         begin_call(id);
     }
     es_pid pid = es_whereis(listener), front_pid = parent_of(pid);
-    const es_pid directory_pid = es_whereis(directory);
     kill_and_await(front_pid);
     await_another(listener, pid);
-    EXPECT(es_pid_equal(es_whereis(directory), directory_pid)); /* it need not ask all calls again */
     begin_call("front@here");
     EXPECT(es_is_alive(in) && es_pid_equal(process_with("0@here"), in));
     EXPECT(es_is_alive(es_whereis(named_exchange)));
@@ -358,7 +290,7 @@ REAL_STORY(the_front_and_the_board_start_while_the_keeper_does_not_answer, 1, ""
 /* A start fails as long as the test has the child's name, as it does while there is no memory. */
 REAL_STORY(the_root_outlasts_a_child_that_cannot_start_for_a_moment, 1, "")
 {
-    const es_atom names[] = {keeper, journal, records, board, directory};
+    const es_atom names[] = {keeper, journal, records, board, recovery};
     open_exchange();
     const es_pid root = es_whereis(named_exchange);
     for (size_t i = 0; i < sizeof names / sizeof *names && EXPECT(es_is_alive(root)); i++) {
@@ -400,8 +332,8 @@ REAL_STORY(an_exchange_that_is_behind_drops_new_calls_and_nothing_else, 1, "")
         begun += !es_pid_is_none(process_with(id));
     }
     EXPECT(begun > 0 && begun < INVITES / 2);
-    await_members(exchange_legs, 2 * (int64_t)begun);
-    while (bytes_kept() == 0)
+    await_members(exchange_calls, begun);
+    while (!is_kept())
         es_sleep(1);
     close_exchange();
 }
@@ -410,12 +342,9 @@ int main(void)
 {
     int fd = mkstemp(journal_path);
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_calls_processes_die_together_and_others_do_not_notice),
-        cmocka_unit_test(a_call_that_crashed_is_told_of_once_and_goodbye_is_said_for_both_legs),
-        cmocka_unit_test(a_leg_that_rings_after_its_answer_ends_its_call),
-        cmocka_unit_test(a_partition_takes_its_own_calls_along_and_no_other),
+        cmocka_unit_test(a_crash_is_noted_once_and_other_calls_do_not_notice),
+        cmocka_unit_test(only_the_calls_of_a_killed_partition_get_new_processes),
         cmocka_unit_test(the_registrars_table_outlives_the_registrar_and_the_keeper),
-        cmocka_unit_test(the_directory_asks_for_all_that_it_has_forgotten),
         cmocka_unit_test(no_line_is_lost_with_the_journal),
         cmocka_unit_test(a_process_that_is_killed_comes_back_and_calls_go_on),
         cmocka_unit_test(the_front_and_the_board_start_while_the_keeper_does_not_answer),
