@@ -10,7 +10,10 @@
 #include <sys/wait.h>
 #include "base/log.h"
 #include "platform/sanitize.h"
+#include "port/pause.h"
+#include "proc/schedule/schedule.h"
 #include "streams.h"
+#include "test_clock.h"
 
 ES_ATOMS(served, accepted);
 
@@ -103,6 +106,19 @@ static void connect_client(int fd, const es_address *at)
     EXPECT(connect(fd, (const struct sockaddr *)&at->storage, at->length) == 0);
 }
 
+/* Returns when `server` is in a pause whose time does not run out. */
+static void stop_clock_in_a_pause(es_pid server)
+{
+    es_info info;
+    test_clock_ns = es_now_ns();
+    accepts = 0;
+    esi_enter();
+    esi_pause_closed();
+    esi_leave();
+    while (!accepts || (es_process_info(server, &info) && info.state != ES_STATE_WAITING))
+        es_yield();
+}
+
 REAL_STORY(a_listener_without_descriptors_pauses_and_recovers_and_the_others_are_served, 1, "RES-04")
 {
     es_address at;
@@ -123,20 +139,24 @@ REAL_STORY(a_listener_without_descriptors_pauses_and_recovers_and_the_others_are
     for (int i = FREE; i < CLIENTS - 2; i++)
         EXPECT(read_client(clients[i], &byte, 1) <= 0);
     /* A pause without events makes few calls of accept4(). */
+    const int64_t quiet_ns = es_now_ns();
     atomic_store(&accepts, 0);
-    es_sleep(350);
-    EXPECT(atomic_load(&accepts) > 0 && atomic_load(&accepts) <= 16);
+    do
+        es_sleep(350);
+    while (!accepts);
+    const int calls = accepts;
+    EXPECT(calls <= 16 * (es_now_ns() - quiet_ns) / (350 * ESI_NS_PER_MS));
     for (int i = 0; i < FREE; i++)
         EXPECT(is_served(clients[i]));
     /* A connection ends. The next client gets its descriptor, and does not wait for the end of the pause. */
+    stop_clock_in_a_pause(server);
     connect_client(clients[CLIENTS - 2], &at);
-    int64_t closed_ns = es_now_ns();
     EXPECT(shutdown(clients[0], SHUT_RDWR) == 0);
     EXPECT(is_served(clients[CLIENTS - 2]));
-    EXPECT(es_now_ns() - closed_ns < 90 * INT64_C(1000000));
+    EXPECT(setrlimit(RLIMIT_NOFILE, &before) == 0);
+    test_clock_ns = 0;
     EXPECT(atomic_load(&lines_of_lack) >= 1);
     EXPECT(atomic_load(&lines_of_lack) <= 2 + (es_now_ns() - begun_ns) / INT64_C(1000000000));
-    EXPECT(setrlimit(RLIMIT_NOFILE, &before) == 0);
     connect_client(clients[CLIENTS - 1], &at);
     EXPECT(is_served(clients[CLIENTS - 1]));
     EXPECT(es_close(listener) == ES_OK);

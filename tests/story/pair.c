@@ -3,7 +3,6 @@
  * Placement follows the time of a reduction, and the watchdog acts for a thread that has lost its core. So the
  * threads here are real, but the test sets the clock and stops the watchdog. */
 #include <sched.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 #include "platform/clock.h"
 #include "platform/thread.h"
@@ -12,22 +11,11 @@
 #include "proc/schedule/quiet.h"
 #include "proc/schedule/scheduler.h"
 #include "story.h"
+#include "test_clock.h"
 
 ES_ATOMS(ping, pong);
 
 enum { ROUNDS = 50000, ROUND_NS = 200 };
-
-static _Atomic(int64_t) test_clock_ns; /* 0: the kernel's clock holds */
-
-/* The library calls this, too. A reading takes a nanosecond, so that a loop that waits for a time ends. */
-int clock_gettime(clockid_t clock, struct timespec *out)
-{
-    if (clock != CLOCK_MONOTONIC || !test_clock_ns)
-        return (int)syscall(SYS_clock_gettime, clock, out);
-    const int64_t now_ns = test_clock_ns++;
-    *out = (struct timespec){now_ns / ESI_NS_PER_S, now_ns % ESI_NS_PER_S};
-    return 0;
-}
 
 static struct esi_scheduler *scheduler_now(void)
 {
