@@ -67,6 +67,8 @@ static bool is_for_router(const struct sip_message *m, es_bin bytes)
 
 static void on_datagram(ear *self, es_bin bytes, const es_address *from)
 {
+    if (sip_is_keep_alive((const char *)bytes.data, bytes.size))
+        return;
     parcel *p = parcel_of(bytes, source_of(from));
     if (!p)
         self->dropped++;

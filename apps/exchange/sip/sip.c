@@ -109,6 +109,26 @@ char *sip_escape(const char *user, char out[static SIP_ESCAPED_MAX])
     return out;
 }
 
+/* A Binding request or indication: type, length of the attributes, cookie, transaction (RFC 5389, 6). */
+static bool is_stun_binding(const unsigned char *bytes, size_t length)
+{
+    enum { HEADER = 20, REQUEST = 0x01, INDICATION = 0x11 };
+    return length >= HEADER && bytes[0] == 0 && (bytes[1] == REQUEST || bytes[1] == INDICATION) &&
+           (size_t)(bytes[2] << 8 | bytes[3]) == length - HEADER &&
+           memcmp(bytes + 4, "\x21\x12\xa4\x42", 4) == 0;
+}
+
+/* Most telephones send empty lines; others blanks, zeros, an empty datagram or STUN (RFC 5626, 3.5). */
+bool sip_is_keep_alive(const char *bytes, size_t length)
+{
+    static const char padding[] = {'\r', '\n', ' ', '\t', '\0'}, of_exosip[] = "jaK";
+    size_t at = 0;
+    while (at < length && memchr(padding, bytes[at], sizeof padding))
+        at++;
+    return at == length || (length == sizeof of_exosip && memcmp(bytes, of_exosip, length) == 0) ||
+           is_stun_binding((const unsigned char *)bytes, length);
+}
+
 /* ---- the texts of a message ------------------------------------------------------------------- */
 
 const char *sip_text(const struct sip_message *message, enum sip_part part)

@@ -180,6 +180,9 @@ enum { SIP_PARSER_STACK = 320 << 10 };
 enum sip_err sip_parse(const char *bytes, size_t length, struct sip_address source, struct sip_message *out,
                        size_t room);
 
+/* Whether a datagram only keeps the telephone's way through a NAT or firewall open. It gets no answer. */
+bool sip_is_keep_alive(const char *bytes, size_t length);
+
 /* The body of `message`, lent as long as the message stays where it is. */
 struct sip_body sip_body_of(const struct sip_message *message);
 

@@ -319,6 +319,26 @@ static void a_request_that_is_written_can_be_read(void **state)
     assert_string_equal(sip_escape("a>\r\"%b", user), "a%3E%0D%22%25b");
 }
 
+#define IS_KEEP_ALIVE(literal) sip_is_keep_alive(literal, sizeof(literal) - 1)
+#define STUN_ID                "\x21\x12\xa4\x42twelve bytes"
+
+static void a_keep_alive_is_told_from_a_message_and_from_garbage(void **state)
+{
+    (void)state;
+    assert_true(IS_KEEP_ALIVE(""));
+    assert_true(IS_KEEP_ALIVE("\r\n"));
+    assert_true(IS_KEEP_ALIVE("\r\n\r\n"));
+    assert_true(IS_KEEP_ALIVE(" "));
+    assert_true(IS_KEEP_ALIVE("\0\0\0\0"));
+    assert_true(IS_KEEP_ALIVE("jaK\0"));
+    assert_true(IS_KEEP_ALIVE("\0\1\0\0" STUN_ID));
+    assert_true(IS_KEEP_ALIVE("\0\x11\0\4" STUN_ID "\x80\x22\0\0"));
+    assert_false(IS_KEEP_ALIVE("\0\1\0\4" STUN_ID));
+    assert_false(IS_KEEP_ALIVE("\0\1\0\0"));
+    assert_false(IS_KEEP_ALIVE("jaKe"));
+    assert_false(IS_KEEP_ALIVE("\r\n\r\n" INVITE));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -334,6 +354,7 @@ int main(void)
         cmocka_unit_test(a_response_goes_where_the_via_and_the_datagram_say),
         cmocka_unit_test(a_response_takes_over_what_it_must),
         cmocka_unit_test(a_request_that_is_written_can_be_read),
+        cmocka_unit_test(a_keep_alive_is_told_from_a_message_and_from_garbage),
     };
     if (sip_prepare() != SIP_GOOD)
         return 2;
