@@ -62,13 +62,27 @@ void leg_open_incoming(struct leg *leg, const struct leg_setup *setup, const str
 /* The caller as the callee sees him: his name, and his number here. A name that is too long is left out. */
 static void introduce(struct leg_card *card, const struct sip_message *invite)
 {
+    static const char hidden[] = "anonymous.invalid"; /* RFC 3323, 4.1.1.3 */
     char user[SIP_ESCAPED_MAX], address[22], number[SIP_ESCAPED_MAX + 80];
     const char *name = sip_text(invite, SIP_FROM_NAME);
     snprintf(number, sizeof number, "<sip:%s@%s>;tag=%s", sip_escape(invite->from.user, user),
-             sip_address_text(card->local, address), card->local_tag);
+             strcmp(invite->from.host, hidden) == 0 ? hidden : sip_address_text(card->local, address),
+             card->local_tag);
     int length = *name ? snprintf(card->self, sizeof card->self, "%s %s", name, number) : 0;
     if (length <= 0 || (size_t)length >= sizeof card->self)
         snprintf(card->self, sizeof card->self, "%s", number);
+}
+
+/* To has the number that is called, not the telephone's Contact: baresip takes To as its own name when it is
+ * transferred. */
+static void name_callee(struct leg_card *card, const char *user)
+{
+    char escaped[SIP_ESCAPED_MAX], address[22];
+    if (user && *user)
+        snprintf(card->peer, sizeof card->peer, "<sip:%s@%s>", sip_escape(user, escaped),
+                 sip_address_text(card->local, address));
+    else
+        snprintf(card->peer, sizeof card->peer, "<%.*s>", SIP_PARTY_MAX - 3, card->target);
 }
 
 void leg_open_outgoing(struct leg *leg, const struct leg_setup *setup, const struct leg_callee *callee,
@@ -85,7 +99,7 @@ void leg_open_outgoing(struct leg *leg, const struct leg_setup *setup, const str
     leg->asked = invite->head.cseq;
     snprintf(card->call_id, sizeof card->call_id, "%s", callee->call_id);
     snprintf(card->target, sizeof card->target, "%s", callee->target);
-    snprintf(card->peer, sizeof card->peer, "<%.*s>", SIP_PARTY_MAX - 3, card->target);
+    name_callee(card, callee->user);
     introduce(card, invite);
     leg->has_offer = invite->body_length > 0;
     leg_new_branch(leg);

@@ -583,6 +583,25 @@ static void the_callee_sees_the_callers_name(void **state)
     assert_int_equal(sent.m.hops_left, 4);
 }
 
+static void to_has_the_called_number_or_else_the_target(void **state)
+{
+    static const struct {
+        const char *user, *to;
+    } cases[] = {{"bob", "<sip:bob@127.0.0.1:5060>"},
+                 {"b>b", "<sip:b%3Eb@127.0.0.1:5060>"},
+                 {"", "<sip:line-1@127.0.0.1:5070>"},
+                 {NULL, "<sip:line-1@127.0.0.1:5070>"}};
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct leg_callee callee = {"b.c1", "sip:line-1@127.0.0.1:5070", telephone,
+                                    request("INVITE", 1, "", NULL), cases[i].user};
+        leg_open_outgoing(&leg, &setup, &callee, 0, &plan);
+        branch_sent();
+        assert_string_equal(sip_text(&sent.m, SIP_TO), cases[i].to);
+        assert_string_equal(sent.m.target.user, "line-1");
+    }
+}
+
 static void what_does_not_fit_in_a_datagram_ends_the_leg(void **state)
 {
     static char body[SIP_DATAGRAM_MAX];
@@ -685,6 +704,7 @@ int main(void)
         cmocka_unit_test(the_ack_of_a_hold_has_the_branch_that_its_answer_asks_for),
         cmocka_unit_test(requests_of_a_dialog_go_the_way_that_its_invite_came),
         cmocka_unit_test(the_callee_sees_the_callers_name),
+        cmocka_unit_test(to_has_the_called_number_or_else_the_target),
         cmocka_unit_test(a_leg_that_is_replaced_must_be_named_exactly),
     };
     if (sip_prepare() != SIP_GOOD)
