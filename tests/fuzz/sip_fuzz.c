@@ -137,7 +137,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (m->status == 0) {
         registrar_init(&registrar, bindings, 4);
         registrar_register(&registrar, m, 0);
-        CHECK(sip_keep_head(m, NULL) == sip_keep_head(m, &kept));
+        memcpy(&kept, &page, m->size);
         leg_open_incoming(&leg, &setup, &kept.m, 0, &plan);
         check_plan();
         set_tag(&page, SIP_TO_TAG, leg.card.local_tag);

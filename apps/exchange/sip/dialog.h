@@ -224,8 +224,8 @@ void leg_confirm(struct leg *leg, struct sip_body body, int64_t now_ms, struct l
  * LEG_REPLIED follows, unless it is an ACK. */
 void leg_ask(struct leg *leg, const struct sip_message *request, struct leg_plan *plan);
 
-/* Answers `request`, which came with LEG_ASKED (sip_keep_head()'s copy will do), with `status` and what the
- * other telephone's answer says; `answer` may be NULL. */
+/* Answers `request`, which came with LEG_ASKED, with `status` and what the other telephone's answer says;
+ * `answer` may be NULL. */
 void leg_reply(struct leg *leg, const struct sip_message *request, uint16_t status,
                const struct sip_message *answer, struct leg_plan *plan);
 

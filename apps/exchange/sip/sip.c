@@ -200,30 +200,6 @@ bool sip_replaces(const struct sip_message *message, struct sip_replaces *out)
            copy_parameter(value, length, "from-tag", out->from_tag);
 }
 
-size_t sip_keep_head(const struct sip_message *message, void *out)
-{
-    struct sip_message *to = out;
-    size_t size = sizeof *message;
-    if (to) {
-        *to = *message;
-        memset(to->at, 0, sizeof to->at);
-        to->body_length = 0;
-    }
-    for (int part = 0; part < SIP_HEAD_PARTS; part++) {
-        if (!message->at[part])
-            continue;
-        size_t length = strlen(sip_text(message, (enum sip_part)part)) + 1;
-        if (to) {
-            memcpy((char *)out + size, sip_text(message, (enum sip_part)part), length);
-            to->at[part] = (uint32_t)size;
-        }
-        size += length;
-    }
-    if (to)
-        to->size = (uint32_t)size;
-    return size;
-}
-
 struct sip_body sip_body_of(const struct sip_message *message)
 {
     if (message->body_length == 0)

@@ -88,12 +88,11 @@ enum sip_part {
     SIP_NUMBER, /* CSeq's, if it is more than one may have */
     SIP_FROM_TAG,
     SIP_TO_TAG,
-    SIP_FAULT, /* what is wrong with a request that has a fault, as a reason phrase */
-    SIP_HEAD_PARTS,
-    SIP_FROM_NAME = SIP_HEAD_PARTS, /* From's display name, with its quotes */
-    SIP_BRANCH,                     /* of the first Via */
-    SIP_ROUTES, /* whole lines "Route: ...": the way of a dialog that this message makes */
-    SIP_OTHERS, /* whole lines, unfolded: all headers that have no place elsewhere; see sip_header() */
+    SIP_FAULT,     /* what is wrong with a request that has a fault, as a reason phrase */
+    SIP_FROM_NAME, /* From's display name, with its quotes */
+    SIP_BRANCH,    /* of the first Via */
+    SIP_ROUTES,    /* whole lines "Route: ...": the way of a dialog that this message makes */
+    SIP_OTHERS,    /* whole lines, unfolded: all headers that have no place elsewhere; see sip_header() */
     SIP_CONTENT_TYPE,
     SIP_CONTENT, /* the body: `body_length` bytes, as they came */
     SIP_MORE_CONTACTS,
@@ -101,7 +100,7 @@ enum sip_part {
     SIP_PARTS
 };
 
-/* What only an answer needs, beside the texts up to SIP_HEAD_PARTS. */
+/* What only an answer needs, beside the texts up to SIP_FAULT. */
 struct sip_head {
     struct sip_address reply_to; /* where the response goes, or this one if it was passed on (RFC 3581) */
     uint32_t cseq;
@@ -157,10 +156,6 @@ struct sip_replaces {
 
 /* Reads the Replaces header, also one in the request URI. False: there is none, or it is not readable. */
 bool sip_replaces(const struct sip_message *message, struct sip_replaces *out);
-
-/* Copies what is needed to answer `message` later, without its body, to `out`. Without `out`: gives the size
- * that this needs. */
-size_t sip_keep_head(const struct sip_message *message, void *out);
 
 /* A body to pass on. `bytes` is lent; {0} is no body. */
 struct sip_body {
@@ -229,7 +224,7 @@ size_t sip_write_request(const struct sip_request *request, char *out, size_t ro
 /* A response to write. */
 struct sip_response {
     uint16_t status;
-    const struct sip_head *head; /* of the request that it answers; that of sip_keep_head() will do */
+    const struct sip_head *head; /* of the request that it answers */
     const char *reason;          /* NULL: that of the status */
     const char *to_tag;          /* added to To if that has no tag yet; NULL: none */
     const char *contact;         /* a URI; NULL: no Contact */

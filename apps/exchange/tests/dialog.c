@@ -135,7 +135,8 @@ static struct sip_message *response(unsigned status, const char *method, unsigne
 
 static void open_incoming(void)
 {
-    sip_keep_head(request("INVITE", 1, "", "v=offer"), &opened);
+    request("INVITE", 1, "", "v=offer");
+    opened = heard;
     leg_open_incoming(&leg, &setup, &opened.m, now, &plan);
 }
 
@@ -193,7 +194,7 @@ static void hear(const char *what, const char *body)
     bool is_outside = strcmp(outside, "outside") == 0;
     leg_message(&leg, request(word, cseq, is_outside ? "" : leg.card.local_tag, body), now, &plan);
     if (plan.event == LEG_ASKED)
-        sip_keep_head(&heard.m, &asked);
+        asked = heard;
 }
 
 static void happen(const char *what)
@@ -555,7 +556,7 @@ static void requests_of_a_dialog_go_the_way_that_its_invite_came(void **state)
     say("INVITE sip:x@127.0.0.1:5060 SIP/2.0\r\nVia: SIP/2.0/UDP 127.0.0.1:5070;branch=z9hG4bK1\r\n" PROXIES
         "From: <sip:al@h>;tag=tel\r\nTo: <sip:bob@h>\r\nCall-ID: c1\r\nCSeq: 1 INVITE\r\n"
         "Contact: <sip:al@127.0.0.9:7>\r\n\r\n");
-    sip_keep_head(&heard.m, &opened);
+    opened = heard;
     leg_open_incoming(&leg, &setup, &heard.m, 0, &plan);
     leg.invite = &opened.m;
     leg_answer(&leg, (struct sip_body){0}, 0, &plan);

@@ -171,8 +171,8 @@ static void on_event(struct exchange *x, struct call *call, bool is_out, const s
         break;
     case LEG_ASKED:
         free(call->asked);
-        call->asked = malloc(sip_keep_head(&heard.m, NULL));
-        sip_keep_head(&heard.m, call->asked);
+        call->asked = malloc(heard.m.size);
+        memcpy(call->asked, &heard, heard.m.size);
         leg_ask(other, &heard.m, &plan);
         break;
     case LEG_REPLIED:
@@ -219,8 +219,8 @@ static void on_new_call(struct exchange *x, const struct sip_message *m, struct 
     struct call *call = calloc(1, sizeof *call);
     struct leg *in = &call->in.leg;
     x->calls[x->call_count++] = call;
-    call->invite = malloc(sip_keep_head(m, NULL));
-    sip_keep_head(m, call->invite);
+    call->invite = malloc(m->size);
+    memcpy(call->invite, m, m->size);
     leg_open_incoming(in, &setup, call->invite, now_ms(), &plan);
     *slot = (struct slot){call, false};
     carry_out(x, call, false, &plan);
