@@ -15,10 +15,11 @@
 #include <stdlib.h>
 #include <sys/socket.h>
 
-ES_ATOMS(port, uas_port, log, quiet, shut, router, hangup, summary, board, settings, folder);
+ES_ATOMS(port, uas_port, log, quiet, shut, router, hangup, ping, summary, board, settings, folder);
 ES_ATOM(named_exchange, "exchange");
 
 enum { FAREWELL_MS = 4000, SOCKET_ROOM = 8 << 20, OFTEN = 100, WITHIN_S = 10, PARTITIONS = 64 };
+enum { HANGUPS_AT_A_TIME = 32, CLOSE_POLL_MS = 50 };
 
 /* ---- calls ----
  *
@@ -167,29 +168,35 @@ ES_SUPERVISOR(exchange_root, .intensity = OFTEN, .period_s = WITHIN_S, .init = o
 
 /* ---- its end ---- */
 
-/* Also the calls that wait for a new process. */
+/* Also the calls that wait for a new process. A call that waits for the keeper takes much memory, so only a few
+ * do at a time. */
 static void hang_up_all(void)
 {
     char text[STORE_NAME_MAX], key[SIP_CALL_ID_MAX];
+    int count = 0;
     es_bin name;
     es_pid pid;
     es_table_each(exchange_store, &name, ES_ANY) {
         snprintf(text, sizeof text, "%.*s", (int)name.size, (const char *)name.data);
-        if (calls_check_entry(text, key) && calls_owner_of(key) == CALLS_OURS &&
-            calls_process(key, &pid) == ES_OK)
-            es_send(pid, hangup);
+        if (!calls_check_entry(text, key) || calls_owner_of(key) != CALLS_OURS ||
+            calls_process(key, &pid) != ES_OK)
+            continue;
+        es_send(pid, hangup);
+        if (++count % HANGUPS_AT_A_TIME == 0)
+            (void)!es_try_ask(pid, ping, FAREWELL_MS, ES_ANY);
     }
 }
 
 void exchange_close(void)
 {
-    const int64_t deadline_ns = es_now_ns() + FAREWELL_MS * (int64_t)1000000;
     if (es_pid_is_none(es_whereis(named_exchange))) /* the tree has ended by itself */
         return;
     es_drop(exchange_ask(router, shut));
+    es_sleep(CLOSE_POLL_MS); /* the last new calls save themselves */
     hang_up_all();
+    const int64_t deadline_ms = exchange_now_ms() + FAREWELL_MS;
     do
-        es_sleep(50);
-    while (es_members(exchange_calls, NULL, 0) > 0 && es_now_ns() < deadline_ns);
+        es_sleep(CLOSE_POLL_MS);
+    while (es_members(exchange_calls, NULL, 0) > 0 && exchange_now_ms() < deadline_ms);
     es_drop(exchange_ask(board, summary));
 }

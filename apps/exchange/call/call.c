@@ -80,8 +80,11 @@ static struct leg_setup new_setup(void)
     return (struct leg_setup){.times = exchange->times, .local = exchange->address, .seed = es_random()};
 }
 
+/* A power cut may have lost the last requests, and a telephone refuses a BYE with a lower CSeq than theirs. */
 static void call_hang_up(struct call *c, int side)
 {
+    if (c->has_seen_restart)
+        leg_skip_numbers(leg_at(c, side));
     if (!leg_is_released(leg_at(c, side)))
         leg_hangup(leg_at(c, side), c->now_ms, call_plan(c, side, NULL));
 }
@@ -92,7 +95,7 @@ static void call_open_record(struct call *c, const struct sip_message *invite, c
 {
     struct record *r = &c->record;
     *r = (struct record){.begun_ms = site_wall_ms()};
-    snprintf(r->who, sizeof r->who, "%s", invite->from.user);
+    snprintf(r->who, sizeof r->who, "%s", invite->account[0] ? invite->account : invite->from.user);
     snprintf(r->whom, sizeof r->whom, "%s", whom);
     snprintf(r->call_id, sizeof r->call_id, "%s", sip_text(invite, SIP_CALL_ID));
 }

@@ -34,6 +34,7 @@ struct call {
     /* The state, which is saved. */
     struct record record;
     bool has_ended; /* its line is written, and its legs are hanging up */
+    bool has_seen_restart;
     struct call_side *sides[CALL_SIDES_MAX];
     int side_count;
     int ends[2];          /* the sides of record.who and record.whom; CALL_NOBODY until the answer */

@@ -10,7 +10,8 @@
 #include "records.h"
 #include "talks.h"
 
-ES_ATOMS(tick, hangup, crash, watch, recovery, router, board, begun, resumed, set_up, lost, own, other, over);
+ES_ATOMS(tick, hangup, ping, crash, watch, recovery, router, board, begun, resumed, set_up, lost, own, other,
+         over);
 ES_ATOM(of_call, "call");
 
 enum { INVITE_MS = 5000 }; /* a new call ends if no INVITE comes: the router has crashed */
@@ -167,6 +168,14 @@ static es_answer connection_info(connection *self, es_term message)
     return connection_commit(self, c) ? es_noreply() : es_stop(es_am_normal);
 }
 
+/* The answer to `ping` shows that the call has handled all messages before it. */
+static es_answer connection_call(connection *self, es_term request, es_from from)
+{
+    (void)self;
+    (void)from;
+    return es_is(request, ping) ? es_reply(es_am_ok) : es_unknown(request);
+}
+
 /* `key` is a binary. The supervisor waits, so all work is left to the first event. */
 static es_answer connection_init(connection *self, es_term key)
 {
@@ -180,4 +189,4 @@ static es_answer connection_init(connection *self, es_term key)
     return es_ok();
 }
 
-ES_SERVER(call_server, connection, .init = connection_init, .info = connection_info);
+ES_SERVER(call_server, connection, .init = connection_init, .call = connection_call, .info = connection_info);

@@ -114,6 +114,12 @@ static void leave(struct leg *leg, int64_t now_ms, struct leg_plan *plan)
     }
 }
 
+void leg_skip_numbers(struct leg *leg)
+{
+    if (leg_is_in(leg, LEG_UP))
+        leg->card.cseq += 10000;
+}
+
 void leg_hangup(struct leg *leg, int64_t now_ms, struct leg_plan *plan)
 {
     plan_clear(plan);

@@ -238,6 +238,9 @@ bool leg_is_replaced_by(const struct leg_card *card, const struct sip_message *i
  * leg_ask() has requests of that telephone from now on. */
 void leg_meet(struct leg *leg, const struct sip_message *invite, int64_t now_ms, struct leg_plan *plan);
 
+/* If the leg is up, its next CSeq is far above that of any request that was sent but not saved. */
+void leg_skip_numbers(struct leg *leg);
+
 /* Ends the leg, whatever it is at: 480, CANCEL or BYE. The leg is over when it has been acknowledged or
  * given up. */
 void leg_hangup(struct leg *leg, int64_t now_ms, struct leg_plan *plan);

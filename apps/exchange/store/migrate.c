@@ -6,8 +6,6 @@
 #include "keeper.h"
 #include "word.h"
 
-enum { REQUESTS_SINCE = 10000 }; /* more than a dialog has sent after it was saved */
-
 bool migrate_is_needed_for(const char *name)
 {
     return strncmp(name, "dialog ", strlen("dialog ")) == 0 && !es_release_predecessor().w;
@@ -44,7 +42,7 @@ static bool dialog_read(const char *name, const char *text, struct leg_card *car
     party_copy_tag(card->self, card->local_tag, sizeof card->local_tag);
     party_copy_tag(card->peer, card->remote_tag, sizeof card->remote_tag);
     card->outgoing = strcmp(direction, "out") == 0;
-    card->cseq = (uint32_t)cseq + REQUESTS_SINCE;
+    card->cseq = (uint32_t)cseq;
     return *since_s <= UINT32_MAX;
 }
 
@@ -60,7 +58,9 @@ static void migrate_dialog(struct call *c, const char *name, const char *text)
     }
     if (since_s * 1000 + setup.times.call_max_ms <= c->now_ms)
         return;
-    leg_open_established(&call_add_side(c)->leg, &setup, &card, since_s * 1000);
+    struct leg *leg = &call_add_side(c)->leg;
+    leg_open_established(leg, &setup, &card, since_s * 1000);
+    leg_skip_numbers(leg);
     if (card.outgoing && c->side_count > 1)
         return;
     c->ends[0] = c->side_count - 1;

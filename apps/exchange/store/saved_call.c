@@ -105,7 +105,7 @@ static void codec_request(struct codec *k, const struct sip_message **request, i
     if (part_count == PARTS_TO_PASS_ON) {
         NUMBER(head.hops_left, UINT8_MAX);
         TEXT(head.from.user);
-        TEXT(head.from.host);
+        TEXT(head.account);
         TEXT(head.contact);
     }
     for (int i = 0; i < part_count; i++) {
@@ -175,7 +175,9 @@ static void codec_side_index(struct codec *k, int *side)
 static void codec_call(struct codec *k, struct call *c)
 {
     int side_count = c->side_count;
-    codec_number(k, (uint64_t)exchange->started_ns, UINT64_MAX);
+    const uint64_t run = codec_number(k, (uint64_t)exchange->started_ns, UINT64_MAX);
+    FLAG(c->has_seen_restart);
+    c->has_seen_restart |= run != (uint64_t)exchange->started_ns;
     TEXT(c->record.who);
     TEXT(c->record.whom);
     TEXT(c->record.call_id);

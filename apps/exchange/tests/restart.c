@@ -135,6 +135,7 @@ REAL_STORY(a_call_goes_on_after_a_restart_while_it_rings_and_while_it_is_up, 1, 
     says_in_call(&a, "BYE", 3, wrong);
     EXPECT(hears(&a, "SIP/2.0 481 "));
     hangs_up(&a, &b, 4, to);
+    EXPECT(strstr(b.heard, "CSeq: 10003 BYE") != NULL);
     restart_exchange();
     EXPECT(count_lines("calls.log", " anna bob ") == 1);
     EXPECT(remove(path_of("calls.log")) == 0); /* logrotate moves it away */

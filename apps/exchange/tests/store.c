@@ -86,6 +86,7 @@ REAL_STORY(a_file_of_version_2_is_understood_and_written_the_same, 1, "")
     EXPECT(up->sides[0]->asked[0]->method == SIP_INVITE && up->sides[0]->asked[0]->head.cseq == 2);
     EXPECT(up->sides[1]->leg.card.state == LEG_UP && up->sides[1]->leg.card.cseq == 2 && up->ends[1] == 1);
     EXPECT(strcmp(up->record.who, "anna") == 0 && strcmp(up->sides[1]->leg.card.remote_tag, "b") == 0);
+    ringing->has_seen_restart = up->has_seen_restart = false;
     EXPECT(strcmp(strchr(saved_call_write(ringing), ' '), strchr(text_of("call ringing@x"), ' ')) == 0);
     EXPECT(strcmp(strchr(saved_call_write(up), ' '), strchr(text_of("call up@x"), ' ')) == 0);
 }
