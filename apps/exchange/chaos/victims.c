@@ -2,9 +2,15 @@
 #include "victims.h"
 #include "exchange.h"
 
-ES_ATOMS(crash, killed);
+ES_ATOMS(crash, killed, repeats, survives, farewells);
 
-enum { LOOP_MS = 20, KINDS = BUG_LOOP + 1, TRIES = 100 };
+enum {
+    LOOP_MS = 20,
+    KINDS = BUG_LOOP + 1,
+    REPEATS_MAX = 6, /* three end a call, but a restart of `recovery` may miss one */
+    REPEAT_MS = 50,
+    SUCCESSOR_TRIES = 200,
+};
 
 static int bag_draw(struct bug_bag *bag)
 {
@@ -56,4 +62,35 @@ void victim_crash(es_pid victim, struct bug_bag *bag)
     exchange_note(killed, victim, bug_name((enum bug)bug));
     if (bug != BUG_LOOP || !es_pid_is_none(es_start(&stopper_server, victim)))
         es_send(victim, ES_TUPLE(crash, bug));
+}
+
+/* ---- a crash that repeats ---- */
+
+/* Waits for the process that takes the call over from `ended`. ES_NO_PID: none has come. */
+static es_pid victim_successor(const char *call_id, es_pid ended)
+{
+    for (int tries = 0; tries < SUCCESSOR_TRIES; tries++) {
+        const es_pid pid = es_registry_whereis(exchange_calls, call_id);
+        es_sleep(REPEAT_MS);
+        if (!es_pid_is_none(pid) && !es_pid_equal(pid, ended))
+            return pid;
+    }
+    return ES_NO_PID;
+}
+
+void victim_crash_repeatedly(es_pid victim, struct bug_bag *bag)
+{
+    es_info first, info;
+    if (!es_process_info(victim, &first))
+        return;
+    const char *call_id = first.label + strlen("call ");
+    exchange_note(repeats, call_id);
+    for (int count = 0; count < REPEATS_MAX; count++) {
+        victim_crash(victim, bag);
+        victim = victim_successor(call_id, victim);
+        if (es_pid_is_none(victim) ||
+            (es_process_info(victim, &info) && es_pid_equal(info.parent, es_whereis(farewells))))
+            return;
+    }
+    exchange_note(survives, call_id);
 }

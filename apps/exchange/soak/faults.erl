@@ -3,10 +3,9 @@
 %%
 %% It reads one term a line from its standard input, answers each with one line, and ends with the input:
 %%
-%%   {faults, Crashes, SupervisorMs, ConnectionMs}   begins: crashes a second, and the pauses between the other faults
-%%   calm                                            ends the faults
-%%   {figures, Node}                                 {Calls, Legs, Processes, Timers, Atoms, KnownNodes}
-%%   {hang_up, Ms}                                   all calls; see node.c
+%%   {faults, Crashes, SupervisorMs, ConnectionMs, RepeatMs}   begins: crashes a second, and the pauses between the other faults
+%%   calm                                                      ends the faults
+%%   {figures, Node}                                           {Calls, Processes, Timers, Atoms, KnownNodes}
 -module(faults).
 -export([main/1]).
 
@@ -28,18 +27,15 @@ registrar(Port) ->
 
 serve(Nodes, Injectors) ->
     case io:read("") of
-        {ok, {faults, Crashes, SupervisorMs, ConnectionMs}} ->
+        {ok, {faults, Crashes, SupervisorMs, ConnectionMs, RepeatMs}} ->
             answer(ok),
-            serve(Nodes, inject(Nodes, Crashes, SupervisorMs, ConnectionMs));
+            serve(Nodes, inject(Nodes, Crashes, SupervisorMs, ConnectionMs, RepeatMs));
         {ok, calm} ->
             [exit(Injector, kill) || Injector <- Injectors],
             answer(ok),
             serve(Nodes, []);
         {ok, {figures, Node}} ->
             answer(catch figures(Node)),
-            serve(Nodes, Injectors);
-        {ok, {hang_up, Ms}} ->
-            answer(erpc:multicall(Nodes, soak, hang_up, [Ms], infinity)),
             serve(Nodes, Injectors);
         _ ->
             halt()
@@ -51,14 +47,15 @@ answer(Term) ->
 %% Fails while the exchange does not know the called telephone.
 figures(Node) ->
     {_, _, _} = gen_server:call({registrar, Node}, {find, <<"bob">>}, ?ASK_MS),
-    {Calls, Legs, Processes, Timers} = erpc:call(Node, soak, figures, [], ?ASK_MS),
-    {Calls, Legs, Processes, Timers, erpc:call(Node, erlang, system_info, [atom_count], ?ASK_MS),
+    {Calls, Processes, Timers} = erpc:call(Node, soak, figures, [], ?ASK_MS),
+    {Calls, Processes, Timers, erpc:call(Node, erlang, system_info, [atom_count], ?ASK_MS),
      length(erpc:call(Node, erlang, nodes, [], ?ASK_MS))}.
 
 %% A node lists all its calls to choose victims, and no call begins or ends meanwhile. So it chooses many at once.
-inject([One, Two] = Nodes, Crashes, SupervisorMs, ConnectionMs) ->
+inject([One, Two] = Nodes, Crashes, SupervisorMs, ConnectionMs, RepeatMs) ->
     [in_turn(SupervisorMs, [{Node, crash, [max(1, Crashes * SupervisorMs div 1000), 2 * SupervisorMs]} || Node <- Nodes]),
      in_turn(SupervisorMs, [{Node, kill, [Kind]} || Kind <- [partition, front, farewells], Node <- Nodes]),
+     in_turn(RepeatMs, [{Node, crash_repeatedly, []} || Node <- Nodes]),
      in_turn(ConnectionMs, [{One, cut, [Two]}, {One, cut, [node()]}, {Two, cut, [node()]}])].
 
 %% A fault for a node that cannot be reached is left out.

@@ -10,9 +10,9 @@
 #include "exchange.h"
 #include "victims.h"
 
-ES_ATOMS(killed, cut, joined, partition, front, listener, erlang, node, hangup, wall_us);
+ES_ATOMS(killed, cut, joined, partition, front, listener, erlang, node, wall_us);
 
-enum { VICTIMS_MAX = 256, JOIN_MS = 1000, JOIN_TRIES = 1000, HANGUPS_A_PAUSE = 10, START_POLL_MS = 10 };
+enum { VICTIMS_MAX = 256, JOIN_MS = 1000, JOIN_TRIES = 1000, START_POLL_MS = 10 };
 
 /* Whether the application has started. soak_figures() sets it: that call follows each start, before memory is
  * refused. The application controller must get no request without memory, since its end ends the node. */
@@ -41,6 +41,18 @@ static es_term soak_crash(es_term arguments)
     return es_none();
 }
 ES_EXPORT(soak, crash, 2, soak_crash);
+
+/* One call crashes again and again. */
+static es_term soak_crash_repeatedly(es_term arguments)
+{
+    es_pid victim;
+    struct bug_bag bag = {0};
+    (void)arguments;
+    if (victims_draw(&victim, 1) == 1)
+        victim_crash_repeatedly(victim, &bag);
+    return es_none();
+}
+ES_EXPORT(soak, crash_repeatedly, 0, soak_crash_repeatedly);
 
 /* `front` has no name, and a partition is that of a call. ES_NO_PID: there is none at the moment. */
 static es_pid supervisor_of_kind(es_atom kind)
@@ -104,25 +116,7 @@ static es_term soak_cut(es_term arguments)
 }
 ES_EXPORT(soak, cut, 1, soak_cut);
 
-/* [Ms]: hangs up all calls, with that pause after every ten. */
-static es_term soak_hang_up(es_term arguments)
-{
-    int64_t count;
-    int pause_ms;
-    if (!es_match(arguments, ES_LIST(&pause_ms)))
-        es_exit(es_am_badarg);
-    es_pid *calls = exchange_members(exchange_calls, &count);
-    for (int64_t i = 0; i < count; i++) {
-        es_send(calls[i], hangup);
-        if (i % HANGUPS_A_PAUSE == HANGUPS_A_PAUSE - 1)
-            es_sleep(pause_ms);
-    }
-    es_free(calls);
-    return es_none();
-}
-ES_EXPORT(soak, hang_up, 1, soak_hang_up);
-
-/* Returns {Calls, Legs, Processes, Timers}. Its line in the journal relates the journal's times to SIPp's. */
+/* Returns {Calls, Processes, Timers}. Its line in the journal relates the journal's times to SIPp's. */
 static es_term soak_figures(es_term arguments)
 {
     struct timespec now;
@@ -134,8 +128,7 @@ static es_term soak_figures(es_term arguments)
     clock_gettime(CLOCK_REALTIME, &now);
     exchange_note(wall_us, (int64_t)now.tv_sec * 1000000 + now.tv_nsec / 1000);
     es_node_info_get(&info);
-    return es_keep(ES_TUPLE(es_members(exchange_calls, NULL, 0), es_members(exchange_calls, NULL, 0),
-                            info.processes, es_timer_count()));
+    return es_keep(ES_TUPLE(es_members(exchange_calls, NULL, 0), info.processes, es_timer_count()));
 }
 ES_EXPORT(soak, figures, 0, soak_figures);
 

@@ -6,6 +6,7 @@ bench/soak.md describes the run. Times are printed, not judged. Ends with 0 when
 from __future__ import annotations
 
 import argparse
+import gc
 import itertools
 import math
 import os
@@ -16,16 +17,17 @@ import sys
 import tempfile
 import threading
 import time
+from contextlib import suppress
 from pathlib import Path
 from typing import Callable
 
-from calls import SUPERVISORS, UNRELATED, Journal, Telephones, cause_of
+from calls import FORBIDDEN, REPEATED, SUPERVISORS, TRANSACTION_S, Journal, Telephones, cause_of
 from stage import PATIENCE_S, Broken, Cluster, Node
 from table import Record, table
 
-CRASHES_A_SECOND, RING_MS = 30, 400
+CRASHES_A_SECOND, RING_MS = 30, 600
 KILLS_AT = (5 / 20, 12 / 20)  # as parts of the run
-SETTLE_S = 5  # for the repetitions of messages that were lost while all calls were hung up
+HANG_UP_PAUSE_S = 0.001  # between two callers who hang up at the end
 TRIM_S = 15  # a node gives back the memory that it has not needed between two checks, which are 5 s apart
 GO_BACK_S = 5  # how long a node may try the bad version
 
@@ -38,7 +40,7 @@ class Soak:
     """One run. Each kind of fault that the Erlang node does not inject has a thread."""
 
     def __init__(self, options: argparse.Namespace, stage: Cluster) -> None:
-        self.options, self.stage, self.run = options, stage, Record(stage.nodes)
+        self.options, self.stage, self.run = options, stage, Record(stage.nodes, options.calls * options.seconds)
         self.seconds: float = options.seconds
         self.telephones = Telephones(stage.folder, stage.nodes)
         self.run.calls = self.telephones.calls
@@ -144,18 +146,24 @@ class Soak:
     def has_had_all_faults(self) -> bool:
         """The Erlang node leaves out the faults for a node that is down."""
         noted = ''.join(life.journal.read_text() for node in self.stage.nodes for life in node.lives if life.journal.exists())
-        return all(text in noted for text in (' joined ', '> abort\n', *(f'> {kind}\n' for kind in SUPERVISORS)))
+        self.look()
+        repeated = set(re.findall(r' repeats (\S+)\n', noted)) & set(re.findall(r' lost (\S+) crashed\n', noted))
+        return (all(text in noted for text in (' joined ', '> abort\n', *(f'> {kind}\n' for kind in SUPERVISORS)))
+                and any(self.run.calls[call_id].cut for call_id in repeated))
 
     def inject(self) -> None:
         run, supervisor_ms, connection_ms = self.run, min(2000, round(self.seconds * 100)), min(10000, round(self.seconds * 250))
+        repeat_ms = min(30000, round(self.seconds * 250))
         run.faults_begin = time.time()
         self.stage.watch_nodes()
-        self.stage.ask(f'{{faults, {self.options.crashes}, {supervisor_ms}, {connection_ms}}}')
+        self.stage.ask(f'{{faults, {self.options.crashes}, {supervisor_ms}, {connection_ms}, {repeat_ms}}}')
         threads = [self.in_thread(self.kill_nodes), self.in_thread(self.press_nodes)]
         threads += [self.in_thread(self.change_versions, node) for node in self.stage.nodes]
         while time.time() < run.faults_begin + self.seconds or any(thread.is_alive() for thread in threads):
             self.wait(0.2)
             run.up.append(self.telephones.up)
+            with suppress(OSError):  # it has just ended
+                run.resident_kb.append((time.time(), self.stage.nodes[0].resident_kb()))
             if self.failures:
                 raise self.failures[0]
             if len(run.up) % 300 == 0:
@@ -172,25 +180,46 @@ class Soak:
         self.look()
         return len({call.node.name for call in self.run.begun_between(self.run.faults_end, math.inf) if call.answered}) == 2
 
-    def judge_calls(self) -> list[str]:
-        """Returns the calls that are hurt without a cause, so far. A call hangs if it was unsettled at every look."""
-        run = self.run
-        self.telephones.read()
-        run.hanging = {call_id for call_id in run.hanging if run.calls[call_id].is_unsettled}
-        run.hurt = {call_id: cause_of(call_id, call, run.journals[call.node.name])
-                    for call_id, call in run.calls.items() if call_id in run.hanging or call.has_failed_before(run.closed)}
-        return [call_id for call_id, cause in run.hurt.items() if cause == UNRELATED]
+    def hang_up(self) -> None:
+        """Each caller hangs up, so that its call is proven like all others. A re-INVITE and then the BYE may have to time out."""
+        self.stage.stop_calling()
+        self.run.closed, deadline = time.time(), math.inf
+        while time.monotonic() < deadline:
+            self.wait(0.5)
+            unsettled = {call_id: call for call_id, call in self.run.calls.items() if call.is_unsettled}
+            if not unsettled and all(caller.poll() is not None for caller in self.stage.callers):
+                return
+            for call_id, call in unsettled.items():
+                if call.is_up and not call.hangs_up:
+                    call.node.hang_up(call_id)
+                    time.sleep(HANG_UP_PAUSE_S)
+            deadline = min(deadline, time.monotonic() + 2 * TRANSACTION_S)
 
-    def have_settled(self) -> bool:
-        """Whether no call hangs but those that a fault explains. Calls from before a kill of their node have no process, and go on."""
-        self.stage.ask('{hang_up, 10}')
-        self.run.journals = {node.name: [Journal(life) for life in node.lives] for node in self.stage.nodes}
-        return self.run.hanging.isdisjoint(self.judge_calls())
+    def check_calls(self) -> dict[str, bool]:
+        """Finds the cause of each call that was hurt, and lists those in the file `hurt`."""
+        def none(what: str, call_ids: list[str]) -> tuple[str, bool]:
+            return what + (f'; but {len(call_ids)}: {" ".join(call_ids[:5])}' if call_ids else ''), not call_ids
+
+        run = self.run
+        run.journals = {node.name: [Journal(life) for life in node.lives] for node in run.nodes}
+        run.hurt = {call_id: cause_of(call_id, call, run.journals[call.node.name]) for call_id, call in run.calls.items() if call.is_hurt()}
+        untold = [call_id for call_id in run.hurt if run.calls[call_id].is_untold]
+        (self.stage.folder / 'hurt').write_text(''.join(f'{call_id} {cause}{"; untold" * run.calls[call_id].is_untold}\n'
+                                                        for call_id, cause in run.hurt.items()))
+        ended = [run.calls[call_id] for call_id, cause in run.hurt.items() if cause == REPEATED]
+        return dict([
+            none('no telephone is left untold', untold),
+            none('no call is hurt by a single crash, by a killed supervisor, or without a fault',
+                 [call_id for call_id, cause in run.hurt.items() if cause in FORBIDDEN]),
+            none('no call outlives a crash that repeats', [call_id for journal in run.all_journals() for call_id in journal.survives]),
+            ('such a crash has ended a call, with a BYE to both telephones', any(call.cut and call.told for call in ended)),
+            ('calls were taken over, and then carried', any(call_id not in run.hurt for call_id in run.takeovers())),
+            ('re-INVITEs have reached the callee', any(call.proven for call in run.calls.values()))])
 
     def is_idle(self) -> bool:
-        """Whether the legs have lingered to their end, which takes them 32 s."""
+        """Whether the calls have lingered to their end, which takes them 32 s."""
         self.measure('empty')
-        return all(now.legs == 0 and now.processes <= idle.processes and now.timers <= idle.timers
+        return all(now.calls == 0 and now.processes <= idle.processes and now.timers <= idle.timers
                    for now, idle in zip(self.run.figures['empty'], self.run.figures['idle']))
 
     def holds(self, what: str, condition: Callable[[], bool]) -> bool:
@@ -205,17 +234,7 @@ class Soak:
     def close(self) -> dict[str, bool]:
         """Ends all calls. Returns what must hold, and whether it does."""
         stage, run = self.stage, self.run
-        stage.stop_calling()
-        run.closed = time.time()
-        stage.ask('{hang_up, 10}')
-        self.telephones.read()
-        run.hanging = set(run.calls)
-        self.holds('all calls have settled', self.have_settled)
-        if not self.options.quick:
-            self.wait(SETTLE_S)
-        unrelated = self.judge_calls()
-        stage.end_callers()
-        (stage.folder / 'hurt').write_text(''.join(f'{call_id} {cause}\n' for call_id, cause in run.hurt.items()))
+        self.hang_up()
         checks = {'no node has ended by itself': not any(node.own_ends for node in stage.nodes),
                   'all three nodes are connected again':
                   self.holds('they are', lambda: all(stage.figures(node).known_nodes == 2 for node in stage.nodes)),
@@ -225,10 +244,9 @@ class Soak:
         if not self.options.quick:
             if self.holds('none is', self.is_idle):
                 time.sleep(TRIM_S)
-            checks['no leg, process or timer is left'] = self.holds('none is', self.is_idle)
-        checks[f'each of the {len(run.hurt)} hurt calls has a cause; others: {unrelated[:5] or "none"}'] = not unrelated
-        checks['calls were hurt, and others ended in order'] = bool(run.hurt) and any(call.ended for call in run.calls.values())
-        return checks
+            checks['no call, process or timer is left'] = self.holds('none is', self.is_idle)
+        self.telephones.read()
+        return checks | self.check_calls()
 
     def play(self) -> dict[str, bool]:
         stage, run, options = self.stage, self.run, self.options
@@ -250,7 +268,7 @@ class Soak:
             self.wait(calm_s / 2)
         stage.until('each node has answered a new call', self.have_answered)
         self.measure('after')
-        say('all calls are hung up')
+        say('all callers hang up')
         return self.close()
 
 
@@ -274,7 +292,7 @@ def read_options() -> argparse.Namespace:
     parser.add_argument('--seconds', type=positive, default=1200, help='how long faults are injected (1200)')
     parser.add_argument('--crashes', type=positive, default=CRASHES_A_SECOND, choices=range(2, 129), metavar='N',
                         help='processes of calls that crash each second (30)')
-    parser.add_argument('--quick', action='store_true', help="waits for none of SIP's time-outs, and so does not check that all legs end")
+    parser.add_argument('--quick', action='store_true', help="waits for none of SIP's time-outs, and so does not check that all processes end")
     parser.add_argument('--table', type=Path, help='a file for the table')
     parser.add_argument('--folder', type=Path, help='keeps the logs in a new folder there; else they are deleted unless something failed')
     options = parser.parse_args()
@@ -286,6 +304,7 @@ def read_options() -> argparse.Namespace:
 
 def main() -> int:
     options = read_options()
+    gc.disable()  # a pass over all calls would take a core from the exchanges
     os.umask(0o022)
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     if options.folder:

@@ -15,9 +15,10 @@ import time
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Callable, NamedTuple
-from xml.dom import minidom
 
 HERE = Path(__file__).resolve().parent
+SCENARIOS = HERE.parent / 'scenarios'
+NO_ABORTS = '-default_behaviors', 'none', '-deadcall_wait', 0  # SIPp ignores a message that a scenario does not expect
 PATIENCE_S = 120  # only ends a run that hangs
 
 
@@ -41,57 +42,9 @@ def free_ports(count: int) -> list[int]:
     return ports
 
 
-# ---- SIPp's scenarios: those of ../scenarios, with a line in the log for each step of a call ----
-
-def log(what: str, more: str = '') -> str:
-    return f'<log message="{what} [call_id] {more} [timestamp]"/>'
-
-
-class Scenario:
-    """A scenario that is being changed."""
-
-    def __init__(self, name: str) -> None:
-        self.document = minidom.parse(str(HERE.parent / 'scenarios' / name))
-
-    def step(self, pattern: str) -> Any:
-        """The first step whose text has that pattern."""
-        root: Any = self.document.documentElement
-        return next(e for e in root.childNodes if e.nodeType == e.ELEMENT_NODE and re.search(pattern, e.toxml()))
-
-    def before(self, pattern: str, actions: str) -> None:
-        step = self.step(pattern)
-        step.parentNode.insertBefore(minidom.parseString(f'<nop><action>{actions}</action></nop>').documentElement, step)
-
-    def at(self, pattern: str, actions: str) -> None:
-        self.step(pattern).appendChild(minidom.parseString(f'<action>{actions}</action>').documentElement)
-
-    def write(self, path: Path) -> None:
-        path.write_text(self.document.toxml())
-
-
-def write_scenarios(folder: Path, hold: str, linger_ms: int) -> None:
-    """`hold` is SIPp's distribution of a call's length in ms. The callee keeps an ended call `linger_ms`."""
-    caller = Scenario('uac.xml')
-    caller.before('INVITE sip', f'<sample assign_to="hold" {hold}/>' + log('begun', '[$hold]'))
-    caller.at('rtd=', log('answered'))
-    caller.step('<pause').setAttribute('variable', 'hold')
-    caller.at('response_txn=', log('ended'))
-    caller.at('<recv request="BYE"', log('cut'))
-    caller.write(folder / 'caller.xml')
-    callee = Scenario('uas.xml')
-    callee.at('<recv request="INVITE"/>', log('rings'))
-    callee.before('application/sdp', log('answers'))
-    callee.at('<recv request="BYE"', log('told'))
-    callee.step('<timewait').setAttribute('milliseconds', str(linger_ms))
-    callee.write(folder / 'callee.xml')
-
-
-# ---- the nodes ----
-
 class Figures(NamedTuple):
     """What a node has at one moment."""
     calls: int
-    legs: int
     processes: int
     timers: int
     atoms: int
@@ -106,7 +59,6 @@ class Life:
     journal: Path
     process: subprocess.Popen[bytes]
     killed_at: float | None = None
-    saved: set[str] = field(default_factory=set)  # the dialogs that the disk had when it was killed
 
 
 @dataclass
@@ -114,6 +66,7 @@ class Node:
     """An exchange, and the SIPp that calls through it."""
     name: str
     port: int
+    caller_port: int = 0
     lives: list[Life] = field(default_factory=list)
     pressed: list[tuple[str, float, float]] = field(default_factory=list)  # what was short, from when, until when
     own_ends: int = 0  # how often it has ended without a kill
@@ -125,9 +78,16 @@ class Node:
 
     def usage(self) -> tuple[int, int]:
         """Its open descriptors, and its resident memory in kB."""
-        proc = Path('/proc', str(self.process.pid))
-        pages = int((proc / 'statm').read_text().split()[1])
-        return len(os.listdir(proc / 'fd')), pages * resource.getpagesize() // 1024
+        return len(os.listdir(f'/proc/{self.process.pid}/fd')), self.resident_kb()
+
+    def resident_kb(self) -> int:
+        return int(Path(f'/proc/{self.process.pid}/statm').read_text().split()[1]) * resource.getpagesize() // 1024
+
+    def hang_up(self, call_id: str) -> None:
+        """Makes the caller send its BYE now. A caller that waits for an answer ignores that."""
+        with socket.socket(type=socket.SOCK_DGRAM) as udp:
+            udp.sendto(f'HANGUP sip:caller SIP/2.0\r\nTo: <sip:caller>\r\nCall-ID: {call_id}\r\nCSeq: 1 HANGUP\r\n\r\n'.encode(),
+                       ('127.0.0.1', self.caller_port))
 
 
 class Stage:
@@ -180,9 +140,16 @@ class Stage:
                           stdout=subprocess.DEVNULL, **popen)
 
     def start_callee(self, ring_ms: int, *options: object, **popen: Any) -> None:
-        """A CANCEL between its 180 and its 200 counts as one that crosses the 200."""
-        self.start_sipp('callee', 'callee', self.callee_port, '-d', ring_ms, '-pause_msg_ign', *options, **popen)
+        self.start_sipp('callee', f'{SCENARIOS}/callee', self.callee_port, '-d', ring_ms, *NO_ABORTS, *options, **popen)
         self.until('the callee listens', lambda: f' 0100007F:{self.callee_port:04X} ' in Path('/proc/net/udp').read_text())
+
+    def start_caller(self, node: Node, hold_ms: int, *options: object, is_random: bool = False, **popen: Any) -> subprocess.Popen[bytes]:
+        """With `is_random`, `hold_ms` is the mean of an exponential distribution: calls end at an even rate however they began."""
+        node.caller_port = self.spare_ports.pop()
+        fixed_ms, mean_ms = (0, hold_ms) if is_random else (hold_ms, 0)
+        return self.start_sipp(f'{node.name}.caller', f'{SCENARIOS}/caller', node.caller_port, f'127.0.0.1:{node.port}', '-s', 'bob',
+                               '-key', 'fixed_ms', fixed_ms, '-key', 'mean_ms', mean_ms, *NO_ABORTS, '-oocsn', 'ooc_default',
+                               *options, **popen)
 
 
 class Cluster(Stage):
@@ -261,10 +228,7 @@ class Cluster(Stage):
             life.killed_at = time.time()
             life.process.kill()
             life.process.wait()
-            store = (self.folder / f'{node.name}.office' / 'store').read_text()
             self.start_node(node)
-            for sign, call_id in re.findall(r'^\w+ ([+-]) dialog (\S+).*\n', store, re.MULTILINE):
-                (life.saved.add if sign == '+' else life.saved.discard)(call_id)
             self.figures(node)
             del self.needed[node.name]
 
@@ -294,15 +258,9 @@ class Cluster(Stage):
 
     def start_telephones(self, calls: int, rate: int, hold_s: float, ring_ms: int) -> None:
         """The callers begin at most `rate` calls a second together, whenever they have fewer than `calls`."""
-        # With this distribution calls end at an even rate however they began. A BYE may be repeated for 32 s.
-        write_scenarios(self.folder, f'distribution="exponential" mean="{hold_s * 1000:.0f}"', 32000)
         self.start_callee(ring_ms)
-        self.callers = [self.start_sipp(f'{node.name}.caller', 'caller', self.spare_ports.pop(), f'127.0.0.1:{node.port}', '-s', 'bob',
-                                        '-r', rate // 2, '-l', calls // 2) for node in self.nodes]
-
-    def end_callers(self) -> None:
-        for caller in self.callers:
-            caller.kill()
+        self.callers = [self.start_caller(node, round(hold_s * 1000), '-r', rate // 2, '-l', calls // 2, is_random=True)
+                        for node in self.nodes]
 
     def stop_calling(self) -> None:
         """The callers begin no more calls, and end with their last one."""
