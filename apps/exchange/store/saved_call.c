@@ -105,6 +105,7 @@ static void codec_request(struct codec *k, const struct sip_message **request, i
     if (part_count == PARTS_TO_PASS_ON) {
         NUMBER(head.hops_left, UINT8_MAX);
         TEXT(head.from.user);
+        TEXT(head.from.host);
         TEXT(head.account);
         TEXT(head.contact);
     }
