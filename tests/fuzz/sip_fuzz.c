@@ -101,7 +101,7 @@ static void live(struct leg *leg, const struct sip_message *m, uint8_t choice)
             leg_confirm(leg, sip_body_of(m), now, &plan);
             break;
         case 4:
-            leg_ask(leg, m, &plan);
+            leg_ask(leg, leg, m, &plan);
             break;
         case 5:
             leg_meet(leg, m, now, &plan);

@@ -276,7 +276,7 @@ static void call_on_asked(struct call *c, struct call_side *asking, int other)
         side_forget_request(asking, 0);
     if (c->message->method != SIP_ACK)
         asking->asked[asking->asked_count++] = c->message;
-    leg_ask(leg_at(c, other), c->message, call_plan(c, other, NULL));
+    leg_ask(leg_at(c, other), &asking->leg, c->message, call_plan(c, other, NULL));
 }
 
 static void call_on_replied(struct call *c, int other, const struct leg_plan *plan)

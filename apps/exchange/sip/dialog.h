@@ -220,9 +220,10 @@ void leg_refuse(struct leg *leg, uint16_t status, int64_t now_ms, struct leg_pla
 /* Outgoing: the caller acknowledged. Sends the ACK if it waits for this. */
 void leg_confirm(struct leg *leg, struct sip_body body, int64_t now_ms, struct leg_plan *plan);
 
-/* Has the telephone asked what the other one asked: `request` is what came with the other leg's LEG_ASKED.
+/* Has the telephone asked what the other one asked: `request` is what came with LEG_ASKED of the leg `asking`.
  * LEG_REPLIED follows, unless it is an ACK. */
-void leg_ask(struct leg *leg, const struct sip_message *request, struct leg_plan *plan);
+void leg_ask(struct leg *leg, const struct leg *asking, const struct sip_message *request,
+             struct leg_plan *plan);
 
 /* Answers `request`, which came with LEG_ASKED, with `status` and what the other telephone's answer says;
  * `answer` may be NULL. */

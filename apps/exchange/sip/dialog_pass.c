@@ -4,7 +4,7 @@
  * Nothing is repeated here: the telephone that asks repeats its request, the one that answers its response to
  * an INVITE, and each passes through. So a request must be the same each time: its CSeq and its branch follow
  * from those that it had when it came. The CSeq is the same on both sides as long as the exchange has sent
- * nothing by itself: NOTIFY names that of its REFER (RFC 3515, 2.4.6). */
+ * nothing by itself. Where it differs, so does the id by which NOTIFY names its REFER (RFC 3515, 2.4.6). */
 #include "dialog_parts.h"
 
 #include <stdio.h>
@@ -47,26 +47,28 @@ static uint32_t number_here(struct leg *leg, const struct sip_message *m)
 /* Sends what the other telephone asks. The ACK of a 2xx is a transaction of its own, that of another response
  * belongs to its INVITE's. */
 static bool send(const struct leg *leg, struct leg_plan *plan, enum sip_method method, uint32_t cseq,
-                 const struct sip_message *request)
+                 const struct sip_message *request, uint32_t refer_shift)
 {
     char branch[40];
     bool is_apart = method == SIP_ACK && cseq != leg->rejected;
     snprintf(branch, sizeof branch, BRANCH_FORMAT ".%c%u", (unsigned long long)leg->seed,
              is_apart ? 'a' : 'r', cseq);
-    struct sip_request r = {.method = method, .cseq = cseq, .branch = branch, .passed = request};
+    struct sip_request r = {
+        .method = method, .cseq = cseq, .branch = branch, .passed = request, .refer_shift = refer_shift};
     if (request)
         r.body = sip_body_of(request);
     return plan_request(leg, plan, r);
 }
 
-void leg_ask(struct leg *leg, const struct sip_message *request, struct leg_plan *plan)
+void leg_ask(struct leg *leg, const struct leg *asking, const struct sip_message *request,
+             struct leg_plan *plan)
 {
     plan_clear(plan);
     plan->number = request->head.cseq;
     if (!leg_is_in(leg, LEG_UP)) {
         if (request->method != SIP_ACK)
             plan_tell(plan, LEG_REPLIED, 491);
-    } else if (!send(leg, plan, request->method, number_here(leg, request), request)) {
+    } else if (!send(leg, plan, request->method, number_here(leg, request), request, asking->ahead)) {
         plan_tell(plan, LEG_REPLIED, 513);
     }
 }
@@ -78,7 +80,7 @@ void leg_meet(struct leg *leg, const struct sip_message *invite, int64_t now_ms,
     leg->ahead = 0;
     if (!leg_is_in(leg, LEG_UP)) {
         plan_tell(plan, LEG_REPLIED, 481);
-    } else if (!send(leg, plan, SIP_INVITE, number_here(leg, invite), invite)) {
+    } else if (!send(leg, plan, SIP_INVITE, number_here(leg, invite), invite, 0)) {
         plan_tell(plan, LEG_REPLIED, 513);
     } else {
         leg->meeting = leg->card.cseq;
@@ -101,7 +103,7 @@ void leg_on_replied(struct leg *leg, const struct sip_message *m, struct leg_pla
         if (is_final) {
             leg_stop_alarm(leg, LEG_T_GIVE_UP);
             leg->has_kept = leg->kept_is_ack = false;
-            send(leg, plan, SIP_ACK, m->head.cseq, NULL);
+            send(leg, plan, SIP_ACK, m->head.cseq, NULL, 0);
         }
     }
     plan_tell(plan, LEG_REPLIED, m->status);

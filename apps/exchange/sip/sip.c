@@ -267,13 +267,29 @@ static const char *const between_telephones[] = {
     "Warning",
 };
 
-static void put_passed(struct writer *w, const struct sip_message *from)
+/* Writes the Event of a transfer with an id that is `shift` lower. False: it is another event, or has no id. */
+static bool put_refer_event(struct writer *w, const char *value, size_t length, uint32_t shift)
+{
+    static const char refer[] = "refer";
+    char id[SIP_TAG_MAX];
+    if (strcspn(value, "; ") != strlen(refer) || strncasecmp(value, refer, strlen(refer)) != 0 ||
+        !copy_parameter(value, length, "id", id))
+        return false;
+    put(w, "Event: refer;id=%u\r\n", (uint32_t)strtoul(id, NULL, 10) - shift);
+    return true;
+}
+
+static void put_passed(struct writer *w, const struct sip_message *from, uint32_t refer_shift)
 {
     size_t length;
     const char *value;
-    for (size_t i = 0; from && i < sizeof between_telephones / sizeof between_telephones[0]; i++)
-        for (int k = 0; (value = sip_header(from, between_telephones[i], k, &length)); k++)
-            put(w, "%s: %.*s\r\n", between_telephones[i], (int)length, value);
+    for (size_t i = 0; from && i < sizeof between_telephones / sizeof between_telephones[0]; i++) {
+        const char *name = between_telephones[i];
+        const bool is_shifted = refer_shift != 0 && strcmp(name, "Event") == 0;
+        for (int k = 0; (value = sip_header(from, name, k, &length)); k++)
+            if (!is_shifted || !put_refer_event(w, value, length, refer_shift))
+                put(w, "%s: %.*s\r\n", name, (int)length, value);
+    }
 }
 
 static size_t put_body(struct writer *w, const struct sip_body *body)
@@ -302,7 +318,7 @@ size_t sip_write_request(const struct sip_request *r, char *out, size_t room)
     if (r->contact_user)
         put(&w, "Contact: <sip:%s@%s>\r\n", r->contact_user, local);
     put(&w, "%s", r->method == SIP_INVITE ? sip_allow : "");
-    put_passed(&w, r->passed);
+    put_passed(&w, r->passed, r->refer_shift);
     return put_body(&w, &r->body);
 }
 
@@ -340,6 +356,6 @@ size_t sip_write_response(const struct sip_response *r, char *out, size_t room)
         put(&w, "\r\n");
     }
     put(&w, "%s%s", has_allow(r) ? sip_allow : "", r->others ? r->others : "");
-    put_passed(&w, r->passed);
+    put_passed(&w, r->passed, 0);
     return put_body(&w, &r->body);
 }

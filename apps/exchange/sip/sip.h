@@ -216,6 +216,7 @@ struct sip_request {
     const char *routes;       /* whole lines */
     struct sip_body body;
     const struct sip_message *passed; /* its headers that are for the other telephone are added; NULL: none */
+    uint32_t refer_shift;             /* is subtracted from the id of its "Event: refer" */
 };
 
 /* Writes `request` into `out`. Gives its length, or 0 when it does not fit. */

@@ -29,6 +29,7 @@ union page {
 };
 
 static struct leg leg;
+static const struct leg other_leg;
 static char room[4 * SIP_DATAGRAM_MAX], kept[SIP_DATAGRAM_MAX];
 static struct leg_plan plan = {.room = room, .size = sizeof room};
 static size_t kept_length;
@@ -183,7 +184,7 @@ static void hear(const char *what, const char *body)
         return;
     }
     if (sscanf(what, "ask %15s %u", method, &cseq) == 2) {
-        leg_ask(&leg, request(method, cseq, "", body), &plan);
+        leg_ask(&leg, &other_leg, request(method, cseq, "", body), &plan);
         return;
     }
     if (sscanf(what, "meet %u", &cseq) == 1) {
@@ -507,15 +508,15 @@ static void the_ack_of_a_hold_has_the_branch_that_its_answer_asks_for(void **sta
     now = 0;
     open_outgoing("v=offer");
     leg_message(&leg, response(200, "INVITE", 1, "v=answer"), now, &plan);
-    leg_ask(&leg, request("INVITE", 2, "", "v=hold"), &plan);
+    leg_ask(&leg, &other_leg, request("INVITE", 2, "", "v=hold"), &plan);
     strcpy(hold, branch_sent());
     leg_message(&leg, response(488, "INVITE", 2, NULL), now, &plan);
-    leg_ask(&leg, request("ACK", 2, "", NULL), &plan);
+    leg_ask(&leg, &other_leg, request("ACK", 2, "", NULL), &plan);
     assert_string_equal(branch_sent(), hold);
-    leg_ask(&leg, request("INVITE", 3, "", "v=hold"), &plan);
+    leg_ask(&leg, &other_leg, request("INVITE", 3, "", "v=hold"), &plan);
     strcpy(hold, branch_sent());
     leg_message(&leg, response(200, "INVITE", 3, "v=held"), now, &plan);
-    leg_ask(&leg, request("ACK", 3, "", NULL), &plan);
+    leg_ask(&leg, &other_leg, request("ACK", 3, "", NULL), &plan);
     assert_string_not_equal(branch_sent(), hold);
 }
 

@@ -173,7 +173,7 @@ static void on_event(struct exchange *x, struct call *call, bool is_out, const s
         free(call->asked);
         call->asked = malloc(heard.m.size);
         memcpy(call->asked, &heard, heard.m.size);
-        leg_ask(other, &heard.m, &plan);
+        leg_ask(other, is_out ? out : in, &heard.m, &plan);
         break;
     case LEG_REPLIED:
         if (!call->asked)

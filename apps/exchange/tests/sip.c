@@ -319,6 +319,32 @@ static void a_request_that_is_written_can_be_read(void **state)
     assert_string_equal(sip_escape("a>\r\"%b", user), "a%3E%0D%22%25b");
 }
 
+static void only_the_id_of_a_transfer_is_shifted(void **state)
+{
+    static const char *const cases[][2] = {{"Event: refer;id=107", "Event: refer;id=7\r\n"},
+                                           {"o: Refer ; id=107", "Event: refer;id=7\r\n"},
+                                           {"Event: refer", "Event: refer\r\n"},
+                                           {"Event: referee;id=107", "Event: referee;id=107\r\n"},
+                                           {"Subject: refer;id=107", "Subject: refer;id=107\r\n"}};
+    const struct sip_request r = {.method = SIP_NOTIFY,
+                                  .target = "sip:a@h",
+                                  .branch = "z9hG4bKb",
+                                  .from = "<sip:b@h>",
+                                  .to = "<sip:a@h>",
+                                  .call_id = "c",
+                                  .passed = &m,
+                                  .refer_shift = 100};
+    char text[1000];
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        snprintf(text, sizeof text, "NOTIFY sip:h SIP/2.0\r\n" VIA PARTIES "CSeq: 1 NOTIFY\r\n%s\r\n\r\n",
+                 cases[i][0]);
+        assert_int_equal(parse(text), SIP_GOOD);
+        text[sip_write_request(&r, text, sizeof text - 1)] = '\0';
+        assert_non_null(strstr(text, cases[i][1]));
+    }
+}
+
 #define IS_KEEP_ALIVE(literal) sip_is_keep_alive(literal, sizeof(literal) - 1)
 #define STUN_ID                "\x21\x12\xa4\x42twelve bytes"
 
@@ -354,6 +380,7 @@ int main(void)
         cmocka_unit_test(a_response_goes_where_the_via_and_the_datagram_say),
         cmocka_unit_test(a_response_takes_over_what_it_must),
         cmocka_unit_test(a_request_that_is_written_can_be_read),
+        cmocka_unit_test(only_the_id_of_a_transfer_is_shifted),
         cmocka_unit_test(a_keep_alive_is_told_from_a_message_and_from_garbage),
     };
     if (sip_prepare() != SIP_GOOD)
