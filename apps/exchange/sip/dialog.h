@@ -221,7 +221,7 @@ void leg_refuse(struct leg *leg, uint16_t status, int64_t now_ms, struct leg_pla
 void leg_confirm(struct leg *leg, struct sip_body body, int64_t now_ms, struct leg_plan *plan);
 
 /* Has the telephone asked what the other one asked: `request` is what came with LEG_ASKED of the leg `asking`.
- * LEG_REPLIED follows, unless it is an ACK. */
+ * LEG_REPLIED follows, unless it is an ACK. A leg that waits for the ACK of its 2xx drops the request. */
 void leg_ask(struct leg *leg, const struct leg *asking, const struct sip_message *request,
              struct leg_plan *plan);
 

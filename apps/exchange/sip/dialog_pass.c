@@ -10,11 +10,17 @@
 #include <stdio.h>
 #include <string.h>
 
+/* Whether a leg that is not up answers a request. While only the caller's ACK is missing, it does not: the
+ * telephone repeats the request, whereas after a 491 it may give up. */
+static bool leg_refuses(const struct leg *leg, const struct sip_message *request)
+{
+    return request->method != SIP_ACK && !leg_is_in(leg, LEG_ANSWERED);
+}
+
 void leg_on_asked(struct leg *leg, const struct sip_message *m, struct leg_plan *plan)
 {
-    const bool is_ack = m->method == SIP_ACK;
     if (!leg_is_of_dialog(leg, m)) {
-        if (!is_ack)
+        if (m->method != SIP_ACK)
             leg_respond(leg, plan, m, 481, no_body);
     } else if (m->method == SIP_OPTIONS) {
         leg_respond(leg, plan, m, 200, no_body);
@@ -24,7 +30,7 @@ void leg_on_asked(struct leg *leg, const struct sip_message *m, struct leg_plan 
         if (m->method == SIP_INVITE || m->method == SIP_UPDATE)
             leg_learn_target(leg, m);
         plan_tell(plan, LEG_ASKED, 0);
-    } else if (!is_ack) {
+    } else if (leg_refuses(leg, m)) {
         bool is_ended =
             leg_is_in(leg, LEG_ENDING) || leg_is_in(leg, LEG_LINGERING) || leg_is_in(leg, LEG_REFUSED);
         leg_respond(leg, plan, m, is_ended ? 481 : 491, no_body);
@@ -66,7 +72,7 @@ void leg_ask(struct leg *leg, const struct leg *asking, const struct sip_message
     plan_clear(plan);
     plan->number = request->head.cseq;
     if (!leg_is_in(leg, LEG_UP)) {
-        if (request->method != SIP_ACK)
+        if (leg_refuses(leg, request))
             plan_tell(plan, LEG_REPLIED, 491);
     } else if (!send(leg, plan, request->method, number_here(leg, request), request, asking->ahead)) {
         plan_tell(plan, LEG_REPLIED, 513);

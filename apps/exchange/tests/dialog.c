@@ -354,8 +354,9 @@ STORY(another_invite_with_the_call_id_is_told_apart, {0, "in", "> 100 INVITE"},
 /* ---- requests between the two telephones ----------------------------------------------------------- */
 
 STORY(hold_goes_to_the_other_telephone_and_its_answer_comes_back, {0, "in", "> 100 INVITE"},
-      {10, "answer", "> 200 INVITE with v=answer"}, {20, "INVITE 2 with v=early", "> 491 INVITE"},
-      {30, "ACK 1", "! confirmed"}, {40, "INVITE 3 with v=hold", "! asked INVITE 3 with v=hold"},
+      {10, "answer", "> 200 INVITE with v=answer"}, {20, "INVITE 3 with v=hold", "."},
+      {25, "ask INFO 2", "."}, {30, "ACK 1", "! confirmed"},
+      {40, "INVITE 3 with v=hold", "! asked INVITE 3 with v=hold"},
       {50, "reply 200 with v=held", "> 200 INVITE with v=held"}, {60, "ACK 3", "! asked ACK 3"},
       {70, "INFO 4 with digit", "! asked INFO 4 with digit"}, {80, "reply 200", "> 200 INFO"})
 
