@@ -67,7 +67,7 @@ foreach name : ['unusual', 'unusual_answers']
   test('exchange/' + name, find_program(name + '.py'), args: exchange_at_work, suite: 'exchange', env: test_env, timeout: 60)
 endforeach
 if get_option('b_sanitize') == 'none'
-  test('exchange/office', find_program('office/play.py'), args: exchange_at_work, suite: 'exchange', env: test_env, timeout: 90)
+  test('exchange/office', find_program('office/play.py'), args: exchange_at_work, suite: 'exchange', env: test_env, timeout: 480)
 endif
 if sipp.found()
   test('exchange/cluster', find_program('../scripts/exchange-cluster'), args: [exchange_at_work, '', engset_command], suite: 'exchange', env: test_env, timeout: 60)

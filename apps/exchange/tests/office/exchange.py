@@ -89,9 +89,12 @@ class Exchange:
 
     async def writes(self, name: str, pattern: str) -> None:
         """Returns when that is in a file of its folder: what it `output`s, or a record in `kept/calls.log`."""
-        file = self.folder / name
-        while not (file.exists() and re.search(pattern, file.read_text(errors='replace'))):
+        while not re.search(pattern, self.read(name)):
             await asyncio.sleep(0.01)
+
+    def read(self, name: str) -> str:
+        file = self.folder / name
+        return file.read_text(errors='replace') if file.exists() else ''
 
     def said(self) -> str:
         return (self.folder / 'output').read_text(errors='replace')

@@ -57,12 +57,13 @@ def modules_folder() -> Path | None:
 class Phone:
     """One telephone. Its address is 127.0.1.line, so that each has all ports for itself."""
 
-    def __init__(self, folder: Path, line: int, user: str, host: str) -> None:
+    def __init__(self, folder: Path, line: int, user: str, host: str, password: str) -> None:
         self.folder = folder
         self.line = line
         self.ip = f'127.0.1.{line}'
         self.uri = f'sip:{user}@{host}'
         self.user = user
+        self.password = password
         self.waits_for = ''
         self.heard: list[Event] = []   # events that no scene has waited for yet
         self.answers: asyncio.Queue[Event] = asyncio.Queue()
@@ -72,8 +73,7 @@ class Phone:
         self.reader: asyncio.Task[None] | None = None
         folder.mkdir()
 
-    async def start(self, *codecs: str, port: int = 5060, calls: int = 4, password: str = 'none',
-                    until: str = 'REGISTER_OK') -> None:
+    async def start(self, *codecs: str, port: int = 5060, calls: int = 4, until: str = 'REGISTER_OK') -> None:
         """Returns when the telephone is registered, or has heard `until` instead."""
         modules = modules_folder()
         rtp = 10000 + 100 * self.line
@@ -90,7 +90,7 @@ class Phone:
         events, self.control = await asyncio.open_connection(self.ip, CONTROL_PORT)
         self.reader = asyncio.create_task(self.read(events))
         # Only now, so that the event of its registration is not missed.
-        await self.command('uanew', f'<{self.uri}>;regint=600;auth_pass={password}')
+        await self.command('uanew', f'<{self.uri}>;regint=600;auth_pass={self.password}')
         await self.hears(until)
 
     async def until_ready(self) -> None:
@@ -168,6 +168,23 @@ class Phone:
 
     async def dial(self, other: Phone) -> None:
         await self.command('dial', other.uri)
+
+    async def show_as(self, uri: str) -> None:
+        """Its next calls have `uri` in From, and its own user and password."""
+        host = self.uri.partition('@')[2]
+        await self.command('uanew', f'<{uri}>;regint=0;outbound="sip:{host}";auth_user={self.user};auth_pass={self.password}')
+        await self.command('uafind', uri)
+
+    async def prints(self, pattern: str) -> re.Match[str]:
+        """Waits until that is in its output."""
+        while not (found := re.search(pattern, self.sip())):
+            await asyncio.sleep(0.01)
+        return found
+
+    async def replaces(self, call_id: str) -> str:
+        """The value of Replaces (RFC 3891) for a call that it has made."""
+        found = await self.prints(rf'SIP/2.0 200 .*\nVia: .*\nFrom: .*tag=(\w+)\nTo: .*tag=(\w+)\nCall-ID: {call_id}\n')
+        return f'{call_id};from-tag={found[1]};to-tag={found[2]}'
 
     async def direction(self) -> str:
         """What was agreed for the sound of the current call: sendrecv, sendonly, recvonly or inactive."""
