@@ -12,8 +12,7 @@
 #include "handover.h"
 #include "registrar_server.h"
 
-ES_SERVER(registrar_server, clerk, .init = registrar_start, .continued = registrar_continued,
-          .info = registrar_info, .cast = registrar_cast, .call = registrar_call);
+ES_SERVER(registrar_server, clerk, .init = registrar_start, .info = registrar_info, .call = registrar_call);
 
 void exchange_find_callee(const struct sip_message *invite, struct bindings *out)
 {

@@ -52,23 +52,13 @@ static es_answer forwarder_init(forwarder *self, es_term args)
     return registrar_start(&self->clerk, args);
 }
 
-static es_answer forwarder_continued(forwarder *self, es_term what)
-{
-    return registrar_continued(&self->clerk, what);
-}
-
 static es_answer forwarder_info(forwarder *self, es_term message)
 {
     return registrar_info(&self->clerk, message);
 }
 
-static es_answer forwarder_cast(forwarder *self, es_term message)
-{
-    return registrar_cast(&self->clerk, message);
-}
-
-ES_SERVER(registrar_server, forwarder, .init = forwarder_init, .continued = forwarder_continued,
-          .info = forwarder_info, .cast = forwarder_cast, .call = forwarder_call);
+ES_SERVER(registrar_server, forwarder, .init = forwarder_init, .info = forwarder_info,
+          .call = forwarder_call);
 
 static es_err from_v1(forwarder *new, const clerk *old, es_term extra)
 {

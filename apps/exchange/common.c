@@ -5,7 +5,7 @@
 #include <netinet/in.h>
 #include <stdlib.h>
 
-ES_ATOMS(calls, journal, registrar, lookup);
+ES_ATOMS(calls, journal);
 ES_ATOM(store, "exchange_store");
 
 enum { PATIENCE_MS = 20000, AGAIN_MS = 1 };
@@ -119,17 +119,6 @@ es_term exchange_ask_term(es_atom server, es_term request)
             es_exit(ES_TUPLE(es_am_timeout, server));
         es_sleep(AGAIN_MS);
     }
-}
-
-void exchange_lookup(const char *user, struct bindings *out)
-{
-    es_bin found;
-    es_term answer = exchange_ask(registrar, ES_TUPLE(lookup, user));
-    *out = (struct bindings){0};
-    if (es_get_bin(answer, &found) && found.size == sizeof *out)
-        memcpy(out, found.data, sizeof *out);
-    snprintf(out->user, sizeof out->user, "%s", user);
-    es_drop(answer);
 }
 
 es_term exchange_ancestors(es_pid pid)

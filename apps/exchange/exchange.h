@@ -54,8 +54,8 @@ ES_STRUCT(parcel, PARCEL_FIELDS);
 ES_STRUCT(large_parcel, PARCEL_FIELDS);
 ES_STRUCT(huge_parcel, PARCEL_FIELDS);
 
-/* Where the telephones of a number are. The registrar answers {lookup, User} with these bytes, es_bytes(&b,
- * sizeof b); a number that is not registered has none. A call rings all of them, in this order. */
+/* Where the telephones of a number are. The registrar answers {lookup, User} with the bytes before
+ * `user`; a number that is not registered has none. A call rings all of them, in this order. */
 enum { BINDINGS_MAX = 8 };
 struct bindings {
     uint32_t count;
@@ -125,7 +125,7 @@ void exchange_give(es_atom to, void *memory);
 es_term exchange_ask_term(es_atom server, es_term request);
 #define exchange_ask(server, ...) exchange_ask_term((server), es_lend(ES_T(__VA_ARGS__)))
 
-/* Asks the registrar where `user` is. Process only. */
+/* Reads in the store where `user` is (registrar_server.c). Process only. */
 void exchange_lookup(const char *user, struct bindings *out);
 
 /* Has the journal write {Now, x...}. When this returns it is written, whatever becomes of the journal. */

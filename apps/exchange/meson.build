@@ -13,7 +13,7 @@ exchange_include = include_directories('.', 'auth', 'call', 'chaos', 'route', 's
 exchange_protocol_lib = static_library('exchange_protocol',
   'auth/add_user.c', 'auth/digest.c', 'auth/passwords.c', 'call/hunt.c', 'route/registrar.c',
   'sip/dialog.c', 'sip/dialog_begin.c', 'sip/dialog_pass.c', 'sip/dialog_plan.c',
-  'sip/sip.c', 'sip/sip_lines.c', 'sip/sip_parse.c', 'store/record.c', 'store/saved.c', 'store/word.c',
+  'sip/sip.c', 'sip/sip_lines.c', 'sip/sip_parse.c', 'store/record.c', 'store/word.c',
   include_directories: exchange_include, dependencies: [osip, openssl], override_options: cold_options)
 # What the processes say to each other.
 exchange_talks = custom_target('exchange_talks', input: 'call/talks.contract', output: ['talks.h', 'talks.c'],
@@ -28,7 +28,7 @@ exchange_protocol = declare_dependency(link_with: [exchange_protocol_lib, exchan
 exchange_processes = files('board.c', 'common.c', 'handover.c', 'histogram.c', 'site.c', 'tree.c',
   'auth/guard.c', 'auth/guard_server.c', 'call/call.c', 'call/call_server.c', 'call/calls.c', 'call/post.c', 'call/recovery.c', 'chaos/bugs.c',
   'route/listener.c', 'route/neighbours.c', 'route/registrar_server.c', 'route/router.c',
-  'store/journal.c', 'store/keeper.c', 'store/migrate.c', 'store/records.c', 'store/saved_call.c', 'store/store.c')
+  'store/journal.c', 'store/keeper.c', 'store/migrate.c', 'store/records.c', 'store/saved.c', 'store/saved_call.c', 'store/store.c')
 exchange_compiled = static_library('exchange_processes', 'application.c', exchange_processes, exchange_talks[0],
   dependencies: [engset_dep, engset_tls_dep, exchange_protocol], pic: true, build_by_default: false,
   override_options: cold_options)

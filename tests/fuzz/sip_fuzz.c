@@ -120,8 +120,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     static bool is_ready;
     static union page page, kept;
     static struct leg leg;
-    static struct registrar_binding bindings[4];
-    struct registrar registrar;
     struct sip_message *m = &page.m;
     if (!is_ready)
         CHECK(sip_prepare() == SIP_GOOD);
@@ -135,8 +133,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (m->fault)
         return 0;
     if (m->status == 0) {
-        registrar_init(&registrar, bindings, 4);
-        registrar_register(&registrar, m, 0);
+        registrar_register(&(struct registrar_number){0}, m, 0);
         memcpy(&kept, &page, m->size);
         leg_open_incoming(&leg, &setup, &kept.m, 0, &plan);
         check_plan();

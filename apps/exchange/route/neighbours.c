@@ -8,6 +8,7 @@
 ES_ATOMS(neighbours, tell, telephone, ask, share, registrar, hello, reach, nodeup, node, nodes);
 
 enum { NODES_MAX = 16, NAMES_MAX = 1000, FIRST_PAUSE_MS = 1000, LONGEST_PAUSE_MS = 60000 };
+enum { LEFT_MAX_MS = REGISTRAR_EXPIRES_MAX_S * 1000 };
 
 typedef struct {
     int64_t pause_ms; /* until they are reached for again */
@@ -17,11 +18,12 @@ typedef struct {
 
 /* ---- for the registrar ---- */
 
-void neighbours_tell(const struct registrar_binding *t, int64_t now_ms)
+void neighbours_tell(const char *user, const struct registrar_binding *t, int64_t left_ms)
 {
-    const int64_t left_ms = t->until_ms > now_ms ? t->until_ms - now_ms : 0;
-    es_cast(neighbours, ES_TUPLE(tell, ES_TUPLE(telephone, t->user, t->address.ip, t->address.port,
-                                                t->contact, left_ms)));
+    if (left_ms > LEFT_MAX_MS) /* its end was rounded up */
+        left_ms = LEFT_MAX_MS;
+    es_cast(neighbours,
+            ES_TUPLE(tell, ES_TUPLE(telephone, user, t->address.ip, t->address.port, t->contact, left_ms)));
 }
 
 void neighbours_ask(void)
@@ -38,19 +40,19 @@ static bool copy_text(es_bin from, char *to, size_t room)
     return true;
 }
 
-bool neighbours_read(es_term message, struct registrar_binding *out, int64_t now_ms)
+bool neighbours_read(es_term message, char user[static SIP_USER_MAX], struct registrar_binding *out,
+                     int64_t now_ms)
 {
-    es_bin user, contact;
+    es_bin name, contact;
     unsigned port;
     int64_t left_ms;
     *out = (struct registrar_binding){0};
-    if (!es_match(message, ES_TUPLE(telephone, &user, &out->address.ip, &port, &contact, &left_ms)) ||
-        port > UINT16_MAX || left_ms < 0 || left_ms > REGISTRAR_EXPIRES_MAX_S * INT64_C(1000))
+    if (!es_match(message, ES_TUPLE(telephone, &name, &out->address.ip, &port, &contact, &left_ms)) ||
+        port > UINT16_MAX || left_ms < 0 || left_ms > LEFT_MAX_MS)
         return false;
     out->address.port = (uint16_t)port;
     out->until_ms = now_ms + left_ms;
-    return copy_text(user, out->user, sizeof out->user) &&
-           copy_text(contact, out->contact, sizeof out->contact);
+    return copy_text(name, user, SIP_USER_MAX) && copy_text(contact, out->contact, sizeof out->contact);
 }
 
 /* ---- joining ---- */

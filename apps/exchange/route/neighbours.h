@@ -16,14 +16,16 @@
 #include <engset.h>
 #include "registrar.h"
 
-/* Tells the other exchanges where a telephone is now, if there are others. Process only. */
-void neighbours_tell(const struct registrar_binding *telephone, int64_t now_ms);
+/* Tells the other exchanges, if there are any, where a telephone of `user` is for the next `left_ms`; 0: it has
+ * gone. Process only. */
+void neighbours_tell(const char *user, const struct registrar_binding *telephone, int64_t left_ms);
 
 /* Asks the other exchanges for their telephones. Process only. */
 void neighbours_ask(void);
 
 /* Reads a telephone that another exchange told. False: the message is something else. */
-bool neighbours_read(es_term message, struct registrar_binding *out, int64_t now_ms);
+bool neighbours_read(es_term message, char user[static SIP_USER_MAX], struct registrar_binding *out,
+                     int64_t now_ms);
 
 /* Connects this node to the others, and speaks with them for the registrar, which so never waits for a
  * connection. */

@@ -7,14 +7,14 @@
 #include "exchange.h"
 #include "registrar.h"
 
+enum { REGISTRAR_SWEEP_MS = 600000 };
+
 typedef struct {
-    struct registrar table;
+    int64_t sweep_at_ms; /* when the bindings that are over are removed next */
 } clerk;
 
 es_answer registrar_start(clerk *self, es_term args);
-es_answer registrar_continued(clerk *self, es_term what);
 es_answer registrar_info(clerk *self, es_term message);
-es_answer registrar_cast(clerk *self, es_term message);
 es_answer registrar_call(clerk *self, es_term request, es_from from);
 
 #endif

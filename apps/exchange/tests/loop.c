@@ -32,7 +32,6 @@
 enum {
     LOOPBACK = 0x7f000001,
     SLOTS = 1 << 16,
-    USERS = 64,
     PATIENCE_MS = 40000,
 };
 
@@ -78,8 +77,8 @@ struct slot {
 struct exchange {
     int fd;
     struct sip_address address;
-    struct registrar registrar;
-    struct registrar_binding bindings[USERS];
+    char user[SIP_USER_MAX]; /* the one number that it serves */
+    struct registrar_number number;
     struct slot slots[SLOTS];
     struct call **calls;
     size_t call_count, first_living;
@@ -215,7 +214,8 @@ static void on_new_call(struct exchange *x, const struct sip_message *m, struct 
     struct leg_plan plan = new_plan();
     char call_id[SIP_CALL_ID_MAX];
     struct leg_setup setup = {.times = leg_times_standard, .local = x->address, .seed = draw(x)};
-    const struct registrar_binding *callee = registrar_find(&x->registrar, m->target.user, now_ms());
+    const struct registrar_binding *callee =
+        x->number.count > 0 && strcmp(m->target.user, x->user) == 0 ? &x->number.all[0] : NULL;
     struct call *call = calloc(1, sizeof *call);
     struct leg *in = &call->in.leg;
     x->calls[x->call_count++] = call;
@@ -247,7 +247,8 @@ static void on_stray(struct exchange *x, const struct sip_message *m, struct slo
     } else if (m->method == SIP_INVITE && !m->at[SIP_TO_TAG]) {
         on_new_call(x, m, slot);
     } else if (m->method == SIP_REGISTER) {
-        struct registrar_answer a = registrar_register(&x->registrar, m, now_ms());
+        strcpy(x->user, m->to.user);
+        struct registrar_answer a = registrar_register(&x->number, m, now_ms());
         answer(x, m, a.status, a.contact, a.expires_s);
     } else if (m->method != SIP_ACK) {
         answer(x, m, m->method == SIP_OPTIONS ? 200 : 481, NULL, -1);
@@ -353,7 +354,6 @@ static struct exchange *open_exchange(uint16_t port, size_t call_max)
     x->chance = 20261122;
     x->fd = open_socket(&port);
     x->address = (struct sip_address){LOOPBACK, port};
-    registrar_init(&x->registrar, x->bindings, USERS);
     return x;
 }
 
@@ -610,9 +610,10 @@ static void a_call_that_the_exchange_ends_gets_a_bye_and_is_told_apart(void **st
 __attribute__((noreturn)) static void serve(uint16_t port, uint16_t callee_port)
 {
     struct exchange *x = open_exchange(port, 1 << 15);
-    struct registrar_binding bob = {.until_ms = INT64_MAX, .address = {LOOPBACK, callee_port}, .user = "bob"};
+    struct registrar_binding bob = {.until_ms = INT64_MAX, .address = {LOOPBACK, callee_port}};
+    strcpy(x->user, "bob");
     snprintf(bob.contact, sizeof bob.contact, "sip:bob@127.0.0.1:%u", callee_port);
-    registrar_restore(&x->registrar, &bob, now_ms());
+    registrar_restore(&x->number, &bob, now_ms());
     for (;;)
         serve_a_little(x);
 }

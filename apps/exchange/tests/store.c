@@ -40,9 +40,7 @@ static char *read_sample(int format, size_t *length)
 
 REAL_STORY(a_file_of_version_1_is_understood, 1, "")
 {
-    static struct registrar_binding places[8];
-    static struct registrar r;
-    const struct registrar_binding *all[REGISTRAR_BINDINGS_A_USER];
+    struct registrar_number bob;
     size_t length;
     int64_t line;
     const char *file = read_sample(1, &length);
@@ -51,11 +49,11 @@ REAL_STORY(a_file_of_version_1_is_understood, 1, "")
     EXPECT(strcmp(text_of("user anna"), "1797642000 10.0.0.7:5060 sip:anna@10.0.0.7") == 0);
     EXPECT(strcmp(text_of("user carl"), "") == 0);
 
-    registrar_init(&r, places, 8);
-    EXPECT(saved_user_restore(&r, "user bob", text_of("user bob"), 5000, 1797638400000));
-    EXPECT(registrar_find_all(&r, "bob", 5000, all) == 2);
-    EXPECT(strcmp(all[0]->contact, "sip:bob-0x1f @10.0.0.9:5062") == 0 && all[0]->until_ms == 105000);
-    EXPECT(all[1]->address.ip == 0x0a000008 && all[1]->address.port == 5060 && all[1]->until_ms == 65000);
+    EXPECT(saved_user_read("bob", 1797638400000, &bob) && bob.count == 2);
+    EXPECT(bob.all[0].address.ip == 0x0a000008 && bob.all[0].address.port == 5060 &&
+           bob.all[0].until_ms == 1797638460000);
+    EXPECT(strcmp(bob.all[1].contact, "sip:bob-0x1f @10.0.0.9:5062") == 0 &&
+           bob.all[1].until_ms == 1797638500000);
 
     migrate_dialogs();
     const struct call *c = calls_load("4711@10.0.0.7");
