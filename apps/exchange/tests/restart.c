@@ -370,6 +370,39 @@ REAL_STORY(registrations_and_calls_are_asked_for_a_password, 1, "")
     remove(path_of("passwords"));
 }
 
+REAL_STORY(a_hidden_caller_is_named_only_in_the_record_and_the_first_403s_are_logged, 1, "")
+{
+    char to[400];
+    remove(path_of("store"));
+    EXPECT(passwords_set(path_of("passwords"), "carl", "secret") == NULL);
+    EXPECT(passwords_set(path_of("passwords"), "bob", "other") == NULL);
+    EXPECT(es_log_add_file("test", ES_LOG_WARNING, ES_LOG_TEXT, path_of("log")) == ES_OK);
+    open_exchange();
+    struct phone a = new_phone(), b = new_phone();
+    registers(&b, "bob", 3600, "");
+    EXPECT(hears(&b, "SIP/2.0 401 "));
+    const struct phone challenged = b;
+    registers(&b, "bob", 3600, answer_of(&challenged, "bob", "other", "REGISTER"));
+    EXPECT(hears(&b, "SIP/2.0 200 "));
+    for (int i = 0; i < 12; i++) {
+        registers(&a, "bob", 3600, answer_of(&challenged, "carl", "secret", "REGISTER"));
+        EXPECT(hears(&a, "SIP/2.0 403 "));
+    }
+    calls(&a, "anonymous", 1, answer_of(&challenged, "carl", "secret", "INVITE"));
+    EXPECT(hears(&b, "INVITE ") && strstr(b.heard, "sip:anonymous@") && !strstr(b.heard, "carl"));
+    answers(&b, "486 Busy Here");
+    EXPECT(hears(&a, "SIP/2.0 100 ") && hears(&a, "SIP/2.0 486 "));
+    says_in_call(&a, "ACK", 1, heard(&a, "To:", to));
+    close_exchange();
+    EXPECT(count_lines("calls.log", " carl bob ") == 1);
+    for (int i = 0; i < STORY_PATIENCE_MS && count_lines("log", "Further 403s") == 0; i++)
+        es_sleep(1);
+    EXPECT(es_log_remove_handler("test") == ES_OK);
+    EXPECT(count_lines("log", "403 for bob from 127.0.0.1: the telephone has the password of carl") == 10);
+    remove(path_of("log"));
+    remove(path_of("passwords"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -384,6 +417,7 @@ int main(void)
         cmocka_unit_test(the_neighbours_of_a_node_that_has_joined_start_without_a_file),
         cmocka_unit_test(a_change_of_the_old_os_process_waits_until_the_new_one_is_up),
         cmocka_unit_test(registrations_and_calls_are_asked_for_a_password),
+        cmocka_unit_test(a_hidden_caller_is_named_only_in_the_record_and_the_first_403s_are_logged),
     };
     signal(SIGXFSZ, SIG_IGN);
     choose_mapper_port();
