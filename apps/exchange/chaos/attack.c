@@ -1,272 +1,150 @@
-/* exchange/attack.c - the exchange under attack: an application beside it that kills its processes, wherever they stand in the tree.
+/* exchange/attack.c - an application beside the exchange that kills its processes, anywhere in the tree.
  *
- * The exchange knows nothing of this. The killer walks the tree from the root down, asking each supervisor for its children, and chooses evenly among the
- * kinds of processes that it finds; supervisors count as one kind, and take turns. Only the root is left alone: its end is the application's end, as in
- * OTP, and the next one up would be the operating system.
+ * A round kills a call, and then in random order a partition and each child of the root and of `front`. Only the
+ * root is left alone: its end is the application's end, as in OTP.
  *
- * Each kill is a line on stdout, with what became of it, and one in the exchange's journal: so whose call was lost for what can be told afterwards. */
+ * Each kill is a line in the exchange's journal, and one on stdout that names the successor. */
 #include "exchange.h"
 #include "attack.h"
+#include "victims.h"
 
-ES_ATOMS(killed);
+ES_ATOMS(killed, front, calls, partition, recovery);
 ES_ATOM(named_exchange, "exchange");
+ES_ATOM(of_call, "call");
+
+enum { KINDS_MAX = 32, TEXT_MAX = 32, SUCCESSOR_MS = 5000 };
+
+struct kind {
+    es_atom name;    /* `call`, `partition`, or the id of a child */
+    es_atom starter; /* which process starts its successor */
+};
+
+typedef struct {
+    int64_t next_ns, pause_ns, kills;
+    struct kind kinds[KINDS_MAX]; /* all but `call`; this round has not yet had the first `left` of them */
+    int count, left;
+    bool has_killed_call; /* in this round */
+} killer;
 
 /* ------------------------------------------------------------ the tree as it is now */
 
-enum { FOUND_MAX = 256, ID_MAX = 24 };
+/* The caller drops the list. It is empty while the supervisor does not run. */
+static es_term tree_children(es_pid supervisor)
+{
+    es_term children;
+    return !es_pid_is_none(supervisor) && es_which_children(supervisor, &children) == ES_OK ? children
+                                                                                            : es_nil();
+}
 
-struct found {
-    es_pid pid, parent;
-    char id[ID_MAX]; /* in the list of its supervisor */
-    const char *kind;
-};
+static es_pid tree_child(es_pid supervisor, es_atom id)
+{
+    es_term children = tree_children(supervisor), child;
+    es_pid found = ES_NO_PID, pid;
+    for (es_term rest = children; es_match(rest, ES_CONS(&child, &rest));)
+        if (es_match(child, ES_TUPLE(id, &pid, ES_ANY, ES_ANY)))
+            found = pid;
+    es_drop(children);
+    return found;
+}
 
-struct tree {
-    struct found all[FOUND_MAX];
-    int count;
-};
+/* The root, or a child of it. */
+static es_pid tree_supervisor(es_atom name)
+{
+    const es_pid root = es_whereis(named_exchange);
+    return es_atom_equal(name, named_exchange) ? root : tree_child(root, name);
+}
 
-/* The kinds, as this file calls them. */
-static const char *const workers[] = {"listener", "router", "registrar", "directory", "keeper",
-                                      "journal",  "board",  "records",   "guard",     "old_calls",
-                                      "call",     "leg",    "farewell"};
-static const char *const supervisors[] = {"front", "partition", "farewells", "calls"};
-enum { WORKERS = sizeof workers / sizeof *workers, SUPERVISORS = sizeof supervisors / sizeof *supervisors };
+/* `key` selects among calls and partitions. ES_NO_PID: that process does not run just now. */
+static es_pid tree_find(struct kind kind, es_term key)
+{
+    if (es_atom_equal(kind.name, of_call))
+        return es_registry_whereis(exchange_calls, key);
+    if (es_atom_equal(kind.name, partition))
+        return es_partition(&calls_supervisor, key);
+    return tree_child(tree_supervisor(kind.starter), kind.name);
+}
 
-enum { TEXT_MAX = 32 };
+/* ------------------------------------------------------------ a kill */
 
-/* A term as text, in `text`, which is given back. */
+#define SHOWN(x) shown(es_lend(ES_T(x)), (char[TEXT_MAX]){0})
+
 static const char *shown(es_term term, char text[static TEXT_MAX])
 {
     es_print(text, TEXT_MAX, term);
     return text;
 }
 
-static const char *shown_pid(es_pid pid, char text[static TEXT_MAX])
+static es_pid await_successor(struct kind kind, es_term key, es_pid victim)
 {
-    return shown(es_lend(ES_T(pid)), text);
-}
-
-static bool is(const char *a, const char *b)
-{
-    return strcmp(a, b) == 0;
-}
-
-static const char *known(const char *id)
-{
-    for (int i = 0; i < WORKERS; i++)
-        if (is(workers[i], id))
-            return workers[i];
-    for (int i = 0; i < SUPERVISORS; i++)
-        if (is(supervisors[i], id))
-            return supervisors[i];
-    return "root";
-}
-
-/* What a child is, by its place. */
-static const char *kind_of(const char *parent, const char *id)
-{
-    if (is(parent, "calls"))
-        return "partition";
-    if (is(parent, "farewells"))
-        return "farewell";
-    return known(id);
-}
-
-static bool is_supervisor(const char *kind)
-{
-    for (int i = 0; i < SUPERVISORS; i++)
-        if (is(supervisors[i], kind))
-            return true;
-    return is(kind, "root");
-}
-
-static void look_below(struct tree *tree, es_pid supervisor, const char *kind);
-
-static void note_child(struct tree *tree, es_pid supervisor, const char *kind, es_term child)
-{
-    es_term id;
-    es_pid pid;
-    if (tree->count == FOUND_MAX || !es_match(child, ES_TUPLE(&id, &pid, ES_ANY, ES_ANY)))
-        return; /* it does not run just now */
-    struct found *f = &tree->all[tree->count++];
-    *f = (struct found){.pid = pid, .parent = supervisor};
-    es_print(f->id, sizeof f->id, id);
-    f->kind = kind_of(kind, f->id);
-    if (is_supervisor(f->kind))
-        look_below(tree, pid, f->kind);
-}
-
-/* One of `group` whose parent is `parent`. False: there is none. */
-static bool note_one_in(struct tree *tree, es_atom group, es_pid parent, const char *kind)
-{
-    int64_t count;
-    es_pid *pids = exchange_members(group, &count);
-    const int64_t first = count > 0 ? (int64_t)(es_random() % (uint64_t)count) : 0;
-    bool is_found = false;
-    for (int64_t i = 0; i < count && !is_found && tree->count < FOUND_MAX; i++) {
-        const es_pid pid = pids[(first + i) % count];
-        es_info info;
-        is_found = es_process_info(pid, &info) && es_pid_equal(info.parent, parent);
-        if (is_found)
-            tree->all[tree->count++] = (struct found){.pid = pid, .parent = parent, .kind = kind};
+    for (const int64_t end_ms = exchange_now_ms() + SUCCESSOR_MS; exchange_now_ms() < end_ms; es_sleep(1)) {
+        const es_pid pid = tree_find(kind, key);
+        if (!es_pid_is_none(pid) && !es_pid_equal(pid, victim))
+            return pid;
     }
-    es_free(pids);
-    return is_found;
+    return ES_NO_PID;
 }
 
-/* Of the calls of a partition that are not over one stands for all, with one of its legs. */
-static void note_one_call(struct tree *tree, es_pid partition)
+/* False: there is no such process. */
+static bool kill_it(killer *self, struct kind kind, es_term key)
 {
-    if (note_one_in(tree, exchange_calls, partition, "call"))
-        note_one_in(tree, exchange_calls, tree->all[tree->count - 1].pid, "leg");
-}
-
-static es_term nth(es_term list, uint64_t n)
-{
-    es_term first = es_none();
-    do
-        (void)!es_match(list, ES_CONS(&first, &list));
-    while (n-- > 0);
-    return first;
-}
-
-static uint64_t length(es_term list)
-{
-    uint64_t count = 0;
-    while (es_match(list, ES_CONS(ES_ANY, &list)))
-        count++;
-    return count;
-}
-
-static void look_below(struct tree *tree, es_pid supervisor, const char *kind)
-{
-    es_term children = es_nil(), rest, child;
-    if (is(kind, "partition")) {
-        note_one_call(tree, supervisor);
-        return;
-    }
-    if (es_which_children(supervisor, &children) != ES_OK)
-        return; /* it has just ended */
-    const uint64_t count = length(children);
-    if (is(kind, "farewells") && count > 0)
-        note_child(tree, supervisor, kind, nth(children, es_random() % count));
-    else
-        for (rest = children; es_match(rest, ES_CONS(&child, &rest));)
-            note_child(tree, supervisor, kind, child);
-    es_drop(children);
-}
-
-static void look(struct tree *tree)
-{
-    tree->count = 0;
-    look_below(tree, es_whereis(named_exchange), "root");
-}
-
-/* One of that kind, or NULL. */
-static const struct found *one_of(const struct tree *tree, const char *kind)
-{
-    const struct found *chosen = NULL;
-    uint64_t seen = 0;
-    for (int i = 0; i < tree->count; i++)
-        if (is(tree->all[i].kind, kind) && es_random() % ++seen == 0)
-            chosen = &tree->all[i];
-    return chosen;
-}
-
-/* ------------------------------------------------------------ whose turn it is */
-
-typedef struct {
-    int64_t next_ns, pause_ns;
-    int bag[WORKERS + 1], left; /* all kinds in random order, then again; the last stands for a supervisor */
-    int supervisor;             /* which kind of them is next */
-    int64_t kills;
-} killer;
-
-static const char *draw_kind(killer *self)
-{
-    if (self->left == 0)
-        for (self->left = 0; self->left <= WORKERS; self->left++)
-            self->bag[self->left] = self->left;
-    int drawn = (int)(es_random() % (uint64_t)self->left), kind = self->bag[drawn];
-    self->bag[drawn] = self->bag[--self->left];
-    return kind < WORKERS ? workers[kind] : supervisors[self->supervisor++ % SUPERVISORS];
-}
-
-/* ------------------------------------------------------------ a kill */
-
-/* Who stands where `victim` stood, or none within a moment. */
-static es_pid successor(const struct found *victim)
-{
-    const int64_t give_up_ns = es_now_ns() + INT64_C(5000000000);
-    es_term children = es_nil(), rest, child, id;
-    es_pid found = ES_NO_PID, pid;
-    char text[TEXT_MAX];
-    while (es_pid_is_none(found) && es_now_ns() < give_up_ns &&
-           es_which_children(victim->parent, &children) == ES_OK) {
-        for (rest = children; es_match(rest, ES_CONS(&child, &rest));) {
-            bool runs = es_match(child, ES_TUPLE(&id, &pid, ES_ANY, ES_ANY));
-            if (runs && is(shown(id, text), victim->id) && !es_pid_equal(pid, victim->pid))
-                found = pid;
-        }
-        es_drop(children);
-        if (es_pid_is_none(found))
-            es_sleep(1);
-    }
-    return found;
-}
-
-static void tell_decision(const struct found *victim, const char *above, int64_t killed_ns)
-{
-    char text[TEXT_MAX];
-    es_pid next;
-    if (is(victim->kind, "call") || is(victim->kind, "leg"))
-        printf("all three of this call are stopped, none is started again; its telephones are told\n");
-    else if (is(victim->kind, "farewell"))
-        printf("temporary, not started again; the directory has another one say it\n");
-    else if (es_pid_is_none(next = successor(victim)))
-        printf("%s has not started it again\n", above);
-    else
-        printf("%s started it again after %.1f ms: %s\n", above, (double)(es_now_ns() - killed_ns) / 1e6,
-               shown_pid(next, text));
-    fflush(stdout);
-}
-
-static const char *kind_of_pid(const struct tree *tree, es_pid pid)
-{
-    for (int i = 0; i < tree->count; i++)
-        if (es_pid_equal(tree->all[i].pid, pid))
-            return tree->all[i].kind;
-    return "the root";
-}
-
-static void kill_it(killer *self, const struct tree *tree, const struct found *victim)
-{
-    es_info info = {0};
-    es_ref gone = es_monitor(victim->pid);
-    char text[TEXT_MAX];
-    (void)es_process_info(victim->pid, &info);
-    exchange_note(killed, victim->pid, victim->kind);
-    const int64_t now_ns = es_now_ns();
-    es_send_exit(victim->pid, es_am_kill);
+    const es_pid victim = tree_find(kind, key);
+    es_info info;
+    if (!es_process_info(victim, &info))
+        return false;
+    const es_ref gone = es_monitor(victim);
+    exchange_note(killed, victim, kind.name);
+    const int64_t killed_ns = es_now_ns();
+    es_send_exit(victim, es_am_kill);
     es_receive
         es_case(ES_TUPLE(es_am_DOWN, gone, ES_ANY, ES_ANY, ES_ANY)) {
         }
-    printf("kill %3lld  %-9s %-12s %-31s ", (long long)++self->kills, victim->kind,
-           shown_pid(victim->pid, text), info.label);
-    tell_decision(victim, kind_of_pid(tree, victim->parent), now_ns);
+    const es_pid next = await_successor(kind, key, victim);
+    printf("kill %3lld  %-10s %-12s %-31s %s ", (long long)++self->kills, SHOWN(kind.name), SHOWN(victim),
+           info.label, es_atom_equal(kind.starter, named_exchange) ? "the root" : SHOWN(kind.starter));
+    if (es_pid_is_none(next))
+        printf("has not started it again\n");
+    else
+        printf("started it again after %.1f ms: %s\n", (double)(es_now_ns() - killed_ns) / 1e6, SHOWN(next));
+    fflush(stdout);
+    return true;
+}
+
+static bool kill_call(killer *self)
+{
+    es_pid pid;
+    es_term keys, key;
+    if (victims_draw(&pid, 1) == 0 || es_registry_keys(exchange_calls, pid, &keys) != ES_OK)
+        return false;
+    self->has_killed_call =
+        es_match(keys, ES_CONS(&key, ES_ANY)) && kill_it(self, (struct kind){of_call, recovery}, key);
+    es_drop(keys);
+    return self->has_killed_call;
 }
 
 static void kill_one(killer *self)
 {
-    struct tree *tree = es_alloc(sizeof *tree);
-    const struct found *victim = NULL;
-    look(tree);
-    for (int tries = 0; !victim && tries < WORKERS + SUPERVISORS; tries++)
-        victim = one_of(tree, draw_kind(self));
-    if (victim)
-        kill_it(self, tree, victim);
-    es_free(tree);
+    if (self->left == 0) {
+        self->left = self->count;
+        self->has_killed_call = false;
+    }
+    if (!self->has_killed_call && kill_call(self))
+        return;
+    struct kind *drawn = &self->kinds[es_random() % (uint64_t)self->left], kind = *drawn;
+    *drawn = self->kinds[--self->left];
+    self->kinds[self->left] = kind;
+    kill_it(self, kind, es_lend(ES_T(self->kills)));
+}
+
+static void killer_add_children(killer *self, es_atom supervisor)
+{
+    es_term children = tree_children(tree_supervisor(supervisor)), child;
+    es_atom id;
+    for (es_term rest = children; es_match(rest, ES_CONS(&child, &rest));) {
+        if (self->count == KINDS_MAX - 1 || !es_match(child, ES_TUPLE(&id, ES_ANY, ES_ANY, ES_ANY)))
+            es_exit(es_am_badarg);
+        self->kinds[self->count++] = (struct kind){id, supervisor};
+    }
+    es_drop(children);
 }
 
 /* ------------------------------------------------------------ the killer */
@@ -291,18 +169,6 @@ static es_answer killer_info(killer *self, es_term message)
     return wait_for_next(self);
 }
 
-static void print_tree(void)
-{
-    struct tree *tree = es_alloc(sizeof *tree);
-    char pid[TEXT_MAX];
-    look(tree);
-    printf("The tree, and who will be killed in it:\n  root      left alone: its end is the end of the "
-           "application\n");
-    for (int i = 0; i < tree->count; i++)
-        printf("  %-9s %s\n", tree->all[i].kind, shown_pid(tree->all[i].pid, pid));
-    es_free(tree);
-}
-
 static es_answer killer_init(killer *self, es_term args)
 {
     int64_t rate = attack_setting("kills");
@@ -310,7 +176,9 @@ static es_answer killer_init(killer *self, es_term args)
     if (rate <= 0)
         return es_ignore();
     *self = (killer){.next_ns = es_now_ns(), .pause_ns = 1000000000 / rate};
-    print_tree();
+    killer_add_children(self, named_exchange);
+    killer_add_children(self, front);
+    self->kinds[self->count++] = (struct kind){partition, calls};
     return wait_for_next(self);
 }
 
