@@ -97,9 +97,8 @@ void exchange_find_callee(const struct sip_message *invite, struct bindings *out
     char number[SIP_USER_MAX];
     const char *user = invite->target.user;
 #ifdef EXCHANGE_HAS_BUG
-    /* scripts/exchange-upgrade takes the Call-ID from the journal, and the time from the log. */
+    /* soak/calls.py takes the Call-ID from the journal. */
     exchange_note(doomed, sip_text(invite, SIP_CALL_ID));
-    es_log(ES_LOG_WARNING, "call %s is about to crash", sip_text(invite, SIP_CALL_ID));
     bug_commit(BUG_NULL_READ);
 #endif
     if (is_forwarded(user, number)) {

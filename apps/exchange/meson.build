@@ -87,3 +87,10 @@ if exchange_sipp.found() and get_option('b_sanitize') == 'none'
     args: [engset_command, exchange_versions, '--rate', '10', '--hold-ms', '1000', '--seconds', '1', '--restart'],
     depends: engset_node, suite: 'exchange', timeout: 300)
 endif
+
+# `make demo` in a few seconds.
+if exchange_sipp.found() and jansson.found() and get_option('b_sanitize') == 'none'
+  test('exchange/demo', find_program('tests/demo.py'), args: meson.project_build_root(),
+    depends: [engset_command, engset_node, engset_observe, exchange_program, exchange_attacked, exchange_versions],
+    suite: 'exchange', timeout: 300)
+endif

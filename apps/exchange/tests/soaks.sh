@@ -5,7 +5,7 @@
 #   processes   processes of ATTACKED's calls crash, and it gets garbage
 #   kills       processes anywhere in ATTACKED's tree are killed, supervisors included
 #
-# The three together keep a core busy for half of the time. Only `long` judges how soon a telephone is told:
+# The three together keep a core busy for half of the time. Only `long` judges how soon a call is taken over:
 # restart.c does that with a simulated clock.
 set -u
 soak=$(dirname "$0")/../soak/single.py
