@@ -269,13 +269,23 @@ static void side_forget_request(struct call_side *side, int index)
         side->asked[i] = side->asked[i + 1];
 }
 
+static void side_add_request(struct call_side *side, const struct sip_message *m)
+{
+    for (int i = side->asked_count - 1; i >= 0; i--) {
+        const struct sip_message *old = side->asked[i];
+        if (old->head.cseq == m->head.cseq ||
+            (old->method == SIP_INVITE && m->method == SIP_INVITE && old->head.cseq < m->head.cseq))
+            side_forget_request(side, i);
+    }
+    if (side->asked_count == CALL_ASKED_MAX)
+        side_forget_request(side, 0);
+    side->asked[side->asked_count++] = m;
+}
+
 static void call_on_asked(struct call *c, struct call_side *asking, int other)
 {
-    side_forget_request(asking, side_find_request(asking, c->message->head.cseq));
-    if (asking->asked_count == CALL_ASKED_MAX)
-        side_forget_request(asking, 0);
     if (c->message->method != SIP_ACK)
-        asking->asked[asking->asked_count++] = c->message;
+        side_add_request(asking, c->message);
     leg_ask(leg_at(c, other), &asking->leg, c->message, call_plan(c, other, NULL));
 }
 

@@ -17,7 +17,8 @@ enum { CALL_SIDES_MAX = HUNT_MAX + 4, CALL_ASKED_MAX = 8, CALL_CALLER = 0, CALL_
 struct call_side {
     struct leg leg;
     es_bin kept; /* the datagram that is repeated */
-    /* Requests that wait for the other telephone's answer, the oldest first. An INVITE stays until its ACK. */
+    /* Requests that wait for the other telephone's answer, the oldest first. An INVITE stays until the next
+     * one: its answer comes again if the ACK is lost. */
     const struct sip_message *asked[CALL_ASKED_MAX];
     int asked_count;
 };

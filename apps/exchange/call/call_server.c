@@ -67,15 +67,16 @@ static void connection_report(connection *self, const struct call *c)
     }
 }
 
-/* Saves the call, carries out its steps, and frees it. False: it is over. */
+/* Saves the call, carries out its steps, and frees it. False: it is over. A line of calls.log
+ * is written first: a crash may then double it, but not lose it. */
 static bool connection_commit(connection *self, struct call *c)
 {
     const bool goes_on = !call_is_over(c);
     int sent = 0;
-    calls_save(self->key, c);
     for (int i = 0; i < 2; i++)
         if (c->ended[i])
             records_add(c->ended[i]);
+    calls_save(self->key, c);
     for (const struct call_step *step = c->steps; step; step = step->next)
         for (int i = 0; i < step->plan.send_count; i++) {
             if (sent++ == 0)

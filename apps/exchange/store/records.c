@@ -10,10 +10,12 @@ enum { TOGETHER_MAX = 64 };
 void records_add(const struct record *record)
 {
     if (site->folder[0])
-        es_cast(records, es_bytes(record, sizeof *record));
+        es_drop(exchange_ask(records, es_bytes(record, sizeof *record)));
 }
 
 typedef struct {
+    int count;
+    es_term waiting[TOGETHER_MAX]; /* whom to answer */
     size_t length;
     char bytes[TOGETHER_MAX * RECORD_LINE_MAX];
 } lines;
@@ -31,10 +33,15 @@ static es_answer write_lines(lines *self)
     if (fd >= 0)
         es_close((int)fd);
     self->length = 0;
+    while (self->count > 0) {
+        if (es_reply_to(self->waiting[--self->count], es_am_ok) == ES_ENOMEM)
+            es_exit(es_am_system_limit);
+        es_drop(self->waiting[self->count]);
+    }
     return es_noreply();
 }
 
-static es_answer records_cast(lines *self, es_term message)
+static es_answer records_call(lines *self, es_term message, es_from from)
 {
     struct record r;
     es_bin bytes;
@@ -42,24 +49,8 @@ static es_answer records_cast(lines *self, es_term message)
         return es_unknown(message);
     memcpy(&r, bytes.data, sizeof r);
     self->length += record_write(&r, self->bytes + self->length);
-    return self->length + RECORD_LINE_MAX > sizeof self->bytes ? write_lines(self)
-                                                               : es_with_timeout(es_noreply(), 0);
+    self->waiting[self->count++] = es_keep(from);
+    return self->count == TOGETHER_MAX ? write_lines(self) : es_with_timeout(es_noreply(), 0);
 }
 
-/* The supervisor's wish to end comes behind the last records. */
-static es_answer records_init(lines *self, es_term args)
-{
-    (void)self;
-    (void)args;
-    es_trap_exit(true);
-    return es_ok();
-}
-
-static void records_terminate(lines *self, es_term reason)
-{
-    (void)reason;
-    write_lines(self);
-}
-
-ES_SERVER(records_server, lines, .init = records_init, .cast = records_cast, .timeout = write_lines,
-          .terminate = records_terminate);
+ES_SERVER(records_server, lines, .call = records_call, .timeout = write_lines);

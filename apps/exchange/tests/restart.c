@@ -10,7 +10,7 @@
 #include "passwords.h"
 #include "phone.h"
 
-ES_ATOMS(node, neighbours, keeper, written, reader);
+ES_ATOMS(node, neighbours, keeper, written, records, reader);
 ES_ATOM(new_node, "exchange@10.0.0.2");
 ES_ATOM(front_, "front");
 ES_ATOM(named_exchange, "exchange");
@@ -157,6 +157,24 @@ SIMULATED_STORY(a_call_sends_nothing_before_it_is_written_unless_the_disk_hangs,
     EXPECT(hears(&a, "SIP/2.0 100 "));
     EXPECT(exchange_now_ms() - begun_ms >= 400 && exchange_now_ms() - begun_ms < 500);
     EXPECT(es_resume(es_whereis(keeper)) == ES_OK);
+    close_exchange();
+}
+
+REAL_STORY(a_line_of_calls_log_is_not_lost_with_its_writer, 1, "")
+{
+    char to[400];
+    remove(path_of("store"));
+    remove(path_of("calls.log"));
+    open_exchange();
+    struct phone a = new_phone(), b = new_phone();
+    connects(&a, &b, to);
+    EXPECT(es_suspend(es_whereis(records)) == ES_OK);
+    says_in_call(&a, "BYE", 2, to);
+    while (info_of(es_whereis(records)).messages == 0)
+        es_sleep(1);
+    kill_and_await(es_whereis(records));
+    EXPECT(hears(&b, "BYE ") && count_lines("calls.log", " anna bob ") == 1);
+    answers(&b, "200 OK");
     close_exchange();
 }
 
@@ -410,6 +428,7 @@ int main(void)
         cmocka_unit_test(a_full_disk_stops_no_telephone_and_what_was_not_written_is_written_later),
         cmocka_unit_test(a_call_goes_on_after_a_restart_while_it_rings_and_while_it_is_up),
         cmocka_unit_test(a_call_sends_nothing_before_it_is_written_unless_the_disk_hangs),
+        cmocka_unit_test(a_line_of_calls_log_is_not_lost_with_its_writer),
         cmocka_unit_test(the_file_is_replaced_when_it_is_long_and_loses_no_change),
         cmocka_unit_test(an_exchange_whose_root_has_ended_does_not_wait_for_its_router),
         cmocka_unit_test(a_call_of_format_1_goes_on_unless_it_is_older_than_a_call_may_be),

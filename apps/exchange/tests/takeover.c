@@ -61,6 +61,10 @@ SIMULATED_STORY(a_call_outlives_each_fault_in_each_phase, "")
         says_in_call(&a, "INVITE", 2, to);
         EXPECT(hears(&b, "INVITE "));
         inject(fault, &a, APART_MS);
+        const struct phone invited = b;
+        picks_up(&a, &b, 2, to);
+        b = invited; /* that ACK was lost */
+        a.count--;
         picks_up(&a, &b, 2, to);
         says_in_call(&a, "BYE", 3, to);
         EXPECT(hears(&a, "SIP/2.0 200 ") && hears(&b, "BYE "));
