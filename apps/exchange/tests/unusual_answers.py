@@ -15,9 +15,11 @@ import tempfile
 from dataclasses import dataclass
 from pathlib import Path
 
-from office.diverter import REPEATED
 from office.exchange import Exchange
 from unusual import SDP, acknowledgement, free_port, invite, request
+
+# What a response repeats of its request.
+REPEATED = re.compile(r'(?im)^(?:via|v|from|f|to|t|call-id|i|cseq)\s*:.*\r\n')
 
 PATIENCE_S = 20  # for one message; it takes some milliseconds
 
