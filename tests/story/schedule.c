@@ -6,6 +6,7 @@
 #include <unistd.h>
 #include <signal.h>
 #include <sys/time.h>
+#include "proc/node/node.h"
 #include "story.h"
 
 ES_ATOMS(ready, done, ask, answer);
@@ -29,6 +30,19 @@ static void play_on_one(void (*body)(void))
 static void play_on_two(void (*body)(void))
 {
     play_on(2, body);
+}
+
+/* For tests of an order: no turn ends by time, and no second thread gets the scheduler. */
+static void play_without_watchdog(void (*body)(void))
+{
+    atomic_store(&is_over, false);
+    story_begin(body);
+    assert_int_equal(es_node_start(&(es_options){.schedulers = 1}), ES_OK);
+    esi_watchdog_stop();
+    es_spawn(story_first, (void *)NULL);
+    while (!story_notes.is_told)
+        usleep(1000);
+    story_check(es_node_stop(STORY_PATIENCE_MS), "node without a watchdog", 0);
 }
 
 static UNCHECKED void compute(int rounds_of)
@@ -63,17 +77,6 @@ static void spawn_busy(int64_t from, int64_t to, es_priority priority)
     }
 }
 
-/* A process that was in its turn when others came may have lost its scheduler. It finishes that turn
- * beside them. */
-static void until_it_has_no_turn(int64_t number)
-{
-    es_info info;
-    while (es_process_info(busy[number], &info) && info.state == ES_STATE_RUNNING)
-        es_sleep(1);
-}
-
-/* False also if the thread of the normal process is without a core for long: a spare thread then runs the
- * low one alone. */
 static bool normal_has_more_turns_than_low(void)
 {
     for (const int64_t before = turns[8]; turns[8] == before;)
@@ -84,20 +87,15 @@ static bool normal_has_more_turns_than_low(void)
     return turns[8] - normal > 2 * (turns[9] - low);
 }
 
-STORY_WITH(normal_waits_for_high_but_low_gets_its_share_beside_normal, 1, "PRC-09", play_on_one)
+STORY_WITH(normal_waits_for_high_but_low_gets_its_share_beside_normal, 1, "PRC-09", play_without_watchdog)
 {
     es_set_priority(ES_PRIORITY_MAX);
     spawn_busy(8, 9, ES_PRIORITY_NORMAL);
     spawn_busy(9, 10, ES_PRIORITY_LOW);
-    bool has_more = false;
-    for (int i = 0; i < 3 && !has_more; i++)
-        has_more = normal_has_more_turns_than_low();
-    EXPECT(has_more);
+    EXPECT(normal_has_more_turns_than_low());
     spawn_busy(0, 8, ES_PRIORITY_HIGH);
     while (atomic_load(&turns[7]) < 1)
         es_sleep(1);
-    until_it_has_no_turn(8);
-    until_it_has_no_turn(9);
     int64_t normal = atomic_load(&turns[8]), low = atomic_load(&turns[9]), high = atomic_load(&turns[0]);
     while (atomic_load(&turns[0]) < high + 100)
         es_sleep(1);
@@ -418,28 +416,14 @@ static void notes_itself_and_spawns_three(es_term argument)
         es_spawn(notes_itself_and_spawns_three, number * 10 + i);
 }
 
-/* Returns whether one thread has run them all. On a busy machine the watchdog may give the scheduler to a
- * second one. */
-static bool family_runs_in_one_thread(void)
-{
-    es_node_info before, after;
-    started = 0;
-    ancestor = es_self();
-    es_node_info_get(&before);
-    for (int64_t i = 1; i <= 3; i++)
-        es_spawn(notes_itself_and_spawns_three, i);
-    EXPECT(got(go)); /* a timer that wakes this process earlier would take the next slot from a child */
-    while (es_processes(NULL, 0) > before.processes)
-        es_sleep(1);
-    es_node_info_get(&after);
-    return after.handovers == before.handovers;
-}
-
-STORY_WITH(children_run_in_the_order_of_their_birth_and_grandchildren_before_their_uncles, 1, "", play_on_one)
+STORY_WITH(children_run_in_the_order_of_their_birth_and_grandchildren_before_their_uncles, 1, "",
+           play_without_watchdog)
 {
     static const int64_t expected[] = {1, 11, 12, 13, 2, 21, 22, 23, 3, 31, 32, 33};
-    while (!family_runs_in_one_thread()) {
-    }
+    ancestor = es_self();
+    for (int64_t i = 1; i <= 3; i++)
+        es_spawn(notes_itself_and_spawns_three, i);
+    EXPECT(got(go));
     EXPECT(started == FAMILY);
     for (int i = 0; i < FAMILY; i++)
         EXPECT(order[i] == expected[i]);
@@ -482,10 +466,9 @@ static void relays_a_flood(es_term argument)
         es_send(starter, done);
 }
 
-/* On a busy machine the watchdog may end a turn at any time, so only some rounds must show the order. */
-STORY_WITH(a_flooded_receiver_runs_before_the_queue_but_the_one_that_it_floods_does_not, 1, "", play_on_one)
+STORY_WITH(a_flooded_receiver_runs_before_the_queue_but_the_one_that_it_floods_does_not, 1, "",
+           play_without_watchdog)
 {
-    int rounds_in_order = 0;
     const es_pid bystander = es_spawn(stands_by);
     for (int round = 0; round < 20; round++) {
         for (int i = 0; i < RELAYS; i++) {
@@ -496,9 +479,8 @@ STORY_WITH(a_flooded_receiver_runs_before_the_queue_but_the_one_that_it_floods_d
         const int before = bystander_turns;
         floods(relays[0]);
         EXPECT(got(done));
-        rounds_in_order += turns_at_first_message[0] == before && turns_at_first_message[1] > before;
+        EXPECT(turns_at_first_message[0] == before && turns_at_first_message[1] > before);
     }
-    EXPECT(rounds_in_order >= 5);
     es_send_exit(bystander, es_am_kill);
 }
 
@@ -515,7 +497,7 @@ static void is_told_much(void)
 }
 
 /* A process frees at most 4000 messages in one turn. */
-STORY_WITH(a_process_that_ends_with_many_messages_lets_others_run_meanwhile, 1, "", play_on_one)
+STORY_WITH(a_process_that_ends_with_many_messages_lets_others_run_meanwhile, 1, "", play_without_watchdog)
 {
     es_node_info before, now;
     es_ref end;
