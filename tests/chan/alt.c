@@ -188,7 +188,7 @@ STORY(a_process_that_is_killed_in_es_alt_leaves_no_clause, "CHN-12")
     es_pid pid = es_spawn(waits_for_many);
     es_ref ref = es_monitor(pid);
     EXPECT(got(go));
-    for (int i = 0; i < 10; i++)
+    for (es_info info; es_process_info(pid, &info) && info.state != ES_STATE_WAITING;)
         es_yield();
     es_send_exit(pid, es_am_kill);
     EXPECT(got(ES_TUPLE(es_am_DOWN, ref, ES_ANY, ES_ANY, ES_ANY)));

@@ -250,9 +250,15 @@ static bool is_found_by_sanitizers(unsigned i)
     return mistakes[i].run == runs_callback_is_null || strcmp(mistakes[i].reason, "{not_owner,") == 0;
 }
 
+/* A receive would turn each object into a tuple, and free it. */
+static void keeps_its_messages(void)
+{
+    es_sleep(ES_INFINITY);
+}
+
 static void all_mistakes(void)
 {
-    taker = es_spawn(waits);
+    taker = es_spawn(keeps_its_messages);
     for (unsigned i = 0; i < sizeof mistakes / sizeof *mistakes; i++) {
         char text[200] = "";
         es_ref ref;
@@ -274,7 +280,6 @@ static void all_mistakes(void)
             printf("%s ended with %s\n", mistakes[i].name, text);
     }
     EXPECT(es_is_alive(taker));
-    es_send(taker, never_sent);
 }
 
 CASE(a_mistake_that_compiles_ends_its_process_with_the_reason_of_the_check, 1, "")

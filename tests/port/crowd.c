@@ -109,14 +109,14 @@ static void connect_client(int fd, const es_address *at)
 /* Returns when `server` is in a pause whose time does not run out. */
 static void stop_clock_in_a_pause(es_pid server)
 {
-    es_info info;
     test_clock_ns = es_now_ns();
     accepts = 0;
     esi_enter();
     esi_pause_closed();
     esi_leave();
-    while (!accepts || (es_process_info(server, &info) && info.state != ES_STATE_WAITING))
+    while (!accepts)
         es_yield();
+    until_it_waits(server);
 }
 
 REAL_STORY(a_listener_without_descriptors_pauses_and_recovers_and_the_others_are_served, 1, "RES-04")

@@ -179,7 +179,8 @@ static int64_t memory_of(es_pid p)
 {
     es_info info = {0};
     add_to(p, 1);
-    EXPECT(es_is_alive(p) && es_process_info(p, &info));
+    while (EXPECT(es_process_info(p, &info)) && info.state != ES_STATE_WAITING) /* it still has the request */
+        es_yield();
     return info.memory_bytes;
 }
 
@@ -194,18 +195,13 @@ STORY(to_have_been_suspended_costs_nothing, "")
 
 STORY(debugging_that_is_off_costs_nothing, "SYS-05")
 {
-    es_info before, meanwhile, after;
     es_pid p = started();
-    add_to(p, 1);
-    EXPECT(es_process_info(p, &before));
+    const int64_t before = memory_of(p);
     EXPECT(es_sys_statistics(p, true) == ES_OK && es_sys_log(p, 10) == ES_OK &&
            es_sys_trace(p, true) == ES_OK);
-    add_to(p, 1);
-    EXPECT(es_process_info(p, &meanwhile) && meanwhile.memory_bytes > before.memory_bytes);
+    EXPECT(memory_of(p) > before);
     EXPECT(es_sys_no_debug(p) == ES_OK);
-    add_to(p, 1);
-    EXPECT(es_is_alive(p)); /* `p` has finished the call */
-    EXPECT(es_process_info(p, &after) && after.memory_bytes == before.memory_bytes);
+    EXPECT(memory_of(p) == before);
 }
 
 STORY(timeouts_and_last_replies_are_events, "SYS-05")

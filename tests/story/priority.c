@@ -88,10 +88,9 @@ STORY(a_message_with_priority_is_found_in_a_long_mailbox, "")
                 EXPECT(number == i);
 }
 
-static bool asks_for_more(es_ref alias)
+static bool asks_for_more(es_ref alias, int *times)
 {
-    static _Thread_local int times;
-    if (times++ == 0)
+    if ((*times)++ == 0)
         es_send_priority(alias, 1);
     look_for_nothing(); /* a receive in a guard takes what has arrived */
     return false;
@@ -101,10 +100,11 @@ STORY(a_message_with_priority_that_comes_during_a_guard_is_seen, "")
 {
     es_ref alias = es_alias(ES_ALIAS_EXPLICIT_UNALIAS | ES_ALIAS_PRIORITY);
     int64_t number = 0;
+    int times = 0;
     es_send(es_self(), second);
     es_send(es_self(), 2);
     es_receive {
-        es_case_when(second, asks_for_more(alias)) {
+        es_case_when(second, asks_for_more(alias, &times)) {
         }
         es_case(&number) {
         }
