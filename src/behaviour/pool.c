@@ -176,8 +176,33 @@ static void dismiss(pool_state *p, struct pool_worker *worker)
     es_free(worker);
 }
 
+static void worker_ended(pool_state *p, struct pool_worker *worker)
+{
+    if (worker->user.monitor.id)
+        es_demonitor(worker->user.monitor, ES_DEMONITOR_FLUSH);
+    esi_list_remove(&worker->in_pool);
+    es_free(worker);
+    p->count--;
+    if (p->count < pool_size_of(p))
+        add_worker(p);
+    serve_queue(p);
+}
+
+/* A user learns of a crash before the pool gets the EXIT. relaxed: the inbox is closed before the user is
+ * notified, and the user's message orders that before this read. */
+static bool worker_is_alive(const struct pool_worker *worker)
+{
+    struct esi_process *process = esi_process_slot(worker->pid.id);
+    return process && atomic_load_explicit(&process->inbox, memory_order_relaxed) != ESI_INBOX_CLOSED &&
+           esi_process_is(process, worker->pid.id);
+}
+
 static void come_back(pool_state *p, struct pool_worker *worker)
 {
+    if (!worker_is_alive(worker)) {
+        worker_ended(p, worker);
+        return;
+    }
     es_demonitor(worker->user.monitor, ES_DEMONITOR_FLUSH);
     worker->user = (struct pool_user){0};
     esi_list_remove(&worker->in_pool);
@@ -288,18 +313,6 @@ static struct pool_worker *worker_with(pool_state *p, es_pid pid)
                 return WORKER_OF(node);
         }
     return NULL;
-}
-
-static void worker_ended(pool_state *p, struct pool_worker *worker)
-{
-    if (worker->user.monitor.id)
-        es_demonitor(worker->user.monitor, ES_DEMONITOR_FLUSH);
-    esi_list_remove(&worker->in_pool);
-    es_free(worker);
-    p->count--;
-    if (p->count < pool_size_of(p))
-        add_worker(p);
-    serve_queue(p);
 }
 
 static es_answer pool_info(void *self, es_term message)

@@ -228,6 +228,28 @@ STORY(a_worker_that_crashes_is_replaced, "")
         es_yield();
 }
 
+static void squares_once(es_term pool)
+{
+    es_term answer = es_none();
+    EXPECT(es_pool_call(pool, ES_TUPLE(square, 3), STORY_PATIENCE_MS, &answer) == ES_OK &&
+           es_match(answer, 9));
+}
+
+/* The pool gets the worker back before its EXIT, as after a call that has crashed it. */
+STORY(a_worker_that_has_ended_is_not_handed_out, "")
+{
+    es_pid pool = up(&narrow_pool), worker_pid;
+    EXPECT(es_pool_take(pool, 5000, &worker_pid) == ES_OK);
+    es_ref end;
+    const es_pid user = es_spawn_monitor(&end, squares_once, pool);
+    while (!has(pool, 1, 1))
+        es_yield();
+    EXPECT(es_sys_suspend(pool) == ES_OK && es_pool_give(pool, worker_pid) == ES_OK);
+    es_send_exit(worker_pid, es_am_kill);
+    wait_for_end(worker_pid);
+    EXPECT(es_sys_resume(pool) == ES_OK && got_down(end, user, es_am_normal));
+}
+
 STORY(a_pool_whose_workers_do_not_start_does_not_either, "")
 {
     es_term why = es_none();
@@ -402,6 +424,7 @@ int main(void)
         cmocka_unit_test(a_process_that_ends_while_it_waits_leaves_its_place_to_others),
         cmocka_unit_test(a_worker_is_given_back_only_by_the_process_that_has_it),
         cmocka_unit_test(a_worker_that_crashes_is_replaced),
+        cmocka_unit_test(a_worker_that_has_ended_is_not_handed_out),
         cmocka_unit_test(a_pool_whose_workers_do_not_start_does_not_either),
         cmocka_unit_test(a_pool_that_does_not_start_leaves_no_worker),
         cmocka_unit_test(the_workers_end_with_the_pool),
