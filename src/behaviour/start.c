@@ -51,12 +51,20 @@ static void start_await_end(es_pid pid)
         }
 }
 
-/* Kills a process that did not answer in time, and waits for its end. Removes its EXIT too. The link stays
- * until the kill is sent, so that no process is left if the caller ends in between. */
+static void start_kill(void *id)
+{
+    (void)!es_send_exit((es_pid){.id = (uintptr_t)id}, es_am_kill); /* a destructor cannot wait for memory */
+}
+
+/* Kills a process that did not answer in time, and waits for its end. The link goes first, or the kill could
+ * end the caller too. The destructor leaves no process if the caller ends in between. */
 static void end_unready(es_pid pid)
 {
-    ESI_RETRY(es_send_exit(pid, es_am_kill));
+    void *id = (void *)(uintptr_t)pid.id;
+    ESI_RETRY(es_own(id, start_kill));
     flush_exit(pid);
+    ESI_RETRY(es_send_exit(pid, es_am_kill));
+    es_disown(id);
     start_await_end(pid);
 }
 

@@ -103,6 +103,15 @@ STORY(a_start_that_takes_too_long_leaves_no_process, "GSV-05 SYS-07")
     EXPECT(is_quiet());
 }
 
+/* In some rounds the caller's turn ends with the kill. */
+SIMULATED_STORY(the_kill_after_a_timeout_does_not_reach_a_linked_caller, "")
+{
+    es_pid pid;
+    for (int i = 0; i < 200; i++)
+        EXPECT(es_try_start(ES_WITH(.link = true, .start_timeout_ms = 5), &counter_server,
+                            ES_TUPLE(slow, 10000), &pid, NULL) == ES_ETIMEOUT);
+}
+
 /* When a start has failed, the process has ended and its name is free: the caller may try again at once. */
 STORY(a_start_that_failed_leaves_no_process, "")
 {
@@ -222,6 +231,7 @@ int main(void)
         cmocka_unit_test(init_that_exits_gives_its_reason),
         cmocka_unit_test(the_reason_of_a_failed_start_is_in_its_message),
         cmocka_unit_test(a_start_that_takes_too_long_leaves_no_process),
+        cmocka_unit_test(the_kill_after_a_timeout_does_not_reach_a_linked_caller),
         cmocka_unit_test(a_start_that_failed_leaves_no_process),
         cmocka_unit_test(a_start_under_a_taken_name_gives_the_process_that_has_it),
         cmocka_unit_test(of_a_process_that_is_killed_in_init_no_exit_message_remains),
