@@ -6,6 +6,7 @@
 #include "story.h"
 #include "base/log.h"
 #include "proc/fault/report.h"
+#include "process_memory.h"
 
 ES_ATOMS(add, in, out, statistics, no_statistics, no_debug, unknown_debug, start_time, current_time,
          messages_in, messages_out, ping, print, install, r, quit, told, idle);
@@ -177,11 +178,8 @@ REAL_STORY(a_line_of_a_trace_is_written_though_its_process_is_killed, 1, "")
 
 static int64_t memory_of(es_pid p)
 {
-    es_info info = {0};
     add_to(p, 1);
-    while (EXPECT(es_process_info(p, &info)) && info.state != ES_STATE_WAITING) /* it still has the request */
-        es_yield();
-    return info.memory_bytes;
+    return memory_when_waiting(p);
 }
 
 STORY(to_have_been_suspended_costs_nothing, "")

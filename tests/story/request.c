@@ -137,7 +137,10 @@ STORY(requests_can_be_waited_for_together, "")
         EXPECT(es_requests_add(set, es_send_request(p, i * 10), ES_TUPLE(label, i)) == ES_OK);
     EXPECT(es_requests_add(set, es_send_request(dead_pid(), get), first) == ES_OK);
     EXPECT(es_requests_size(set) == 4 && es_requests_list(set, ids, labels, 4) == 4);
-    EXPECT(es_match(labels[2], ES_TUPLE(label, 2)) && es_is(labels[3], first));
+    int listed = 0; /* in no particular order */
+    for (int i = 0; i < 4; i++)
+        listed |= es_match(labels[i], ES_TUPLE(label, &n)) ? 1 << n : es_is(labels[i], first) << 3;
+    EXPECT(listed == 0xf);
     EXPECT(es_requests_add(set, ids[1], second) == ES_EEXIST);
     for (int i = 0; i < 4; i++) {
         es_err error = es_requests_receive(set, 5000, true, &got_it);

@@ -1,6 +1,7 @@
 /* statem_end.c - how a state machine ends, hibernates, and refuses events. */
 #include "statem.h"
 #include "outcome.h"
+#include "process_memory.h"
 
 /* The machine gets `request`, tells `told`, and ends with `reason`. */
 #define ends_by(machine, enters, request, told, reason)          \
@@ -104,14 +105,14 @@ MACHINE(callers_of_postponed_calls_hear_of_the_end, "GST-29")
 
 MACHINE(a_machine_that_hibernates_wakes_on_an_event, "GST-30")
 {
-    es_info before, after;
     es_pid pid = begun(machine, ES_NIL);
     es_cast(pid, DO(a, AFTER(es_am_timeout, 0, t)));
     EXPECT(is_told("s1 cast a; s1 timeout t"));
-    EXPECT(es_is(es_call(pid, DO(b, ES_TUPLE(reply, x)), 5000), x) && es_process_info(pid, &before));
+    EXPECT(es_is(es_call(pid, DO(b, ES_TUPLE(reply, x)), 5000), x));
+    const int64_t before = memory_when_waiting(pid);
     EXPECT(es_is(es_call(pid, DO(c, hibernate, ES_TUPLE(reply, x)), 5000), x));
-    EXPECT(es_is(es_call(pid, DO(d, ES_TUPLE(reply, x)), 5000), x) && es_process_info(pid, &after));
-    EXPECT(after.memory_bytes < before.memory_bytes);
+    EXPECT(es_is(es_call(pid, DO(d, ES_TUPLE(reply, x)), 5000), x));
+    EXPECT(memory_when_waiting(pid) < before);
     EXPECT(is_told("s1 call b; s1 call c; s1 call d"));
     /* The time-out wakes the machine, not a message. */
     es_cast(pid, DO(a, hibernate, ES_TUPLE(named, x, 3, p)));

@@ -1,5 +1,6 @@
 /* statem_sys.c - requests of sys to a state machine, and its memory. */
 #include "statem.h"
+#include "process_memory.h"
 
 typedef struct {
     int64_t count;
@@ -89,11 +90,10 @@ ES_SERVER(lamp_server, lamp);
 /* The memory of the process when it has handled all its messages. */
 static int64_t memory_of(es_pid pid)
 {
-    es_info info = {0};
     es_term state = es_none();
-    EXPECT(es_sys_get_state(pid, &state) == ES_OK && es_is_alive(pid) && es_process_info(pid, &info));
+    EXPECT(es_sys_get_state(pid, &state) == ES_OK);
     es_drop(state);
-    return info.memory_bytes;
+    return memory_when_waiting(pid);
 }
 
 /* Postpones `a` until it is in the state s2. `b` starts a state time-out of 30 ms. */

@@ -17,4 +17,13 @@ static inline int64_t memory_of_processes(void)
     return bytes;
 }
 
+/* In bytes, when `pid` waits: a server still has the request when its caller has the reply. 0: it has ended. */
+static inline int64_t memory_when_waiting(es_pid pid)
+{
+    for (es_info info; es_process_info(pid, &info); es_yield())
+        if (info.state == ES_STATE_WAITING)
+            return es_process_info(pid, &info) ? info.memory_bytes : 0; /* the first reading may be mixed */
+    return 0;
+}
+
 #endif

@@ -147,9 +147,13 @@ static void connects_with_failing_allocation(es_term number)
 REAL_STORY(the_caller_goes_on_whichever_allocation_fails, 1, "")
 {
     int fails_at = 0;
-    do
-        wait_for_end(es_spawn(connects_with_failing_allocation, ++fails_at));
-    while (esi_fail_stop());
+    do {
+        es_ref end; /* a later monitor could be the allocation that fails */
+        es_spawn_monitor(&end, connects_with_failing_allocation, ++fails_at);
+        es_receive
+            es_case(ES_TUPLE(es_am_DOWN, end, ES_ANY, ES_ANY, ES_ANY)) {
+            }
+    } while (esi_fail_stop());
     EXPECT(fails_at > 4); /* at least the messages of the attempts */
 }
 

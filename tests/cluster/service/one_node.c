@@ -5,6 +5,8 @@
 
 ES_ATOMS(tester, store, copy, nodes, lease_ms, number_folder, bad_service, broken, outer);
 ES_ATOM(guard, "service/subtree/guard");
+ES_ATOM(child_guard, "service/child/guard");
+ES_ATOM(whole_guard, "service/whole/guard");
 
 /* A file of the first format. Its number is ahead of the wall clock. */
 static const char number_file_1[] = "engset service number 1\n4000000000000000000\n";
@@ -139,15 +141,20 @@ STORY(a_copy_that_cannot_start_gives_its_reason, "")
 
 STORY(no_copy_outlives_a_process_of_the_service, "")
 {
+    const es_atom guards[] = {child_guard, guard, whole_guard, guard};
     begin();
     hangs = true;
     for (int i = 0; i < KINDS + 1; i++) {
         const es_pid service = es_start(i < KINDS ? kinds[i] : &subtree, 0);
-        const struct copy c = next_copy();
-        es_send_exit(i < KINDS ? service : es_whereis(guard), es_am_kill);
+        struct copy c = next_copy();
+        const es_pid its_guard = es_whereis(guards[i]);
+        es_send_exit(i < KINDS ? service : its_guard, es_am_kill);
         wait_for_end(service);
-        wait_for_end(c.server);
-        wait_for_end(c.helper);
+        wait_for_end(its_guard);
+        do { /* a supervisor may restart the server before it is killed itself */
+            wait_for_end(c.server);
+            wait_for_end(c.helper);
+        } while (there_is(ES_TUPLE(copy, &c.server, &c.helper, ES_ANY)));
     }
 }
 
