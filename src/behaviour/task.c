@@ -4,6 +4,7 @@
 
 #include <engset/link.h>
 #include <engset/receive.h>
+#include "behaviour/retry.h"
 #include "behaviour/why.h"
 #include "link/monitor.h"
 #include "proc/process/memory.h"
@@ -317,8 +318,10 @@ static struct one *first_due(struct each *each)
 static ES_NORETURN void leave_all(struct each *each)
 {
     for (int i = 0; i < each->options.max_concurrency; i++)
-        if (!es_pid_is_none(each->running[i].pid))
-            es_send_exit(each->running[i].pid, es_am_kill);
+        if (!es_pid_is_none(each->running[i].pid)) {
+            es_unlink(each->running[i].pid); /* or the caller could end with `killed` */
+            ESI_RETRY(es_send_exit(each->running[i].pid, es_am_kill));
+        }
     es_exit(es_am_timeout);
 }
 

@@ -377,6 +377,16 @@ STORY(one_of_many_tasks_that_is_late_is_killed_or_ends_their_starter, "")
     EXPECT(is_quiet());
 }
 
+/* In some rounds the starter's turn ends with a kill. */
+SIMULATED_STORY(the_kills_of_late_tasks_do_not_change_the_reason_of_their_starter, "")
+{
+    for (int i = 0; i < 100; i++) {
+        es_ref ref;
+        es_spawn_monitor(&ref, does_each_in_time, ES_LIST(forever, forever, forever));
+        EXPECT(got_down(ref, ES_ANY, es_am_timeout));
+    }
+}
+
 static void no_report(const char *text, size_t length)
 {
     (void)text, (void)length;
@@ -405,6 +415,7 @@ int main(void)
         cmocka_unit_test(more_may_run_at_once_than_there_are),
         cmocka_unit_test(one_of_many_tasks_that_crashes_ends_their_starter_unless_it_traps),
         cmocka_unit_test(one_of_many_tasks_that_is_late_is_killed_or_ends_their_starter),
+        cmocka_unit_test(the_kills_of_late_tasks_do_not_change_the_reason_of_their_starter),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
