@@ -84,7 +84,7 @@ static es_ref monitor_gone_down(es_pid *pid)
     *pid = es_spawn(exits_when_told);
     es_ref ref = es_monitor(*pid);
     tell_to_exit(*pid, r);
-    wait_for_end(*pid); /* this DOWN came behind that of the first monitor */
+    EXPECT(stays_there(ES_TUPLE(es_am_DOWN, ref, ES_ANY, ES_ANY, ES_ANY)));
     return ref;
 }
 
@@ -178,7 +178,9 @@ STORY(four_monitors_of_which_two_are_flushed, "MON-12")
     es_ref m1 = es_monitor(p), m2 = es_monitor(p), m3 = es_monitor(p), m4 = es_monitor(p);
     EXPECT(es_demonitor(m1, ES_DEMONITOR_FLUSH));
     tell_to_exit(p, r);
-    wait_for_end(p);
+    const es_ref left[] = {m2, m3, m4};
+    for (int i = 0; i < 3; i++)
+        EXPECT(stays_there(ES_TUPLE(es_am_DOWN, left[i], ES_ANY, ES_ANY, ES_ANY)));
     EXPECT(es_demonitor(m3, ES_DEMONITOR_FLUSH));
     EXPECT(es_demonitor(m4, 0));
     EXPECT(there_is(ES_TUPLE(es_am_DOWN, m2, es_am_process, p, r)));

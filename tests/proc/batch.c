@@ -82,10 +82,14 @@ static void test_each_receiver_gets_its_messages_in_order(void **state)
     }
 }
 
+static _Atomic(bool) is_sent;
+
 static void counts_until_zero(void)
 {
     int64_t number = 1;
     tell_end(&ends[0]);
+    while (!is_sent) /* the sender's turn may end at any message */
+        es_yield();
     for (seen = 0; number != 0; seen++)
         es_receive {
             es_case(&number) {
@@ -103,6 +107,7 @@ static void sends_over_the_limit(void *unused)
     for (int64_t number = 1; number <= 2 * LIMIT; number++)
         add(receiver, number);
     send_batch();
+    is_sent = true;
     wait_end(&ends[0]);
 }
 

@@ -116,7 +116,7 @@ STORY(a_parent_that_supervises_a_handler_gets_the_managers_exit_too, "GEV-17")
     EXPECT(es_event_add_supervised(m, ES_HANDLER(audit_handler), none, NULL) == ES_OK);
     EXPECT(es_stop_process(m, r, 5000) == ES_OK);
     EXPECT(there_is(ES_TUPLE(gen_event_EXIT, audit_name(), es_am_shutdown)));
-    EXPECT(there_is(ES_TUPLE(es_am_EXIT, m, r)));
+    EXPECT(got_exit(m, r)); /* it comes after the DOWN for which the stop waits */
     EXPECT(is_quiet());
 }
 

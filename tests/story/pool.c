@@ -281,7 +281,7 @@ STORY(the_workers_end_with_the_pool, "")
         es_ref ref = es_monitor(one);
         EXPECT(es_stop_process(pool, es_from_atom(i ? es_am_normal : es_am_shutdown), 5000) == ES_OK);
         /* The worker ends before the pool. */
-        EXPECT(there_is(ES_TUPLE(es_am_DOWN, ref, ES_ANY, one, es_am_shutdown)));
+        EXPECT(!es_process_info(one, &(es_info){0}) && got_down(ref, one, es_am_shutdown));
     }
 }
 

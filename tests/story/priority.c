@@ -183,6 +183,7 @@ STORY(a_down_message_can_have_priority, "")
     es_receive
         es_case(ES_TUPLE(es_am_DOWN, usual, ES_ANY, ES_ANY, ES_ANY)) {
         }
+    EXPECT(stays_there(ES_TUPLE(es_am_DOWN, ref, ES_ANY, ES_ANY, ES_ANY)));
     es_receive
         es_case(&message)
             EXPECT(es_match(message, ES_TUPLE(es_am_DOWN, ref, ES_ANY, ES_ANY, ES_ANY)));
