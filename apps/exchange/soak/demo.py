@@ -12,7 +12,6 @@ import shutil
 import statistics
 import subprocess
 import sys
-import textwrap
 from collections import Counter
 from pathlib import Path
 
@@ -63,7 +62,7 @@ class Table:
 
     def __init__(self, scene: single.Single, total_s: float) -> None:
         self.telephones, self.journal = scene.telephones, Lines(scene.node.lives[0].journal)
-        self.due_s = [min(total_s * row / ROWS, 3 ** row) for row in range(1, ROWS)]  # a long run shows its first rows early
+        self.due_s = [min(total_s * row / ROWS, 5 ** row) for row in range(1, ROWS)]  # a long run shows its first rows early
         self.unsettled: list[Call] = []
         self.settled = Counter[bool]()  # by whether they were carried
         self.second, self.faults, self.victim = -1, 0, ''
@@ -95,7 +94,7 @@ class Kills(single.Single):
         options, hold_s = self.options, self.options.hold_ms / 1000
         length = 'until Ctrl-C' if options.seconds == KEEP_S else f'{options.seconds + hold_s:,.0f} s'
         tell('', f'Scene 1 of 4: a telephone exchange whose parts keep failing ({length})',
-             f'  Telephones make {options.rate:,} calls a second. Each lasts {hold_s:g} s, in its own Engset process.')
+             f'  Telephones make {options.rate:,} calls a second. Each lasts {hold_s:g} s and is an Engset process.')
         if options.kills:
             tell(f'  Processes are killed, {options.kills} a second: calls, servers, and their supervisors.')
         if options.crashes:
@@ -121,7 +120,7 @@ class Nodes(Failover):
     """Scene 2."""
 
     def say(self, text: str) -> None:
-        tell(textwrap.fill(f'  {text[0].upper()}{text[1:].replace("bob", "Bob")}.', 80, subsequent_indent='  '))
+        tell(f'  {text[0].upper()}{text[1:]}.'.replace('bob', 'Bob').replace(' and has ended', ''))
 
     def play(self) -> None:
         tell('', 'Scene 2 of 4: two exchanges form a cluster, and one gets SIGKILL')
