@@ -181,6 +181,7 @@ class Telephones:
 class Journal:
     """What one OS process of an exchange has noted: see ../store/journal.c. Keys are Call-IDs."""
     life: Life
+    started: float = 0  # its ms count from this time
     faults: list[tuple[float, str]] = field(default_factory=list)  # `crash`, `repeats`, or one of SUPERVISORS
     rejoins_s: list[float] = field(default_factory=list)  # for each connection that was cut; inf: never
     hits: dict[str, tuple[float, str]] = field(default_factory=dict)  # ms and kind of the first fault in its process, or above
@@ -197,13 +198,13 @@ class Journal:
     def __post_init__(self) -> None:
         text = self.life.journal.read_text()
         clock = re.search(r'^(\S+) wall_us (\d+)\n', text, re.MULTILINE)  # by node.c; without it, times count from the start
-        offset = int(clock[2]) / 1e6 - float(clock[1]) / 1e3 if clock else 0
+        self.started = int(clock[2]) / 1e6 - float(clock[1]) / 1e3 if clock else 0
         killed = {pid: (float(ms), what)
                   for ms, pid, what in reversed(re.findall(r'^(\S+) killed (\S+) (\w+)\n', text, re.MULTILINE))}
         hits: list[tuple[float, str, str]] = []
         cuts: dict[str, float] = {}
         for ms, what, *about in (line.split() for line in dict.fromkeys(text.split('\n')[:-1])):  # a line may be there twice
-            at = offset + float(ms) / 1e3
+            at = self.started + float(ms) / 1e3
             if what in ('begun', 'resumed'):
                 _, call_id, pid, ancestors = about
                 if what == 'begun':
@@ -250,7 +251,8 @@ def cause_of(call_id: str, call: Call, journals: list[Journal]) -> str:
     if any(call.has_failed_in(begin, end) for _, begin, end in call.node.pressed):
         return PRESSURE
     for journal in journals:
-        if call_id in journal.hits:
-            return SUPERVISOR if journal.hits[call_id][1] in SUPERVISORS else CRASH
+        ms, kind = journal.hits.get(call_id, (math.inf, ''))
+        if journal.started + ms / 1e3 < (call.over or math.inf):
+            return SUPERVISOR if kind in SUPERVISORS else CRASH
     has_waited_in_vain = call.failed and not call.answered and not any(call_id in journal.taken for journal in journals)
     return OVERLOAD if has_waited_in_vain else UNRELATED

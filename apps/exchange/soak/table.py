@@ -142,6 +142,8 @@ def loss_rows(run: Record) -> Iterable[tuple[str, str]]:
     for cause in CAUSES:
         losses_s = [lost_s[call_id] for call_id, its in run.hurt.items() if its == cause]
         yield f'{cause}; must be 0' if cause in FORBIDDEN else cause, f'{len(losses_s):,} calls, {sum(losses_s):,.0f} s'
+    yield ('of all these: ended before the first fault',
+           f'{sum((run.calls[call_id].over or math.inf) < run.faults_begin for call_id in run.hurt):,} calls')
     yield 'of all these: a telephone was left untold; must be 0', f'{sum(call.is_untold for call in calls):,} calls'
 
 
