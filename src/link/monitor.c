@@ -15,15 +15,18 @@
  * message is already in the mailbox. Source: erlang:monitor/2, demonitor/2. */
 
 #include <engset/link.h>
+#include <sched.h>
 #include "link/alias.h"
 #include "link/exit_signal.h"
 #include "link/remote.h"
 #include "link/link.h"
 #include "link/monitor.h"
+#include "platform/clock.h"
 #include "proc/mailbox/block.h"
 #include "proc/mailbox/deliver.h"
 #include "proc/node/hooks.h"
 #include "proc/schedule/schedule.h"
+#include "proc/schedule/worker.h"
 #include "term/atom.h"
 #include "term/build.h"
 #include "term/compare.h"
@@ -179,8 +182,33 @@ static void monitor_arrives(struct esi_process *self, struct esi_message *signal
         esi_message_free(signal);
 }
 
+static bool monitor_target_runs(const struct esi_process *target)
+{
+    for (int i = 0; i < esi_node.scheduler_count; i++) {
+        const struct esi_worker *holder = esi_node.schedulers[i].holder;
+        if (holder && holder->current == target)
+            return true;
+    }
+    return false;
+}
+
+/* A process closes its inbox before it gives up its names and descriptors. While it does that on another core, the
+ * DOWN waits. The time has a limit, since the end may block in a crash report. Two ends never wait for each other. */
+static void monitor_await_end(uint64_t id)
+{
+    const struct esi_worker *worker = esi_worker_here();
+    const struct esi_process *self = worker ? worker->current : NULL;
+    struct esi_process *target = esi_process_slot(id);
+    if (!self || self->is_ending || esi_process_has_ended(id))
+        return;
+    const uint64_t deadline_ns = esi_clock_now_ns() + ESI_NS_PER_S;
+    while (esi_process_is(target, id) && monitor_target_runs(target) && esi_clock_now_ns() < deadline_ns)
+        sched_yield();
+}
+
 static void monitor_meets_nobody(struct esi_message *signal)
 {
+    monitor_await_end(signal->to);
     down_send(signal, es_from_atom(is_far(monitor_in(signal)) ? es_am_noconnection : es_am_noproc), NULL);
 }
 

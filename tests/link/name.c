@@ -1,4 +1,6 @@
 /* name.c - proves names and groups: the cases REG-01 to REG-11, GRP-01 and GRP-02. */
+#include <unistd.h>
+#include "proc/node/hooks.h"
 #include "story.h"
 
 ES_ATOMS(n1, n2, n3, n4, nobody, r, done, won, lost);
@@ -74,6 +76,37 @@ STORY(a_process_is_spawned_with_its_name, "REG-01")
     es_send_exit(p, es_am_kill);
     wait_for_end(p);
     EXPECT(es_pid_is_none(es_whereis(n3)));
+}
+
+static void (*release_names)(struct esi_process *);
+static _Atomic(bool) is_ending, is_monitored;
+
+/* The inbox is closed, and the name not yet free. */
+static void release_names_late(struct esi_process *process)
+{
+    is_ending = true;
+    do
+        usleep(10000);
+    while (!is_monitored);
+    release_names(process);
+}
+
+static void play_with_slow_ends(void (*body)(void))
+{
+    release_names = esi_known_process_ends_hook;
+    esi_known_process_ends_hook = release_names_late;
+    play_real(body);
+    esi_known_process_ends_hook = release_names;
+}
+
+STORY_WITH(a_monitor_that_comes_during_the_end_finds_the_name_free, 1, "", play_with_slow_ends)
+{
+    const es_pid p = es_spawn_opt(ES_WITH(.name = "n1"), returns);
+    while (!is_ending)
+        es_yield();
+    is_monitored = true;
+    wait_for_end(p);
+    EXPECT(es_pid_is_none(es_whereis(n1)));
 }
 
 STORY(a_name_given_by_another_goes_with_its_holder, "REG-09")
@@ -269,6 +302,7 @@ int main(void)
         cmocka_unit_test(any_process_may_free_a_name_that_is_in_use),
         cmocka_unit_test(a_message_to_a_name_needs_a_process_that_has_it),
         cmocka_unit_test(a_process_is_spawned_with_its_name),
+        cmocka_unit_test(a_monitor_that_comes_during_the_end_finds_the_name_free),
         cmocka_unit_test(a_name_given_by_another_goes_with_its_holder),
         cmocka_unit_test(of_two_that_want_a_name_one_gets_it),
         cmocka_unit_test(a_list_of_names_has_only_names_that_were_in_use),
