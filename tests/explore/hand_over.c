@@ -50,13 +50,6 @@ void __wrap_esi_switch_out(struct esi_process *self, enum esi_request request)
     explore_stop();
 }
 
-bool __wrap_esi_thread_lower_priority(pid_t tid, struct esi_thread_priority *before);
-bool __wrap_esi_thread_lower_priority(pid_t tid, struct esi_thread_priority *before)
-{
-    (void)tid, (void)before;
-    return false;
-}
-
 /* Twice out of the runtime and back. */
 static void compute(void)
 {

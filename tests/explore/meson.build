@@ -19,7 +19,7 @@ if (not get_option('tests').disabled() and not get_option('house').disabled() an
     'late': [],
     'table': [],
     'stacks': [],
-    'hand_over': ['esi_switch_out', 'esi_thread_lower_priority'],
+    'hand_over': ['esi_switch_out'],
     'sleep': ['esi_poller_wait', 'esi_poller_interrupt'],
     'timers': [],
     'alias': [],

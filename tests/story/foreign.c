@@ -207,6 +207,38 @@ STORY_WITH(a_process_that_is_killed_while_its_thread_is_kept_busy_ends_all_the_s
     atomic_store(&may_end, true);
 }
 
+/* ---------------------------------------------------------------- the priority after a hand-over */
+
+static int64_t thread_cpu_ns(void)
+{
+    struct timespec used;
+    clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used);
+    return used.tv_sec * INT64_C(1000000000) + used.tv_nsec;
+}
+
+static void waits_and_then_computes(void)
+{
+    const int64_t used_before_ns = thread_cpu_ns();
+    const int policy = sched_getscheduler(0);
+    while (atomic_load(&esi_worker_now()->holds))
+        usleep(20000);
+    /* The hand-over is complete when its lock is free. */
+    pthread_mutex_lock(&esi_worker_now()->handover);
+    pthread_mutex_unlock(&esi_worker_now()->handover);
+    const bool is_right =
+        sched_getscheduler(0) == policy || thread_cpu_ns() - used_before_ns > ESI_TURN_NS / 4;
+    while (sched_getscheduler(0) == SCHED_OTHER)
+        continue;
+    EXPECT(is_right);
+}
+
+REAL_STORY(a_thread_gets_a_lower_priority_only_when_it_has_computed, 1, "")
+{
+    es_ref ref;
+    const es_pid pid = es_spawn_monitor(&ref, waits_and_then_computes);
+    EXPECT(got_down(ref, pid, es_am_normal));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -216,6 +248,7 @@ int main(void)
         cmocka_unit_test(an_old_return_address_binds_no_process_to_its_thread),
         cmocka_unit_test(pthread_self_is_right_after_a_wait_that_changed_the_thread),
         cmocka_unit_test(a_process_that_is_killed_while_its_thread_is_kept_busy_ends_all_the_same),
+        cmocka_unit_test(a_thread_gets_a_lower_priority_only_when_it_has_computed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

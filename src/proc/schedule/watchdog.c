@@ -114,7 +114,7 @@ static uint64_t running_for(struct esi_worker *w, uint64_t now)
     if (slice != w->seen_slice) {
         w->seen_slice = slice;
         w->seen_since_ns = now;
-        w->kill_since_ns = w->place_since_ns = w->used_when_asked_ns = 0;
+        w->kill_since_ns = w->place_since_ns = w->used_when_asked_ns = w->check_priority_at_ns = 0;
         w->is_reported = false;
         atomic_store_explicit(&w->interrupted_at, 0, memory_order_relaxed);
     }
@@ -293,11 +293,23 @@ static void watchdog_hand_over(struct esi_worker *w)
     dog.has_short_slices = true;
 }
 
+/* Only a thread that has computed gets a lower priority. One that has waited for a core would then wait ten times
+ * as long: for seconds, on a machine that is overloaded. Hundreds may be blocked, so the checks become rarer. */
+static void watchdog_lower_priority(struct esi_worker *w, uint64_t ran_ns)
+{
+    if (ran_ns < w->check_priority_at_ns)
+        return;
+    w->check_priority_at_ns = ran_ns + (ran_ns < ESI_NS_PER_S ? ran_ns : ESI_NS_PER_S) / 8;
+    if (used_ns(w->tid) - w->used_when_seen_ns < ESI_TURN_NS / 2)
+        return;
+    w->check_priority_at_ns = UINT64_MAX;
+    esi_worker_lower_priority(w);
+}
+
 /* A tick does not end the turn of a process that has mostly waited for a core since the tick before. */
-static void watchdog_count_tick(struct esi_worker *w, struct esi_scheduler *scheduler)
+static void watchdog_count_tick(struct esi_worker *w, struct esi_scheduler *scheduler, uint64_t used)
 {
     uint32_t ticks = atomic_load_explicit(&scheduler->turn_ticks, memory_order_relaxed);
-    const uint64_t used = used_ns(w->tid);
     if (ticks + 1 == ESI_TICKS_A_TURN && used - w->used_at_tick_ns < ESI_TURN_NS / 2 &&
         !esi_thread_is_blocked(w->tid))
         return;
@@ -320,11 +332,16 @@ static bool watchdog_look_at(struct esi_worker *w, uint64_t now)
         return false;
     /* A driven node stays in its driver's thread, even if other processes wait. */
     struct esi_scheduler *scheduler = atomic_load_explicit(&w->holds, memory_order_relaxed);
+    const uint64_t used = scheduler ? used_ns(w->tid) : 0;
+    if (!ran_ns)
+        w->used_when_seen_ns = used;
     if (scheduler && dog.is_tick)
-        watchdog_count_tick(w, scheduler);
+        watchdog_count_tick(w, scheduler, used);
     if (ran_ns && !esi_node.is_driven && scheduler &&
         (has_had_its_time(scheduler, ran_ns) || ((ran_ns >= TICK_NS || dog.is_soon) && is_blocked(w))))
         watchdog_hand_over(w);
+    if (ran_ns && !atomic_load_explicit(&w->holds, memory_order_relaxed))
+        watchdog_lower_priority(w, ran_ns);
     if (ran_ns && (atomic_load_explicit(&p->flags, memory_order_relaxed) & ESI_FLAG_ASKED))
         look_at_question(w, ran_ns);
     if (ran_ns >= TICK_NS)

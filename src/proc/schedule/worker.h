@@ -138,6 +138,7 @@ struct esi_worker {
     bool jump_is_set;
     struct esi_list in_spares; /* while spare; guarded by the node's lock */
     struct esi_thread_priority priority_before;
+    bool may_be_lowered; /* from a hand-over until it is a spare; guarded by `handover` */
     bool is_sleeping;
     uint32_t quiet_slice; /* only the worker uses it: `slice` when it last reported what it ran (quiet.c) */
     /* only the watchdog uses these */
@@ -146,7 +147,9 @@ struct esi_worker {
     uint64_t kill_since_ns, place_since_ns; /* in the watchdog's own time: watchdog.c */
     /* processor time; 0: no process asked in this slice whether the running one is alive */
     uint64_t used_when_asked_ns;
-    uint64_t used_at_tick_ns; /* processor time at the last tick that counted for a turn */
+    uint64_t used_at_tick_ns;      /* processor time at the last tick that counted for a turn */
+    uint64_t used_when_seen_ns;    /* and when this slice was first seen */
+    uint64_t check_priority_at_ns; /* counted from then */
     bool is_reported;
     /* The following fields keep their values when the memory is used for another thread. A process that ran
      * on the earlier worker, or a thread that wakes such a process, may have a pointer to it and may use one

@@ -198,6 +198,7 @@ void esi_worker_lend_to_wanting(struct esi_worker *w)
 static void restore_priority(struct esi_worker *w)
 {
     pthread_mutex_lock(&w->handover);
+    w->may_be_lowered = false;
     if (w->priority_before.is_lowered) {
         esi_thread_restore_priority(w->tid, &w->priority_before);
         w->priority_before.is_lowered = false;
@@ -338,10 +339,18 @@ bool esi_worker_hand_over(struct esi_worker *w)
     if (done) {
         esi_probe(HANDOVER, w->index, scheduler->index, 0);
         atomic_fetch_add_explicit(&esi_node.handovers, 1, memory_order_relaxed);
-        esi_thread_lower_priority(w->tid, &w->priority_before);
+        w->may_be_lowered = true;
     }
     pthread_mutex_unlock(&w->handover);
     return done;
+}
+
+void esi_worker_lower_priority(struct esi_worker *w)
+{
+    pthread_mutex_lock(&w->handover);
+    if (w->may_be_lowered && !w->priority_before.is_lowered)
+        esi_thread_lower_priority(w->tid, &w->priority_before);
+    pthread_mutex_unlock(&w->handover);
 }
 
 bool esi_worker_look_at(struct esi_worker *w, void (*look)(struct esi_worker *, void *), void *argument)
