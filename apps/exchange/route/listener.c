@@ -6,6 +6,7 @@
 #include "exchange.h"
 #include "handover.h"
 #include <arpa/inet.h>
+#include <linux/sock_diag.h>
 #include <netinet/in.h>
 
 ES_ATOMS(garbage, router, board, read_on, datagram, keeper, rewrite);
@@ -65,9 +66,24 @@ static bool is_for_router(const struct sip_message *m, es_bin bytes)
     return !handover_pass_on(m, bytes) || m->status != 0;
 }
 
+/* While the socket's buffer is half full, new calls are dropped unparsed: otherwise the kernel would drop the
+ * messages of all calls alike. Only the From of a first INVITE has a tag. */
+static bool is_dropped_for_overload(es_bin bytes)
+{
+    static const char invite[] = "INVITE ", tag[] = ";tag=";
+    const char *text = (const char *)bytes.data;
+    uint32_t memory[SK_MEMINFO_VARS];
+    if (bytes.size < strlen(invite) || memcmp(text, invite, strlen(invite)) != 0 ||
+        getsockopt(exchange->fd, SOL_SOCKET, SO_MEMINFO, memory, &(socklen_t){sizeof memory}) != 0 ||
+        memory[SK_MEMINFO_RMEM_ALLOC] <= memory[SK_MEMINFO_RCVBUF] / 2)
+        return false;
+    const char *first = memmem(text, bytes.size, tag, strlen(tag));
+    return !first || !memmem(first + 1, bytes.size - (size_t)(first + 1 - text), tag, strlen(tag));
+}
+
 static void on_datagram(ear *self, es_bin bytes, const es_address *from)
 {
-    if (sip_is_keep_alive((const char *)bytes.data, bytes.size))
+    if (sip_is_keep_alive((const char *)bytes.data, bytes.size) || is_dropped_for_overload(bytes))
         return;
     parcel *p = parcel_of(bytes, source_of(from));
     if (!p)

@@ -1,9 +1,9 @@
-/* exchange/tests/takeover.c - a call outlives its process, unless the crash repeats. The clock is simulated. */
+/* exchange/tests/takeover.c - a call outlives its process, unless the crash repeats. */
 #include "bugs.h"
 #include "keeper.h"
 #include "phone.h"
 
-ES_ATOMS(crash, recovery, farewells);
+ES_ATOMS(crash, recovery, farewells, listener);
 
 enum fault { ABORT, KILL, NO_MEMORY, PARTITION, ALL_PARTITIONS, WITHOUT_RECOVERY, FAULTS };
 
@@ -161,6 +161,23 @@ SIMULATED_STORY(a_rejection_waits_two_seconds_for_a_silent_telephone_also_after_
     close_exchange();
 }
 
+REAL_STORY(a_full_socket_drops_new_calls_and_not_the_requests_of_others, 1, "")
+{
+    char to[400];
+    open_exchange_in("", "/dev/null");
+    struct phone a = new_phone(), b = new_phone(), late = new_phone(), noise = new_phone();
+    connects(&a, &b, to);
+    EXPECT(setsockopt(exchange->fd, SOL_SOCKET, SO_RCVBUF, &(int){32 << 10}, sizeof(int)) == 0);
+    EXPECT(es_suspend(es_whereis(listener)) == ES_OK);
+    calls(&late, "anna", 1, "");
+    says_in_call(&a, "INVITE", 2, to);
+    for (int i = 0; i < 500; i++)
+        says_in_call(&noise, "ACK", 1, to);
+    EXPECT(es_resume(es_whereis(listener)) == ES_OK);
+    EXPECT(hears(&b, "INVITE ") && strstr(b.heard, "CSeq: 2 ") && es_pid_is_none(call_of(&late)));
+    close_exchange();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -171,6 +188,7 @@ int main(void)
         cmocka_unit_test(a_call_that_cannot_be_loaded_is_deleted_with_its_alias),
         cmocka_unit_test(a_call_that_one_telephone_has_forgotten_ends_for_the_other),
         cmocka_unit_test(a_rejection_waits_two_seconds_for_a_silent_telephone_also_after_a_crash),
+        cmocka_unit_test(a_full_socket_drops_new_calls_and_not_the_requests_of_others),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
