@@ -112,7 +112,7 @@ static void wait_for_next_second(const figures *f)
 
 static void on_second(figures *f)
 {
-    enum { WARM_S = 45 }; /* a leg lingers for 32 s, and a call lasts some */
+    enum { WARM_S = 45 }; /* a call lasts some, and lingers for 32 s */
     f->seconds = (es_now_ns() - exchange->started_ns + 500000000) / 1000000000;
     f->rss_kb = resident_kb();
     f->calls_up = es_members(exchange_calls, NULL, 0);

@@ -108,7 +108,7 @@ int64_t exchange_now_ms(void);
 /* Sends a datagram; what cannot be sent at once is lost, as datagrams are. Process only. */
 void exchange_send(struct sip_address to, const char *bytes, size_t length);
 
-/* Answers a request that belongs to no leg. `contact` may be NULL, `expires_s` < 0. Process only. */
+/* Answers a request that belongs to no call. `contact` may be NULL, `expires_s` < 0. Process only. */
 void exchange_answer(const struct sip_message *request, uint16_t status, const char *contact,
                      int32_t expires_s);
 

@@ -218,13 +218,14 @@ static int64_t thread_cpu_ns(void)
 
 static void waits_and_then_computes(void)
 {
+    struct esi_worker *worker = esi_worker_here();
     const int64_t used_before_ns = thread_cpu_ns();
     const int policy = sched_getscheduler(0);
-    while (atomic_load(&esi_worker_now()->holds))
+    while (atomic_load(&worker->holds))
         usleep(20000);
     /* The hand-over is complete when its lock is free. */
-    pthread_mutex_lock(&esi_worker_now()->handover);
-    pthread_mutex_unlock(&esi_worker_now()->handover);
+    pthread_mutex_lock(&worker->handover);
+    pthread_mutex_unlock(&worker->handover);
     const bool is_right =
         sched_getscheduler(0) == policy || thread_cpu_ns() - used_before_ns > ESI_TURN_NS / 4;
     while (sched_getscheduler(0) == SCHED_OTHER)

@@ -1,6 +1,6 @@
 /* telephones.c - the telephone exchange in a simulated world, for `engset test`. The telephones are
  * processes that call through the exchange over a simulated network. With the argument `faults`, the
- * processes of calls and legs are killed, crash, run out of memory, are frozen, and change their order at
+ * processes of calls are killed, crash, run out of memory, are frozen, and change their order at
  * any moment; with `calm` no fault is injected.
  *
  * Some telephones hold their call and send digits, some call a number that is forwarded to two telephones
@@ -9,7 +9,7 @@
  *
  * Each telephone must end its call by SIP's own rules, whatever happened to the processes that carried it.
  * In a calm world the call is answered, the telephone receives what the other side sent, and hangs up
- * itself. When all have hung up, the exchange has no call, leg, process or descriptor more than at the
+ * itself. When all have hung up, the exchange has no call, process or descriptor more than at the
  * beginning, and it closes in order. */
 #include <arpa/inet.h>
 #include <dirent.h>
@@ -450,7 +450,7 @@ static void print_processes_that_are_left(void)
             fprintf(stderr, "  %s, %lld messages\n", info.label, (long long)info.messages);
 }
 
-/* A leg stays for some seconds after its last message. */
+/* A call stays for some seconds after its last message. */
 static void expect_nothing_left(int64_t processes_before, int descriptors_before)
 {
     int64_t give_up_ns = in_ms(100000);
