@@ -6,8 +6,8 @@
 #include <unistd.h>
 #include <signal.h>
 #include <sys/time.h>
-#include "proc/node/node.h"
 #include "story.h"
+#include "without_watchdog.h"
 
 ES_ATOMS(ready, done, ask, answer);
 
@@ -30,19 +30,6 @@ static void play_on_one(void (*body)(void))
 static void play_on_two(void (*body)(void))
 {
     play_on(2, body);
-}
-
-/* For tests of an order: no turn ends by time, and no second thread gets the scheduler. */
-static void play_without_watchdog(void (*body)(void))
-{
-    atomic_store(&is_over, false);
-    story_begin(body);
-    assert_int_equal(es_node_start(&(es_options){.schedulers = 1}), ES_OK);
-    esi_watchdog_stop();
-    es_spawn(story_first, (void *)NULL);
-    while (!story_notes.is_told)
-        usleep(1000);
-    story_check(es_node_stop(STORY_PATIENCE_MS), "node without a watchdog", 0);
 }
 
 static UNCHECKED void compute(int rounds_of)
@@ -89,6 +76,7 @@ static bool normal_has_more_turns_than_low(void)
 
 STORY_WITH(normal_waits_for_high_but_low_gets_its_share_beside_normal, 1, "PRC-09", play_without_watchdog)
 {
+    atomic_store(&is_over, false);
     es_set_priority(ES_PRIORITY_MAX);
     spawn_busy(8, 9, ES_PRIORITY_NORMAL);
     spawn_busy(9, 10, ES_PRIORITY_LOW);

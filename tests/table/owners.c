@@ -2,6 +2,7 @@
 #include "support.h"
 #include <sys/mman.h>
 #include "term/copy.h"
+#include "without_watchdog.h"
 
 ES_ATOMS(stock, table_transfer, ready, store);
 
@@ -212,8 +213,7 @@ static void watches_a_large_table_end(void)
 
 CASE(other_processes_run_while_a_large_table_is_freed, 1, "")
 {
-    story_begin(watches_a_large_table_end);
-    story_check(es_run(story_first, NULL, &(es_options){.schedulers = 1}), "real node", 0);
+    play_without_watchdog(watches_a_large_table_end);
 }
 
 int main(void)
