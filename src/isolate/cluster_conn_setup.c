@@ -80,12 +80,25 @@ static void isolated_connection(es_term about)
     es_exit(es_am_noconnection);
 }
 
+/* An earlier child may have had the name `peer`, and its connection may still be ending. False: no memory. */
+static bool isolated_claim(es_atom peer, es_pid conn)
+{
+    for (;;) {
+        const es_pid holder = esi_conn_table_claim(peer, conn);
+        if (es_pid_is_none(holder) || es_pid_equal(holder, conn))
+            return !es_pid_is_none(holder);
+        const es_ref monitor = es_monitor(holder);
+        es_receive
+            es_case(ES_TUPLE(es_am_DOWN, monitor, ES_ANY, ES_ANY, ES_ANY))
+                esi_conn_table_drop(peer, holder);
+    }
+}
+
 es_pid esi_isolated_connect(int fd, es_atom peer, uint32_t creation, es_pid here, es_pid there)
 {
     es_pid conn = es_spawn_link(isolated_connection, ES_TUPLE(fd, peer, creation, here, there));
     /* From now on signals to the peer wait in the connection process's mailbox. */
-    if (es_pid_is_none(conn) || !es_pid_equal(esi_conn_table_claim(peer, conn), conn) ||
-        es_fd_give(fd, conn) != ES_OK)
+    if (es_pid_is_none(conn) || !isolated_claim(peer, conn) || es_fd_give(fd, conn) != ES_OK)
         es_exit(es_am_system_limit);
     return conn;
 }

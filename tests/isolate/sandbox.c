@@ -20,6 +20,7 @@
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/un.h>
+#include "cluster/conn/connection_table.h"
 #include "quiet.h"
 #include "story.h"
 
@@ -418,6 +419,21 @@ REAL_STORY(a_child_that_cannot_be_confined_does_not_start_and_gives_the_cause, 1
     }
 }
 
+/* A child's node is named after a slot of the process table, which an earlier child may have had. */
+REAL_STORY(a_child_starts_although_an_old_connection_has_its_name, 1, "")
+{
+    const es_pid old = es_spawn(exits_when_told);
+    for (int slot = 0; slot < 256; slot++) {
+        char text[32];
+        es_atom name = es_am_undefined;
+        snprintf(text, sizeof text, "isolated-%d", slot);
+        EXPECT(es_atom_make(text, strlen(text), &name) == ES_OK &&
+               es_pid_equal(esi_conn_table_claim(name, old), old));
+    }
+    es_send_after(200, old, ES_TUPLE(exit_, es_am_normal));
+    tester_stop(tester_start(&of_open, ""));
+}
+
 static int remove_entry(const char *path, const struct stat *about, int type, struct FTW *walk)
 {
     (void)about, (void)type, (void)walk;
@@ -450,6 +466,7 @@ int main(int count, char **arguments)
         cmocka_unit_test(a_thread_that_a_constructor_has_started_is_confined_too),
         cmocka_unit_test(below_etc_a_confined_child_reads_only_what_all_may_read),
         cmocka_unit_test(a_child_that_cannot_be_confined_does_not_start_and_gives_the_cause),
+        cmocka_unit_test(a_child_starts_although_an_old_connection_has_its_name),
     };
     const int failures = cmocka_run_group_tests(tests, NULL, NULL);
     return nftw(folder, remove_entry, 4, FTW_DEPTH | FTW_PHYS) == 0 ? failures : 1;
