@@ -22,7 +22,7 @@ from stage import PASSWORDS, Stage
 
 SKIPPED = 77
 PATIENCE_S = 60  # for one scene; it takes a second or two
-AT_ONCE = 8
+AT_ONCE = 4
 
 
 async def play(name: str, exchange: Exchange, turn: asyncio.Semaphore) -> bool:

@@ -325,7 +325,7 @@ async def restart(stage: Stage) -> None:
     exchange = stage.exchange
     anna, bob, carol, dave = await stage.registered('anna', 'bob', 'carol', 'dave')
     await asyncio.gather(connect(anna, bob), connect(carol, dave))
-    await exchange.kill()
+    await stage.kill_exchange()
     await exchange.start()
     await anna.command('hangup')
     await dave.command('hangup')

@@ -55,11 +55,16 @@ class Stage:
         """The caller and the callee of this variant."""
         return (other, anna) if 'callee' in self.variant else (anna, other)
 
+    async def kill_exchange(self) -> None:
+        """SIGKILL, when the store is written. A call waits only 400 ms for that, a registration as long as it takes."""
+        await self.scripted('dave')
+        await self.exchange.kill()
+
     @asynccontextmanager
     async def fault(self) -> AsyncIterator[None]:
         """Kills the exchange if the variant says so. It starts again before the block (restart) or after it (outage)."""
         if 'restart' in self.variant or 'outage' in self.variant:
-            await self.exchange.kill()
+            await self.kill_exchange()
         if 'restart' in self.variant:
             await self.exchange.start()
         yield
