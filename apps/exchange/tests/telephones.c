@@ -191,6 +191,14 @@ static bool heed_request(struct phone *me)
     return true;
 }
 
+/* Each repetition of the answer to an INVITE needs its ACK (RFC 3261, 13.2.2.4). */
+static void acknowledge_again(struct phone *me, int last_cseq)
+{
+    for (int cseq = 1; cseq <= last_cseq; cseq++)
+        if (status_of(me->received) / 100 == 2 && is_about(me->received, cseq, "INVITE"))
+            ask(me, "ACK", cseq, "ack");
+}
+
 /* Repeats `method` until a response has a status of at least `least`, and returns that status. 0: none
  * came within SIP's time limit. */
 static int transact(struct phone *me, const char *method, int cseq, int least)
@@ -207,6 +215,7 @@ static int transact(struct phone *me, const char *method, int cseq, int least)
         while (status < least && hear(me, again_ns)) {
             if (heed_request(me))
                 continue;
+            acknowledge_again(me, cseq - 1);
             if (is_about(me->received, cseq, method) && status_of(me->received) > status)
                 status = status_of(me->received);
         }
@@ -217,16 +226,13 @@ static int transact(struct phone *me, const char *method, int cseq, int least)
     return status;
 }
 
-/* Stays in the call for a while. True: the other side has hung up meanwhile. Each repetition of the answer
- * needs its ACK. */
+/* Stays in the call for a while. True: the other side has hung up meanwhile. */
 static bool talk(struct phone *me)
 {
     for (int64_t until = in_ms(HOLD_MS); hear(me, until);) {
         if (heed_request(me))
             return true;
-        for (int cseq = 1; cseq <= LAST_INVITE; cseq++)
-            if (status_of(me->received) / 100 == 2 && is_about(me->received, cseq, "INVITE"))
-                ask(me, "ACK", cseq, "ack");
+        acknowledge_again(me, LAST_INVITE);
     }
     return false;
 }
