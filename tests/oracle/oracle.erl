@@ -95,9 +95,16 @@ note_spawned(Role, Pid, IsWatched, #{names := Names, watched := Watched} = S) ->
     case IsWatched of
         true ->
             Ref = erlang:monitor(process, Pid),
-            _ = is_process_alive(Pid), % returns when the monitor is set; otherwise signals of other processes could come before it
+            await_monitor(Pid),
             Named#{watched := Watched#{Ref => Pid}};
         false -> Named
+    end.
+
+%% Returns when Pid has handled the monitor's signal. If it ended before that, the reason would be noproc.
+await_monitor(Pid) ->
+    case process_info(Pid, monitored_by) of
+        {monitored_by, Pids} -> lists:member(self(), Pids) orelse await_monitor(Pid);
+        undefined -> true
     end.
 
 %% The second process of a role is role.2.
