@@ -8,7 +8,7 @@
 ES_ATOMS(calls, journal);
 ES_ATOM(store, "exchange_store");
 
-enum { PATIENCE_MS = 20000, AGAIN_MS = 1 };
+enum { PATIENCE_MS = 20000, AGAIN_MAX_MS = 128 };
 
 const struct exchange *exchange;
 es_atom exchange_calls, exchange_store, exchange_journal;
@@ -109,7 +109,7 @@ void exchange_give(es_atom to, void *memory)
 es_term exchange_ask_term(es_atom server, es_term request)
 {
     const int64_t give_up_ns = es_now_ns() + PATIENCE_MS * INT64_C(1000000);
-    for (;;) {
+    for (int pause_ms = 1;; pause_ms += pause_ms < AGAIN_MAX_MS ? pause_ms : 0) {
         es_term answer = es_none();
         es_err error = es_try_call(server, request, PATIENCE_MS, &answer);
         if (error == ES_OK)
@@ -117,7 +117,7 @@ es_term exchange_ask_term(es_atom server, es_term request)
         es_drop(answer);
         if (error == ES_ETIMEOUT || es_now_ns() > give_up_ns)
             es_exit(ES_TUPLE(es_am_timeout, server));
-        es_sleep(AGAIN_MS);
+        es_sleep(pause_ms);
     }
 }
 

@@ -156,7 +156,8 @@ static es_answer open_office(es_supervisor_spec *spec, es_term args)
 #define A_SERVER(server, name_) \
     ES_START(server, .name = (name_)), .backoff = {.first_ms = 1, .max_ms = 500, .reset_ms = 1000}
 
-ES_SUPERVISOR(exchange_root, .intensity = OFTEN, .period_s = WITHIN_S, .init = open_office,
+/* Its end takes the store along, so it outlasts a time in which all its children keep failing. */
+ES_SUPERVISOR(exchange_root, .intensity = 10 * OFTEN, .period_s = WITHIN_S, .init = open_office,
               ES_CHILDREN({.id = "keeper", A_SERVER(keeper_server, "keeper")},
                           {.id = "journal", A_SERVER(journal_server, "journal")},
                           {.id = "records", A_SERVER(records_server, "records")},

@@ -217,10 +217,11 @@ static void call_on_introduced(struct call *c, int stays, uint16_t status)
     const int joining = c->joining;
     struct leg *leg = leg_at(c, joining);
     c->joining = CALL_NOBODY;
-    if (status >= 300) {
+    if (status >= 300 || leg->is_told) {
         leg_refuse(leg, status, c->now_ms, call_plan(c, joining, NULL));
-        if (leg_at(c, c->leaving)->is_told)
-            call_close_for(c, LEG_HUNG_UP, status);
+        leg_change_partner(leg_at(c, stays));
+        if (status < 300 || leg_at(c, c->leaving)->is_told) /* its sound goes to a telephone that has left */
+            call_close_for(c, LEG_HUNG_UP, 480);
         return;
     }
     const struct record *before = c->ended[0] = call_close_record(c, "transferred");
@@ -309,14 +310,9 @@ static void call_on_replied(struct call *c, int other, const struct leg_plan *pl
 
 static void call_on_released(struct call *c, int side, const struct leg_plan *plan)
 {
-    bool is_end = side == c->ends[0] || side == c->ends[1];
-    if (side == c->joining) {
-        c->joining = CALL_NOBODY;
-        is_end = leg_at(c, c->leaving)->is_told;
-    } else if (c->joining != CALL_NOBODY && side == c->leaving) {
-        is_end = false;
-    }
-    if (is_end)
+    if (c->joining != CALL_NOBODY && side == c->leaving) /* call_on_introduced() decides */
+        return;
+    if (side == c->ends[0] || side == c->ends[1])
         call_close_for(c, plan->reason, leg_reason_status(plan->reason, plan->status));
     else if (c->ends[1] == CALL_NOBODY)
         call_on_refusal(c, plan);
@@ -325,7 +321,10 @@ static void call_on_released(struct call *c, int side, const struct leg_plan *pl
 static void call_on_event(struct call *c, int side, const struct leg_plan *plan)
 {
     const int other = call_other_end(c, side);
-    const bool is_introduced = c->joining != CALL_NOBODY && other == c->leaving;
+    const bool is_in_transfer = c->joining != CALL_NOBODY && !c->has_ended;
+    const bool is_introduced =
+        is_in_transfer && other == c->leaving &&
+        (!c->message || !c->message->status || c->message->head.cseq == leg_at(c, side)->meeting);
     if (plan->event == LEG_RINGING)
         call_on_ringing(c, plan->status);
     else if (plan->event == LEG_ACCEPTED)
@@ -336,7 +335,7 @@ static void call_on_event(struct call *c, int side, const struct leg_plan *plan)
         return;
     else if (plan->event == LEG_CONFIRMED)
         leg_confirm(leg_at(c, other), sip_body_of(c->message), c->now_ms, call_plan(c, other, NULL));
-    else if (plan->event == LEG_ASKED)
+    else if (plan->event == LEG_ASKED && !is_in_transfer) /* otherwise it will be repeated */
         call_on_asked(c, c->sides[side], other);
     else if (plan->event == LEG_REPLIED && !is_introduced)
         call_on_replied(c, other, plan);
@@ -358,7 +357,7 @@ static void call_settle(struct call *c)
         for (int i = 0; i < plan->send_count; i++)
             if (!plan->send[i].bytes)
                 plan->send[i] = (struct leg_send){plan->send[i].to, (const char *)kept->data, kept->size};
-        if (!c->has_ended)
+        if (!c->has_ended || plan->event == LEG_REPLIED)
             call_on_event(c, step->side, plan);
     }
 }
@@ -470,6 +469,16 @@ static bool call_has_only(const struct call *c, bool (*holds)(const struct leg *
 bool call_is_released(const struct call *c)
 {
     return call_has_only(c, leg_is_released);
+}
+
+static bool leg_is_released_or_silent(const struct leg *leg)
+{
+    return leg_is_released(leg) || leg->card.state == LEG_CALLING;
+}
+
+bool call_may_begin_again(const struct call *c)
+{
+    return call_has_only(c, leg_is_released_or_silent);
 }
 
 bool call_is_over(const struct call *c)

@@ -88,6 +88,9 @@ int64_t call_deadline_ms(const struct call *c);
 /* Whether each telephone knows of the end, or was given up. The call still answers repeated messages. */
 bool call_is_released(const struct call *c);
 
+/* Whether a new call may take its Call-ID: it waits at most for telephones that have never responded. */
+bool call_may_begin_again(const struct call *c);
+
 /* Whether the call has nothing left to do. */
 bool call_is_over(const struct call *c);
 

@@ -45,7 +45,7 @@ static void connection_join(connection *self, es_atom how)
     es_term ancestors = exchange_ancestors(es_self());
     exchange_note(how, of_call, self->key, es_self(), ancestors);
     es_drop(ancestors);
-    if (es_join(exchange_calls, es_self()) != ES_OK)
+    if (!self->is_member && es_join(exchange_calls, es_self()) != ES_OK)
         es_exit(es_am_system_limit);
     self->is_member = true;
 }
@@ -132,7 +132,7 @@ static bool connection_on_parcel(connection *self, parcel *p)
         ES_ON(sent)     p->is_stray = !call_message(c, m);
         ES_ON(replaces) call_replace(c, m);
         ES_ON(begins)
-            if (!call_message(c, m) && call_is_released(c)) {
+            if (!call_message(c, m) && call_may_begin_again(c)) {
                 call_free(c);
                 c = connection_begin(self, p);
             }

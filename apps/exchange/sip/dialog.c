@@ -333,6 +333,8 @@ void leg_message(struct leg *leg, const struct sip_message *message, int64_t now
 static void on_repeat(struct leg *leg, int64_t now_ms, struct leg_plan *plan)
 {
     plan_repeat(leg, plan);
+    if (leg->alarm_ms[LEG_T_GIVE_UP] <= now_ms) /* the exchange was down: the telephone gets time to answer */
+        leg_set_alarm(leg, LEG_T_GIVE_UP, now_ms, leg->times.t2_ms);
     leg->repeat_ms *= 2;
     if (!leg_is_in(leg, LEG_CALLING) && leg->repeat_ms > leg->times.t2_ms) /* timer A alone has no ceiling */
         leg->repeat_ms = leg->times.t2_ms;

@@ -239,6 +239,9 @@ bool leg_is_replaced_by(const struct leg_card *card, const struct sip_message *i
  * leg_ask() has requests of that telephone from now on. */
 void leg_meet(struct leg *leg, const struct sip_message *invite, int64_t now_ms, struct leg_plan *plan);
 
+/* From now on leg_ask() has the requests of another telephone, which counts its own CSeq. */
+void leg_change_partner(struct leg *leg);
+
 /* If the leg is up, its next CSeq is far above that of any request that was sent but not saved. */
 void leg_skip_numbers(struct leg *leg);
 

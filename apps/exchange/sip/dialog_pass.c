@@ -79,11 +79,16 @@ void leg_ask(struct leg *leg, const struct leg *asking, const struct sip_message
     }
 }
 
+void leg_change_partner(struct leg *leg)
+{
+    leg->asked = -1;
+    leg->ahead = 0;
+}
+
 void leg_meet(struct leg *leg, const struct sip_message *invite, int64_t now_ms, struct leg_plan *plan)
 {
     plan_clear(plan);
-    leg->asked = -1;
-    leg->ahead = 0;
+    leg_change_partner(leg);
     if (!leg_is_in(leg, LEG_UP)) {
         plan_tell(plan, LEG_REPLIED, 481);
     } else if (!send(leg, plan, SIP_INVITE, number_here(leg, invite), invite, 0)) {
@@ -97,14 +102,18 @@ void leg_meet(struct leg *leg, const struct sip_message *invite, int64_t now_ms,
 
 void leg_on_replied(struct leg *leg, const struct sip_message *m, struct leg_plan *plan)
 {
-    if (leg->asked < 0 || !leg_is_in(leg, LEG_UP) || m->head.cseq < leg->meeting)
+    const bool is_ended = leg_is_in(leg, LEG_ENDING) || leg_is_in(leg, LEG_LINGERING);
+    if ((leg->asked < 0 && !leg->meeting) || !(is_ended || leg_is_in(leg, LEG_UP)) ||
+        m->head.cseq < leg->meeting)
         return;
     const bool is_final = m->method == SIP_INVITE && m->status >= 200;
     if (is_final && m->status >= 300)
         leg->rejected = m->head.cseq;
     else if (is_final)
         leg_learn_target(leg, m);
-    if (m->head.cseq == leg->meeting) {
+    if (is_ended && is_final) { /* the other telephone's ACK is no longer passed on */
+        send(leg, plan, SIP_ACK, m->head.cseq, NULL, 0);
+    } else if (!is_ended && m->head.cseq == leg->meeting) {
         leg_stop_alarm(leg, LEG_T_REPEAT);
         if (is_final) {
             leg_stop_alarm(leg, LEG_T_GIVE_UP);

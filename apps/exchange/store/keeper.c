@@ -279,9 +279,10 @@ const char *keeper_open(void)
                (long long)line, es_file_write_all(aside, bytes) == ES_OK ? aside : "lost");
     }
     es_drop(all);
-    return found == STORE_FOREIGN ? "the folder's file 'store' is of another version of the exchange: use "
-                                    "that one, or move the file away"
-                                  : NULL;
+    return found == STORE_FOREIGN
+               ? "the folder's file 'store' has a changed first line, or is of a later exchange: use "
+                 "that one, or move the file away"
+               : NULL;
 }
 
 void keeper_keep(const char *name, const char *text)

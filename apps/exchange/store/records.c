@@ -5,12 +5,16 @@
 
 ES_ATOMS(records);
 
-enum { TOGETHER_MAX = 64 };
+enum { TOGETHER_MAX = 64, WRITE_MS = 400, TRIES = 100, AGAIN_MS = 50 };
 
 void records_add(const struct record *record)
 {
-    if (site->folder[0])
-        es_drop(exchange_ask(records, es_bytes(record, sizeof *record)));
+    for (int tries = 0; site->folder[0] && tries < TRIES; tries++) {
+        const es_err error = es_try_ask(records, es_bytes(record, sizeof *record), WRITE_MS, ES_ANY);
+        if (error == ES_OK || error == ES_ETIMEOUT)
+            return;
+        es_sleep(AGAIN_MS);
+    }
 }
 
 typedef struct {
@@ -53,4 +57,20 @@ static es_answer records_call(lines *self, es_term message, es_from from)
     return self->count == TOGETHER_MAX ? write_lines(self) : es_with_timeout(es_noreply(), 0);
 }
 
-ES_SERVER(records_server, lines, .call = records_call, .timeout = write_lines);
+/* The supervisor's shutdown comes behind the last records. */
+static es_answer records_init(lines *self, es_term args)
+{
+    (void)self;
+    (void)args;
+    es_trap_exit(true);
+    return es_ok();
+}
+
+static void records_terminate(lines *self, es_term reason)
+{
+    (void)reason;
+    write_lines(self);
+}
+
+ES_SERVER(records_server, lines, .init = records_init, .terminate = records_terminate, .call = records_call,
+          .timeout = write_lines);

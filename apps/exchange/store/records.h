@@ -8,7 +8,7 @@
 #include <engset.h>
 #include "record.h"
 
-/* Has the line written, and waits for that. Process only. */
+/* Has the line written, and waits for that unless the disk is slow. Process only. */
 void records_add(const struct record *record);
 
 extern const es_behaviour records_server;

@@ -99,7 +99,6 @@ static bool change_apply(es_table table, const char *line, size_t length)
 enum store_finding store_read(es_table table, es_bin file, int64_t *line)
 {
     int64_t number = 1;
-    bool is_good_after = false;
     *line = 0;
     if (file.size == 0)
         return STORE_GOOD;
@@ -111,11 +110,9 @@ enum store_finding store_read(es_table table, es_bin file, int64_t *line)
         const char *end = memchr(begin, '\n', file.size - at);
         const size_t length = end ? (size_t)(end - begin) : file.size - at;
         number++;
-        if (end && change_apply(table, begin, length))
-            is_good_after = *line != 0;
-        else if (*line == 0)
+        if (!(end && change_apply(table, begin, length)) && *line == 0)
             *line = number;
         at += length + 1;
     }
-    return *line == 0 ? STORE_GOOD : is_good_after ? STORE_DAMAGED : STORE_TORN;
+    return *line == 0 ? STORE_GOOD : *line < number ? STORE_DAMAGED : STORE_TORN;
 }

@@ -6,7 +6,7 @@
  *
  * The first line has the format's version. Each other line is a change: a checksum of the rest, what to do,
  * the name, and the text. A change that was being written when the power failed is a torn last line: it is
- * left out, since nobody was told that it is kept. A line that does not fit its checksum and has good ones
+ * left out, since nobody was told that it is kept. A line that does not fit its checksum and has others
  * behind it was damaged later.
  *
  * A name is two words (word.h), and a text is one or more. The entries are users (saved.h) and calls (calls.h).

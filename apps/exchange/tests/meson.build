@@ -21,7 +21,7 @@ test('exchange/store', executable('test_exchange_store', 'store.c', objects: exc
   include_directories: [exchange_include, test_support_include], dependencies: [engset_dep, engset_tls_dep, osip, openssl, cmocka],
   override_options: unoptimized),
   args: files('store-1', 'store-2'), suite: 'exchange', env: test_env, timeout: 60)
-foreach name : ['registrar', 'restart', 'takeover']
+foreach name : ['registrar', 'restart', 'takeover', 'call']
   test('exchange/' + name, executable('test_exchange_' + name, name + '.c', objects: exchange_objects, link_with: [exchange_protocol_lib, exchange_talks_lib],
     include_directories: [exchange_include, test_support_include], dependencies: [engset_dep, engset_tls_dep, osip, openssl, cmocka],
     override_options: unoptimized),

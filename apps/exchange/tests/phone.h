@@ -43,6 +43,7 @@ static inline void kill_and_await(es_pid pid)
 struct phone {
     int fd;
     struct sip_address address;
+    bool has_offer; /* its requests have a body */
     char heard[4000];
     uint64_t hashes[32]; /* of the messages that it has received */
     size_t count;
@@ -98,8 +99,10 @@ static inline void says(const struct phone *p, const char *method, const char *h
     snprintf(text, sizeof text,
              "%s sip:bob@127.0.0.1 SIP/2.0\r\nVia: SIP/2.0/UDP "
              "127.0.0.1:%u;branch=z9hG4bK%llx\r\nMax-Forwards: 70\r\n"
-             "%sContent-Length: 0\r\n\r\n",
-             method, p->address.port, (unsigned long long)es_random(), headers);
+             "%s%s",
+             method, p->address.port, (unsigned long long)es_random(), headers,
+             p->has_offer ? "Content-Type: application/sdp\r\nContent-Length: 5\r\n\r\nv=0\r\n"
+                          : "Content-Length: 0\r\n\r\n");
     EXPECT(es_address_parse(sip_address_text(exchange->address, at), &to) == ES_OK);
     EXPECT(es_sendto(p->fd, text, strlen(text), &to, ES_INFINITY) > 0);
 }

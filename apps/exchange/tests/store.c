@@ -139,6 +139,7 @@ REAL_STORY(a_damaged_line_is_named_and_the_others_hold, 1, "")
     EXPECT(found_in(file, length, &line) == STORE_DAMAGED && line == 3);
     EXPECT(es_table_size(exchange_store) == 3 && strcmp(text_of("user bob"), "") == 0);
     EXPECT(found_in("exchange-store 3\n", 17, &line) == STORE_FOREIGN);
+    EXPECT(found_in("exchange-store 2\na\nb\n", 21, &line) == STORE_DAMAGED && line == 2);
     EXPECT(found_in("something else", 14, &line) == STORE_FOREIGN);
     EXPECT(found_in("", 0, &line) == STORE_GOOD);
 }

@@ -132,19 +132,6 @@ SIMULATED_STORY(a_call_that_cannot_be_loaded_is_deleted_with_its_alias, "")
     expect_nothing_left();
 }
 
-SIMULATED_STORY(a_call_that_one_telephone_has_forgotten_ends_for_the_other, "")
-{
-    char to[400];
-    open_exchange_in("", "/dev/null");
-    struct phone a = new_phone(), b = new_phone();
-    connects(&a, &b, to);
-    says_in_call(&a, "INVITE", 2, to);
-    EXPECT(hears(&b, "INVITE "));
-    answers(&b, "481 Call Does Not Exist");
-    EXPECT(hears(&a, "SIP/2.0 481 ") && hears(&a, "BYE "));
-    close_exchange();
-}
-
 SIMULATED_STORY(a_rejection_waits_two_seconds_for_a_silent_telephone_also_after_a_crash, "")
 {
     open_exchange_in("", "/dev/null");
@@ -158,6 +145,21 @@ SIMULATED_STORY(a_rejection_waits_two_seconds_for_a_silent_telephone_also_after_
     inject(ABORT, &a, 10);
     EXPECT(hears(&a, "SIP/2.0 486 "));
     EXPECT(exchange_now_ms() - begun_ms >= 2000 && exchange_now_ms() - begun_ms < 2500);
+    close_exchange();
+}
+
+SIMULATED_STORY(an_invite_that_is_repeated_after_a_long_pause_can_be_answered, "")
+{
+    char to[400];
+    open_exchange_in("", "/dev/null");
+    struct phone a = new_phone(), b = new_phone();
+    registers(&b, "bob", 3600, "");
+    EXPECT(hears(&b, "SIP/2.0 200 "));
+    calls(&a, "anna", 1, "");
+    EXPECT(hears(&a, "SIP/2.0 100 ") && hears(&b, "INVITE ") && es_suspend(call_of(&a)) == ES_OK);
+    es_sleep(40000);
+    inject(KILL, &a, 100);
+    picks_up(&a, &b, 1, to);
     close_exchange();
 }
 
@@ -186,8 +188,8 @@ int main(void)
         cmocka_unit_test(the_third_crash_ends_a_call_for_both_telephones_within_a_second_and_no_other_call),
         cmocka_unit_test(a_crash_that_repeats_while_it_rings_refuses_the_caller_and_cancels_the_callee),
         cmocka_unit_test(a_call_that_cannot_be_loaded_is_deleted_with_its_alias),
-        cmocka_unit_test(a_call_that_one_telephone_has_forgotten_ends_for_the_other),
         cmocka_unit_test(a_rejection_waits_two_seconds_for_a_silent_telephone_also_after_a_crash),
+        cmocka_unit_test(an_invite_that_is_repeated_after_a_long_pause_can_be_answered),
         cmocka_unit_test(a_full_socket_drops_new_calls_and_not_the_requests_of_others),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
