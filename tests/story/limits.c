@@ -437,6 +437,34 @@ REAL_STORY(a_process_that_blocks_all_signals_still_ends_alone_by_its_fault, 1, "
     EXPECT(got(ES_TUPLE(es_am_DOWN, end, ES_ANY, ES_ANY, ES_TUPLE(es_am_signal, ES_ANY, ES_ANY))));
 }
 
+/* ---------------------------------------------------------------- the end of a turn in a spawn */
+
+static int pids_returned, children_begun;
+
+static void counts_itself(void)
+{
+    children_begun++;
+}
+
+static void spawns_for_ever(void)
+{
+    for (;;) {
+        const es_pid pid = es_spawn(counts_itself);
+        pids_returned += !es_pid_is_none(pid);
+    }
+}
+
+SIMULATED_STORY(a_process_that_is_killed_has_got_the_pid_of_each_child, "")
+{
+    pids_returned = children_begun = 0;
+    const es_pid parent = es_spawn(spawns_for_ever);
+    while (children_begun == 0)
+        es_yield();
+    es_send_exit(parent, es_am_kill);
+    es_sleep(1000);
+    EXPECT(children_begun == pids_returned);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -450,6 +478,7 @@ int main(void)
         cmocka_unit_test(without_any_thread_a_node_does_not_start),
         cmocka_unit_test(what_a_process_sets_in_its_thread_goes_with_it_alone),
         cmocka_unit_test(a_process_that_blocks_all_signals_still_ends_alone_by_its_fault),
+        cmocka_unit_test(a_process_that_is_killed_has_got_the_pid_of_each_child),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

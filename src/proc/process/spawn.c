@@ -383,8 +383,9 @@ es_pid esi_spawn(const es_spawn_options *options, void (*function)(void), esi_ar
         return spawn_from_outside(options, function, argument);
     if (options && !are_valid(options, true))
         esi_badarg(self, "spawn");
+    esi_charge(self,
+               20); /* first: a kill during a later yield would hide the pid from the caller's destructors */
     es_pid pid = spawn(self, options, function, argument, NULL);
-    esi_charge(self, 20);
     esi_leave_here();
     return pid;
 }
