@@ -10,6 +10,7 @@
 #include "base/fail.h"
 #include "platform/advise.h"
 #include "platform/stack_announce.h"
+#include "platform/stack_guard.h"
 #include "platform/stack_slab.h"
 
 #define STACK_MAGIC 0x5ac4e75cu
@@ -65,7 +66,7 @@ static unsigned class_for(size_t size_bytes)
 
 /* ---- warm and cold ---- */
 
-/* Takes a stack from a slab and writes its descriptor, which touches its uppermost page. */
+/* Takes a stack from a slab and writes its descriptor. */
 static es_err warm(const struct esi_stack_cache *cache, unsigned size_class, struct esi_stack **out)
 {
     struct esi_stack_slab *slab;
@@ -75,14 +76,13 @@ static es_err warm(const struct esi_stack_cache *cache, unsigned size_class, str
         return err;
     char *guard = esi_slab_slot(slab, slot);
     char *end = guard + ESI_STACK_GUARD + esi_slab_stack_bytes(size_class);
-    size_t room = (sizeof(struct esi_stack) + 63) / 64 * 64;
-    struct esi_stack *stack = (struct esi_stack *)(void *)(end - slot % COLOURS * COLOUR_BYTES - room);
+    struct esi_stack *stack = &slab->stacks[slot];
     *stack = (struct esi_stack){
         .magic = STACK_MAGIC,
         .size_class = (uint8_t)size_class,
         .slot = (uint8_t)slot,
         .low = guard + ESI_STACK_GUARD,
-        .high = (char *)stack,
+        .high = end - slot % COLOURS * COLOUR_BYTES,
         .guard_low = guard,
         .slab = slab,
     };
@@ -95,16 +95,12 @@ static es_err warm(const struct esi_stack_cache *cache, unsigned size_class, str
  * system call interrupts all other cores of the node, so neighbours are one range. The guards in it stay. */
 static void cool_batch(struct esi_stack *const *stacks, size_t count)
 {
-    struct esi_stack_slab *slabs[COOL_BATCH]; /* the descriptors go with the pages */
-    uint8_t slots[COOL_BATCH];
     struct iovec ranges[COOL_BATCH];
     size_t range_count = 0;
     for (size_t i = 0; i < count; i++) {
         const size_t bytes = esi_slab_stack_bytes(stacks[i]->size_class);
-        slabs[i] = stacks[i]->slab;
-        slots[i] = stacks[i]->slot;
         esi_stack_announce_cooled(stacks[i]);
-        if (i > 0 && slabs[i] == slabs[i - 1] && slots[i] == slots[i - 1] + 1)
+        if (i > 0 && stacks[i]->slab == stacks[i - 1]->slab && stacks[i]->slot == stacks[i - 1]->slot + 1)
             ranges[range_count - 1].iov_len += ESI_STACK_GUARD + bytes;
         else
             ranges[range_count++] = (struct iovec){stacks[i]->low, bytes};
@@ -114,7 +110,7 @@ static void cool_batch(struct esi_stack *const *stacks, size_t count)
             /* May fail if the program has locked its memory: then the pages stay, as the program asked. */
             (void)madvise(ranges[i].iov_base, ranges[i].iov_len, MADV_DONTNEED);
     for (size_t i = 0; i < count; i++)
-        esi_slab_give(slabs[i], slots[i]);
+        esi_slab_give(stacks[i]->slab, stacks[i]->slot);
 }
 
 static void cool_all(struct esi_stack *chain)
@@ -124,7 +120,7 @@ static void cool_all(struct esi_stack *chain)
         size_t count = 0;
         for (; chain && count < COOL_BATCH; chain = chain->next) {
             size_t at = count++;
-            for (; at > 0 && (uintptr_t)sorted[at - 1] > (uintptr_t)chain; at--)
+            for (; at > 0 && (uintptr_t)sorted[at - 1]->low > (uintptr_t)chain->low; at--)
                 sorted[at] = sorted[at - 1];
             sorted[at] = chain;
         }
@@ -311,7 +307,6 @@ es_err esi_stack_open(struct esi_stack_cache *cache, size_t size_bytes, struct e
             return err;
     }
     stack->next = NULL;
-    stack->owner = NULL;
     esi_stack_announce_opened(stack);
     *out = stack;
     return ES_OK;
@@ -321,14 +316,38 @@ void esi_stack_close(struct esi_stack_cache *cache, struct esi_stack **given)
 {
     struct esi_stack *stack = *given;
     *given = NULL;
-    /* Fails if the program has overwritten the descriptor, just above the stack's oldest frame. */
     esi_assert(stack->magic == STACK_MAGIC);
+    esi_stack_reserve_close(stack);
     esi_stack_announce_closed(stack);
     stack->next = NULL;
     if (cache)
         cache_give(cache, stack);
     else
         pool_give(stack);
+}
+
+bool esi_stack_reserve_open(struct esi_stack *stack)
+{
+    char *reserve = stack->low - ESI_STACK_RESERVE;
+    if (stack->is_reserve_open)
+        return false;
+    if (!esi_guard_open(reserve, ESI_STACK_RESERVE, esi_slab_guard_kind(stack->slab, stack->slot)))
+        return false;
+    stack->low = reserve;
+    esi_stack_announce_resized(stack, reserve + ESI_STACK_RESERVE);
+    stack->is_reserve_open = true;
+    return true;
+}
+
+void esi_stack_reserve_close(struct esi_stack *stack)
+{
+    char *reserve = stack->low;
+    if (!stack->is_reserve_open)
+        return;
+    stack->low = reserve + ESI_STACK_RESERVE;
+    esi_stack_announce_resized(stack, reserve);
+    esi_guard_close(reserve, ESI_STACK_RESERVE, esi_slab_guard_kind(stack->slab, stack->slot));
+    stack->is_reserve_open = false;
 }
 
 void esi_stack_release_below(struct esi_stack *stack, const void *sp)

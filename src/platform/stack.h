@@ -1,8 +1,10 @@
 /* platform/stack.h - stacks for processes.
  *
- * A stack has a guard of 64 KiB below it, stays at one address while it is open, and is known to the
- * sanitizers and to valgrind. Its descriptor is in its own uppermost page, so an idle process that waits with
- * a stack uses only that page. This module does not know what runs on a stack.
+ * A stack has a guard below it and one above it, stays at one address while it is open, and is known to the
+ * sanitizers and to valgrind. Its descriptor lies elsewhere, so that no overrun of an array reaches it. An idle
+ * process that waits with a stack uses only its uppermost page. This module does not know what runs on a stack.
+ *
+ * The upper part of the guard below is the reserve: the owner of a stack that has run out can open it.
  *
  * Stacks have classes, powers of two from 16 KiB to 64 MiB. They are parts of slabs (large mappings that
  * reserve no memory). A closed stack is still warm: it keeps its pages. It goes to the cache of the thread
@@ -23,7 +25,14 @@
 #define ESI_STACK_CLASSES 13 /* 16 KiB << 0 .. 16 KiB << 12 */
 #define ESI_STACK_MIN     (16u << 10)
 #define ESI_STACK_MAX     (64u << 20)
-#define ESI_STACK_GUARD   (64u << 10)
+
+/* The reserve is whole pages. Below it 64 KiB remain a guard: glibc allocates that much by alloca(). */
+#if defined(__x86_64__)
+#define ESI_STACK_RESERVE (32u << 10)
+#else
+#define ESI_STACK_RESERVE (64u << 10)
+#endif
+#define ESI_STACK_GUARD ((64u << 10) + ESI_STACK_RESERVE)
 
 /* The stack size of a process that does not ask for one. Frames are about four times larger in builds with
  * sanitizers and in unoptimised builds. */
@@ -39,14 +48,14 @@ struct esi_stack_slab;
 struct esi_stack {
     uint32_t magic;
     uint8_t size_class;
-    uint8_t slot; /* which of its slab's stacks */
-    uint16_t unused;
-    char *low;       /* the first usable byte */
-    char *high;      /* just behind the last usable byte, 16-aligned, below this descriptor */
-    char *guard_low; /* the guard is [guard_low, low) */
+    bool is_reserve_open; /* then `low` is the beginning of the reserve */
+    uint8_t slot;         /* which of its slab's stacks */
+    char *low;            /* the first usable byte */
+    char *high;           /* just behind the last usable byte, 16-aligned */
+    char *guard_low;      /* the guard below is [guard_low, low) */
     struct esi_stack_slab *slab;
     struct esi_stack *next; /* while closed and warm: the next in its cache or pool. The owner may use it. */
-    void *owner;            /* for the owner: what runs here, or NULL. No other code reads it. */
+    uintptr_t return_address; /* for the owner, while the reserve is open */
     unsigned valgrind_id;
 #if ESI_ASAN || ESI_TSAN
     void *tsan_fiber;        /* kept while the stack is warm */
@@ -54,9 +63,6 @@ struct esi_stack {
     void *argument;
 #endif
 };
-#if !ESI_ASAN && !ESI_TSAN
-_Static_assert(sizeof(struct esi_stack) <= 128, "an idle process's page has room for its frames");
-#endif
 
 /* Warm stacks for one thread at a time; any thread may read `count`. */
 struct esi_stack_cache {
@@ -77,8 +83,8 @@ void esi_stack_cache_fini(struct esi_stack_cache *cache);
 /* The same, but the cache stays in use. Call from: its owner. */
 void esi_stack_cache_flush(struct esi_stack_cache *cache);
 
-/* Opens a stack of `size_bytes`, rounded up to a class, less at most 2 KiB at its top (the descriptor, and an
- * offset that spreads stacks over the lines of the caches). On ES_OK the caller owns `*out`; the memory is
+/* Opens a stack of `size_bytes`, rounded up to a class, less at most 2 KiB at its top (an offset that
+ * spreads stacks over the lines of the caches). On ES_OK the caller owns `*out`; the memory is
  * not cleared. On an error `*out` is unchanged.
  *   ES_EINVAL   more than ESI_STACK_MAX
  *   ES_ENOMEM   no memory
@@ -94,7 +100,20 @@ void esi_stack_close(struct esi_stack_cache *cache, struct esi_stack **stack);
  * is parked at `sp` or not used at all (`sp` = high). A system call. Only its owner. */
 void esi_stack_release_below(struct esi_stack *stack, const void *sp);
 
-/* Whether `address` lies in the guard: a fault there is a stack overflow. Signal handlers too. */
+/* Makes the reserve a part of the stack, until esi_stack_reserve_close() or esi_stack_close(). False: it is
+ * open already, or the kernel refuses. Only its owner. Async-signal-safe. */
+ES_CHECKED bool esi_stack_reserve_open(struct esi_stack *stack);
+
+/* Makes the reserve a part of the guard again, if it is open. No frame lies in it. Only its owner. */
+void esi_stack_reserve_close(struct esi_stack *stack);
+
+/* Whether `address` lies in the guard above the stack. Signal handlers too. */
+static inline bool esi_stack_upper_guard_holds(const struct esi_stack *stack, uintptr_t address)
+{
+    return address - (uintptr_t)stack->high < ESI_STACK_GUARD;
+}
+
+/* Whether `address` lies in the guard below: a fault there is a stack overflow. Signal handlers too. */
 static inline bool esi_stack_guard_holds(const struct esi_stack *stack, uintptr_t address)
 {
     return address >= (uintptr_t)stack->guard_low && address < (uintptr_t)stack->low;
@@ -120,6 +139,9 @@ enum esi_guard_kind { ESI_GUARD_MADVISE, ESI_GUARD_MPROTECT };
 
 /* Returns the kind in use; probes the kernel at the first call. Any thread. */
 enum esi_guard_kind esi_stack_guard_kind(void);
+
+/* Writes how many guards cost mappings now, and how many may. Any thread. */
+void esi_stack_guard_counts(size_t *used, size_t *limit);
 
 /* For tests: use `kind` whatever the kernel has, and at most `limit_count` guards of ESI_GUARD_MPROTECT (0:
  * what vm.max_map_count allows). Only while no stack is open. */

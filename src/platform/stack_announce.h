@@ -70,6 +70,17 @@ static inline void esi_stack_announce_opened(struct esi_stack *stack)
 #endif
 }
 
+/* The open stack began at `old_low` until now. Async-signal-safe. */
+static inline void esi_stack_announce_resized(struct esi_stack *stack, char *old_low)
+{
+    (void)old_low;
+    (void)esi_valgrind_request(ESI_VALGRIND_STACK_DEREGISTER, stack->valgrind_id, 0);
+    esi_stack_announce_cut(stack);
+#if ESI_ASAN
+    __asan_unpoison_memory_region(old_low < stack->low ? old_low : stack->low, ESI_STACK_RESERVE);
+#endif
+}
+
 static inline void esi_stack_announce_closed(struct esi_stack *stack)
 {
     (void)stack;
@@ -80,7 +91,7 @@ static inline void esi_stack_announce_closed(struct esi_stack *stack)
 #endif
 }
 
-/* Call before the stack's pages, with the descriptor, are given back. */
+/* Call before the stack's pages are given back. */
 static inline void esi_stack_announce_cooled(struct esi_stack *stack)
 {
     esi_stack_announce_fresh(stack);

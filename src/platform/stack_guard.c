@@ -5,6 +5,7 @@
  * including those of malloc and the libraries, so this module stops before it uses them all. */
 #include "platform/stack_guard.h"
 
+#include <errno.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -15,6 +16,10 @@
 
 #ifndef MADV_GUARD_INSTALL
 #define MADV_GUARD_INSTALL 102
+#define MADV_GUARD_REMOVE  103
+#endif
+#ifndef MADV_POPULATE_READ
+#define MADV_POPULATE_READ 22
 #endif
 
 #define MAPPINGS_FOR_OTHERS 4096
@@ -39,13 +44,21 @@ static size_t limit_from_kernel(void)
     return ((size_t)mappings - others) / 2;
 }
 
+/* qemu-user accepts the advice and does nothing. So the kernel is asked to read the page, which must fail. */
+static bool guard_by_advice_works(void *page, size_t bytes)
+{
+    if (madvise(page, bytes, MADV_GUARD_INSTALL) != 0)
+        return false;
+    return madvise(page, bytes, MADV_POPULATE_READ) != 0 && errno == EFAULT;
+}
+
 static void probe(void)
 {
     size_t page = (size_t)sysconf(_SC_PAGESIZE);
     int found = ESI_GUARD_MPROTECT;
     void *memory = mmap(NULL, page, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     if (memory != MAP_FAILED) {
-        if (madvise(memory, page, MADV_GUARD_INSTALL) == 0)
+        if (guard_by_advice_works(memory, page))
             found = ESI_GUARD_MADVISE;
         esi_unmap(memory, page);
     }
@@ -57,6 +70,13 @@ enum esi_guard_kind esi_stack_guard_kind(void)
 {
     pthread_once(&probed, probe);
     return (enum esi_guard_kind)atomic_load_explicit(&kind, memory_order_relaxed);
+}
+
+void esi_stack_guard_counts(size_t *used, size_t *limit)
+{
+    pthread_once(&probed, probe);
+    *used = atomic_load_explicit(&guard_count, memory_order_relaxed);
+    *limit = atomic_load_explicit(&guard_limit, memory_order_relaxed);
 }
 
 void esi_stack_guard_use(enum esi_guard_kind wanted, size_t limit_count)
@@ -84,6 +104,24 @@ es_err esi_guard_install(char *low, size_t bytes, bool *costs_mapping)
     *costs_mapping =
         esi_stack_guard_kind() == ESI_GUARD_MPROTECT || madvise(low, bytes, MADV_GUARD_INSTALL) != 0;
     return *costs_mapping ? install_by_mprotect(low, bytes) : ES_OK;
+}
+
+bool esi_guard_open(char *low, size_t bytes, enum esi_guard_kind made_by)
+{
+    if (made_by == ESI_GUARD_MPROTECT)
+        return mprotect(low, bytes, PROT_READ | PROT_WRITE) == 0;
+    return madvise(low, bytes, MADV_GUARD_REMOVE) == 0;
+}
+
+void esi_guard_close(char *low, size_t bytes, enum esi_guard_kind made_by)
+{
+    /* The advice fails if the program has locked its memory. The rest of the guard still holds then. */
+    if (made_by == ESI_GUARD_MADVISE) {
+        (void)madvise(low, bytes, MADV_GUARD_INSTALL); /* see above */
+        return;
+    }
+    (void)madvise(low, bytes, MADV_DONTNEED); /* see above */
+    (void)mprotect(low, bytes, PROT_NONE);    /* only moves the border between two mappings */
 }
 
 void esi_guard_forget(size_t count)

@@ -45,7 +45,7 @@ static uint64_t all_slots(const struct esi_stack_slab *slab)
 
 static size_t slab_bytes(const struct esi_stack_slab *slab)
 {
-    return slot_bytes(slab->size_class) * slab->slot_count;
+    return slot_bytes(slab->size_class) * slab->slot_count + ESI_STACK_GUARD;
 }
 
 static void lock_class(struct class *class)
@@ -59,7 +59,8 @@ static void lock_class(struct class *class)
 
 static es_err map_slab(unsigned size_class, struct esi_stack_slab **out)
 {
-    struct esi_stack_slab *slab = esi_alloc_zeroed(1, sizeof *slab);
+    struct esi_stack_slab *slab =
+        esi_alloc_zeroed(1, sizeof *slab + slots_of(size_class) * sizeof *slab->stacks);
     if (!slab)
         return ES_ENOMEM;
     slab->size_class = (uint8_t)size_class;
@@ -75,6 +76,7 @@ static es_err map_slab(unsigned size_class, struct esi_stack_slab **out)
      * neighbours are one mapping to the kernel. A kernel without huge pages refuses it, and needs none. */
     (void)madvise(memory, slab_bytes(slab), MADV_NOHUGEPAGE);
     slab->memory = memory;
+    pthread_mutex_init(&slab->guard_lock, NULL);
     *out = slab;
     return ES_OK;
 }
@@ -82,7 +84,8 @@ static es_err map_slab(unsigned size_class, struct esi_stack_slab **out)
 static void unmap_slab(struct esi_stack_slab *slab)
 {
     esi_unmap(slab->memory, slab_bytes(slab));
-    esi_guard_forget((size_t)__builtin_popcountll(slab->mprotect_slots));
+    esi_guard_forget(slab->mprotect_count);
+    pthread_mutex_destroy(&slab->guard_lock);
     esi_free(slab);
 }
 
@@ -123,21 +126,47 @@ static es_err find_partial(struct class *class, unsigned size_class, const void 
     return ES_OK;
 }
 
-/* The caller has taken the slot, and does not hold the lock: other threads would sleep on it during the
- * system call. relaxed: the lock orders all later uses of the slot's bits, through esi_slab_give(). */
-static es_err guard_slot(struct esi_stack_slab *slab, unsigned slot)
+/* Installs the lowest guard that is missing. Under the slab's guard_lock. */
+static es_err slab_add_guard(struct esi_stack_slab *slab)
 {
-    uint64_t bit = UINT64_C(1) << slot;
-    if (atomic_load_explicit(&slab->guarded_slots, memory_order_relaxed) & bit)
-        return ES_OK;
+    const unsigned next = atomic_load_explicit(&slab->guard_count, memory_order_relaxed); /* under the lock */
     bool costs_mapping;
-    es_err err = esi_guard_install(esi_slab_slot(slab, slot), ESI_STACK_GUARD, &costs_mapping);
+    es_err err = esi_guard_install(esi_slab_slot(slab, next), ESI_STACK_GUARD, &costs_mapping);
     if (err != ES_OK)
         return err;
-    atomic_fetch_or_explicit(&slab->guarded_slots, bit, memory_order_relaxed);
-    if (costs_mapping)
-        atomic_fetch_or_explicit(&slab->mprotect_slots, bit, memory_order_relaxed);
+    slab->mprotect_count += costs_mapping;
+    if (costs_mapping && next < slab->slot_count) /* relaxed: the next store publishes it */
+        atomic_fetch_or_explicit(&slab->mprotect_slots, UINT64_C(1) << next, memory_order_relaxed);
+    /* release: pairs with the acquire in slab_has_guards(). */
+    atomic_store_explicit(&slab->guard_count, (uint8_t)(next + 1), memory_order_release);
     return ES_OK;
+}
+
+/* The guard above a slot is the next slot's, or the slab's last one. */
+static bool slab_has_guards(struct esi_stack_slab *slab, unsigned slot)
+{
+    return atomic_load_explicit(&slab->guard_count, memory_order_acquire) > slot + 1;
+}
+
+/* The caller has taken the slot, and does not hold the class's lock: other threads would sleep on it during
+ * the system call. No guard is installed twice: that would close a reserve which is in use. */
+static es_err guard_slot(struct esi_stack_slab *slab, unsigned slot)
+{
+    es_err err = ES_OK;
+    if (slab_has_guards(slab, slot))
+        return ES_OK;
+    pthread_mutex_lock(&slab->guard_lock);
+    while (err == ES_OK && !slab_has_guards(slab, slot))
+        err = slab_add_guard(slab);
+    pthread_mutex_unlock(&slab->guard_lock);
+    return err;
+}
+
+enum esi_guard_kind esi_slab_guard_kind(const struct esi_stack_slab *slab, unsigned slot)
+{
+    /* relaxed: the slot's bit was written before the slot was taken. */
+    const uint64_t slots = atomic_load_explicit(&slab->mprotect_slots, memory_order_relaxed);
+    return slots >> slot & 1 ? ESI_GUARD_MPROTECT : ESI_GUARD_MADVISE;
 }
 
 /* Under the lock. */

@@ -1,28 +1,35 @@
 /* platform/stack_slab.h - large mappings that are divided into stacks.
  *
- * For stack.c. A slab has slots of one class, each a guard with a stack's memory above it. A slot is taken,
- * or it was given back and has no pages. This module does not know warm stacks: their slots are taken. */
+ * For stack.c. A slab has slots of one class, each a guard with a stack's memory above it, and one more
+ * guard at its end. A slot is taken, or it was given back and has no pages.
+ * This module does not know warm stacks: their slots are taken. */
 #ifndef PLATFORM_STACK_SLAB_H
 #define PLATFORM_STACK_SLAB_H
 
+#include <pthread.h>
 #include <stdatomic.h>
 #include <stdint.h>
 #include <engset/base.h>
 #include "base/list.h"
+#include "platform/stack.h"
 
 struct esi_stack_slab {
     /* while it has free slots; its class's lock guards this, `taker` and `free_slots` */
     struct esi_list in_partial;
     char *memory;
-    const void *taker;                /* only this taker gets its slots; NULL: any does */
-    uint64_t free_slots;              /* one bit for each slot that is not taken */
-    _Atomic(uint64_t) guarded_slots;  /* the guard is installed */
-    _Atomic(uint64_t) mprotect_slots; /* it counts against the limit of mappings */
+    const void *taker;   /* only this taker gets its slots; NULL: any does */
+    uint64_t free_slots; /* one bit for each slot that is not taken */
+    /* Guards the writes of the next three. No other lock is held, and none is taken under it. */
+    pthread_mutex_t guard_lock;
+    _Atomic(uint64_t) mprotect_slots; /* the slot's guard is one of ESI_GUARD_MPROTECT */
+    _Atomic(uint8_t) guard_count;     /* so many guards are installed, from the lowest one up */
+    uint8_t mprotect_count;           /* those of them that count against the limit of mappings */
     uint8_t size_class;
     uint8_t slot_count;
+    struct esi_stack stacks[]; /* the descriptor of each slot belongs to its taker */
 };
 
-/* Usable bytes of a stack of `size_class`, descriptor included. */
+/* Usable bytes of a stack of `size_class`. */
 static inline size_t esi_slab_stack_bytes(unsigned size_class)
 {
     return (size_t)(16u << 10) << size_class;
@@ -33,7 +40,7 @@ static inline size_t esi_slab_stack_bytes(unsigned size_class)
  * that gains nothing, and 64 schedulers would map 64 slabs. */
 enum { ESI_SLAB_MANY_SLOTS = 8192 };
 
-/* Takes a slot; its guard is installed, its memory may never have been touched. `taker` stands for the
+/* Takes a slot; the guards below and above it are installed, its memory may never have been touched. `taker` stands for the
  * caller and is only compared; it may be NULL. ES_ENOMEM, ES_ELIMIT (no mappings for the guard). Any
  * thread. */
 ES_CHECKED es_err esi_slab_take(unsigned size_class, const void *taker, struct esi_stack_slab **slab,
@@ -45,6 +52,9 @@ void esi_slab_give(struct esi_stack_slab *slab, unsigned slot);
 /* Returns the start of the slot's guard; the stack's memory follows it. Call from: the thread that took the
  * slot. */
 char *esi_slab_slot(const struct esi_stack_slab *slab, unsigned slot);
+
+/* Returns how the guard of a taken slot was made. Async-signal-safe. */
+enum esi_guard_kind esi_slab_guard_kind(const struct esi_stack_slab *slab, unsigned slot);
 
 /* Returns the number of slots taken and of bytes mapped now. Any thread. */
 void esi_slab_stats(uint64_t *taken_count, uint64_t *mapped_bytes);

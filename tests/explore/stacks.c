@@ -23,7 +23,7 @@ static struct esi_stack *open_stack(struct esi_stack_cache *cache)
 {
     struct esi_stack *stack;
     explore_expect(esi_stack_open(cache, BYTES, &stack) == ES_OK);
-    stack->owner = cache;
+    stack->return_address = (uintptr_t)cache;
     return stack;
 }
 
@@ -111,7 +111,7 @@ static void two_are_kept(void)
     uint64_t taken, mapped;
     esi_slab_stats(&taken, &mapped);
     explore_expect(taken == 0);
-    explore_expect(mapped == 2 * ((uint64_t)ESI_STACK_MAX + ESI_STACK_GUARD));
+    explore_expect(mapped == 2 * ((uint64_t)ESI_STACK_MAX + 2 * ESI_STACK_GUARD));
 }
 
 static const struct explore_script scripts[] = {

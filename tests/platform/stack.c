@@ -213,6 +213,49 @@ static void test_neighbours_that_close_lose_their_pages_and_keep_their_guards(vo
         esi_stack_close(NULL, &stacks[i]);
 }
 
+/* Also the last slot of a slab, and the one that was taken last. */
+static void test_each_stack_has_a_guard_above_it_and_its_descriptor_elsewhere(void **state)
+{
+    (void)state;
+    need_address_space();
+    if (esi_valgrind_is_running())
+        skip_since("valgrind reports the probe of a guard");
+    enum { COUNT = 150 };
+    struct esi_stack *stacks[COUNT];
+    for (int i = 0; i < COUNT; i++) {
+        assert_int_equal(esi_stack_open(NULL, 512u << 10, &stacks[i]), ES_OK);
+        const char *end = stacks[i]->low + (512u << 10);
+        assert_false(is_readable(end));
+        assert_false(is_readable(end + ESI_STACK_GUARD - 1));
+        assert_true(esi_stack_upper_guard_holds(stacks[i], (uintptr_t)end));
+        assert_not_in_range(stacks[i], (uintptr_t)stacks[i]->low, (uintptr_t)end);
+    }
+    for (int i = 0; i < COUNT; i++)
+        esi_stack_close(NULL, &stacks[i]);
+}
+
+static void test_the_reserve_opens_once_and_is_a_guard_again_for_the_next_owner(void **state)
+{
+    (void)state;
+    if (esi_valgrind_is_running())
+        skip_since("valgrind reports the probe of a guard");
+    struct esi_stack *stack;
+    assert_int_equal(esi_stack_open(&cache, ESI_STACK_DEFAULT, &stack), ES_OK);
+    char *low = stack->low;
+    assert_true(esi_stack_reserve_open(stack));
+    assert_false(esi_stack_reserve_open(stack));
+    assert_ptr_equal(stack->low, low - ESI_STACK_RESERVE);
+    memset(stack->low, 0xa5, ESI_STACK_RESERVE);
+    assert_false(is_readable(stack->low - 1));
+    assert_false(is_readable(stack->low - (64u << 10)));
+    esi_stack_close(&cache, &stack);
+    assert_int_equal(esi_stack_open(&cache, ESI_STACK_DEFAULT, &stack), ES_OK);
+    assert_ptr_equal(stack->low, low);
+    assert_false(is_readable(low - 1));
+    assert_false(is_readable(low - ESI_STACK_RESERVE));
+    esi_stack_close(&cache, &stack);
+}
+
 static void test_stacks_close_under_a_filter_that_kills_for_process_madvise(void **state)
 {
     struct sock_filter code[] = {
@@ -302,7 +345,7 @@ static void test_guards_that_cost_mappings_end_with_a_limit_and_not_with_a_crash
 {
     (void)state;
     need_address_space();
-    enum { LIMIT = 500 };
+    enum { LIMIT = 500, SLABS = 8 }; /* each slab has one guard more than stacks */
     struct esi_stack *stacks[LIMIT + 1];
     enum esi_guard_kind kind = esi_stack_guard_kind();
     esi_stack_pool_trim();
@@ -314,7 +357,11 @@ static void test_guards_that_cost_mappings_end_with_a_limit_and_not_with_a_crash
         while (count <= LIMIT && (err = esi_stack_open(NULL, 128u << 10, &stacks[count])) == ES_OK)
             count++;
         assert_int_equal(err, ES_ELIMIT);
-        assert_int_equal(count, LIMIT);
+        assert_int_equal(count, LIMIT - SLABS);
+        size_t used, limit;
+        esi_stack_guard_counts(&used, &limit);
+        assert_int_equal(used, LIMIT);
+        assert_int_equal(limit, LIMIT);
         while (count > 0)
             esi_stack_close(NULL, &stacks[--count]);
         esi_stack_pool_trim();
@@ -382,13 +429,13 @@ static void *open_and_close(void *argument)
         seed = seed * 1103515245u + 12345u;
         unsigned at = (seed >> 8) % 200;
         if (stacks[at]) {
-            if (stacks[at]->owner != &stacks[at])
+            if (stacks[at]->return_address != (uintptr_t)&stacks[at])
                 abort();
             esi_stack_close(&own, &stacks[at]);
         } else {
             if (esi_stack_open(&own, ESI_STACK_MIN << (at % 3), &stacks[at]) != ES_OK)
                 abort();
-            stacks[at]->owner = &stacks[at];
+            stacks[at]->return_address = (uintptr_t)&stacks[at];
             stacks[at]->low[0] = 1;
         }
     }
@@ -434,7 +481,6 @@ static void test_the_figures_count_each_cache_that_is_left(void **state)
     for (int i = 0; i < 3; i++) {
         esi_stack_cache_init(&others[i]);
         assert_int_equal(esi_stack_open(&others[i], ESI_STACK_DEFAULT, &stacks[i]), ES_OK);
-        stacks[i]->owner = &stats;
     }
     for (int i = 0; i < 3; i++)
         esi_stack_close(&others[i], &stacks[i]);
@@ -444,7 +490,6 @@ static void test_the_figures_count_each_cache_that_is_left(void **state)
         assert_true(stats.cached_count == 3 && stats.open_count == 0);
     }
     assert_int_equal(esi_stack_open(&cache, ESI_STACK_DEFAULT, &stacks[0]), ES_OK);
-    assert_null(stacks[0]->owner);
     esi_stack_stats(&stats);
     assert_true(stats.cached_count == 2 && stats.open_count == 1);
     esi_stack_close(&cache, &stacks[0]);
@@ -469,6 +514,8 @@ int main(void)
         WITH_CACHE(test_a_size_that_is_a_class_is_not_rounded_up),
         WITH_CACHE(test_the_figures_count_each_cache_that_is_left),
         WITH_CACHE(test_neighbours_that_close_lose_their_pages_and_keep_their_guards),
+        WITH_CACHE(test_each_stack_has_a_guard_above_it_and_its_descriptor_elsewhere),
+        WITH_CACHE(test_the_reserve_opens_once_and_is_a_guard_again_for_the_next_owner),
         WITH_CACHE(test_stacks_close_under_a_filter_that_kills_for_process_madvise), /* last: it stays */
     };
     return cmocka_run_group_tests_name("platform/stack", tests, NULL, NULL);

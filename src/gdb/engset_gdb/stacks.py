@@ -17,6 +17,7 @@ import gdb.unwinder
 from .memory import WORD, integer, layout, output_of, unpack
 from .processes import Process
 
+OUTERMOST_FRAME_BYTES = 128  # they hold a return address
 SIGNAL_HANDLER_FRAMES_MAX = 32
 EM_X86_64, EM_AARCH64 = 62, 183
 
@@ -138,7 +139,7 @@ def unwound_from(context: int) -> Iterator[None]:
 def select_thread_on(stack: int) -> bool:
     """Selects the thread that runs on `stack`, or has left it for a signal handler."""
     low, high = (integer(stack + layout()[name]) for name in ('stack.guard_low', 'stack.high'))
-    if not high:
+    if not any(integer(high - below) for below in range(8, OUTERMOST_FRAME_BYTES, 8)):
         raise gdb.GdbError('The stack is missing in the core file. gcore leaves stacks out: let the kernel write the file.')
     before = gdb.selected_thread()
     for thread in gdb.selected_inferior().threads():

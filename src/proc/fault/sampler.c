@@ -89,8 +89,16 @@ int64_t esi_sampler_close(struct esi_sampler **sampler)
     return dropped;
 }
 
-/* In the runtime the thread may have left `p`, whose stack another thread then unmaps. A stack pointer less
- * than a guard's size below the descriptor proves that the thread is on that stack. */
+/* In the runtime the thread may have left `p`, whose stack another thread then frees, with its descriptor. Two
+ * stack pointers with less than a guard between them are on the same stack. */
+static __attribute__((no_sanitize("thread"))) bool is_on_stack_of(const volatile struct esi_process *p,
+                                                                  const struct esi_stack *stack, uintptr_t sp)
+{
+    const uintptr_t last = (uintptr_t)p->fiber.sp;
+    const uintptr_t distance = sp < last ? last - sp : sp - last;
+    return distance < ESI_STACK_GUARD && esi_stack_holds(stack, sp);
+}
+
 __attribute__((noinline, no_sanitize("thread"))) static void sample_fill(struct esi_sample *sample,
                                                                          const volatile struct esi_process *p,
                                                                          bool in_runtime, struct esi_frame at)
@@ -100,7 +108,7 @@ __attribute__((noinline, no_sanitize("thread"))) static void sample_fill(struct 
     sample->id = p->id;
     sample->function = (const void *)p->function;
     backtrace->count = 0;
-    if (!stack || (in_runtime && (uintptr_t)stack - at.sp >= ESI_STACK_GUARD))
+    if (!stack || (in_runtime && !is_on_stack_of(p, stack, at.sp)))
         return;
     const struct esi_stack_span span = {(uintptr_t)stack->low, (uintptr_t)stack->high};
     at = esi_frame_first(at, span);

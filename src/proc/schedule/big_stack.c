@@ -72,7 +72,6 @@ free_visit:
 static void go_and_return(struct esi_process *self, struct visit *visit, struct esi_stack *stack)
 {
     visit->home = self->fiber;
-    stack->owner = self;
     esi_fiber_make(&self->fiber, stack, visit_main, visit);
     esi_fiber_switch(&visit->home, &self->fiber);
     /* Back on the original stack, perhaps on another thread. */

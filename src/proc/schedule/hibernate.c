@@ -66,18 +66,18 @@ static UNCHECKED void hibernate_unpack(const struct frozen *frozen, uint64_t *wo
     }
 }
 
-/* The size of the saved part: from the stack pointer to the end of the descriptor. */
+/* The size of the saved part: from the stack pointer to the top. */
 static UNCHECKED size_t used_bytes(struct esi_process *p)
 {
-    return ((size_t)(p->fiber.stack->high - (char *)p->fiber.sp) + sizeof(struct esi_stack) + 7) & ~(size_t)7;
+    return ((size_t)(p->fiber.stack->high - (char *)p->fiber.sp) + 7) & ~(size_t)7;
 }
 
-/* Gives all pages of the stack back, also the last one, which holds the descriptor. */
+/* Gives all pages of the stack back, also the last one. */
 static void release_all(struct esi_stack *stack)
 {
     uintptr_t page = (uintptr_t)getpagesize();
     uintptr_t low = (uintptr_t)stack->low;
-    uintptr_t end = ((uintptr_t)(stack + 1) + page - 1) & ~(page - 1);
+    uintptr_t end = ((uintptr_t)stack->high + page - 1) & ~(page - 1);
     /* Fails where the program locked its memory: then the pages stay. */
     (void)madvise((void *)low, end - low, MADV_DONTNEED);
 }

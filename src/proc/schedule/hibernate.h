@@ -7,8 +7,7 @@
 
 #include "proc/process/process.h"
 
-/* `p` has left its stack. Copies the used part of the stack into a block and gives all its pages back. The
- * stack's descriptor lies in the uppermost page, so no thread may read it until the stack is restored.
+/* `p` has left its stack. Copies the used part of the stack into a block and gives all its pages back.
  * Does nothing when other threads hold pointers into the stack, when the process is pinned, or when there
  * is no memory. */
 void esi_hibernate_stack(struct esi_process *p);

@@ -18,12 +18,11 @@ static inline bool is_of_default_size(struct esi_process *p)
     return !p->extra || !p->extra->stack_size_bytes;
 }
 
-/* A process may end on another stack than it asked for: es_on_big_stack(). Classes are powers of two, and a
- * little is taken off at the top. */
+/* A process may end on another stack than it asked for: es_on_big_stack(). */
 static inline bool is_default_stack(const struct esi_stack *stack)
 {
-    size_t bytes = (size_t)(stack->high - stack->low);
-    return bytes > ESI_STACK_DEFAULT / 2 && bytes <= ESI_STACK_DEFAULT;
+    const int default_class = __builtin_ctz(ESI_STACK_DEFAULT / ESI_STACK_MIN);
+    return stack->size_class == default_class && !stack->is_reserve_open;
 }
 
 static struct esi_stack *open_stack(struct esi_worker *w, struct esi_process *p)
@@ -57,7 +56,6 @@ bool esi_has_stack(struct esi_worker *w, struct esi_process *p, esi_fiber_entry 
     struct esi_stack *stack = open_stack(w, p);
     if (!stack)
         return false;
-    stack->owner = p;
     esi_fiber_make(&p->fiber, stack, entry, p);
     return true;
 }
