@@ -9,6 +9,7 @@ module_sources = files(
   'barrier.c',
   'clock.c',
   'fiber.c',
+  'imports.c',
   'os.c',
   'park.c',
   'module_address.c',

@@ -4,7 +4,6 @@
  * is made by es_contain(). */
 #include "proc/fault/module_kind.h"
 
-#include <dlfcn.h>
 #include <gnu/libc-version.h>
 #include <link.h>
 #include <pthread.h>
@@ -33,7 +32,7 @@ static struct {
     bool is_warned;
 } marks[MARKS_MAX];
 static int mark_count;
-static char promises[PROMISES_MAX][64];
+static char promises[PROMISES_MAX][ESI_PROMISE_BYTES];
 static int promise_count;
 static bool is_started;
 
@@ -190,14 +189,6 @@ static void find_libstdcxx(void)
     esi_cxx_find(atomic_load_explicit(&has_libstdcxx, memory_order_relaxed) ? LIBSTDCXX : NULL);
 }
 
-/* NULL in a static program. */
-static const struct link_map *map_of(const void *address)
-{
-    struct link_map *map = NULL;
-    Dl_info info;
-    return dladdr1(address, &info, (void **)&map, RTLD_DL_LINKMAP) ? map : NULL;
-}
-
 /* Stores a mark. A module has one entry, even if several of its object files call this. True: the entry is
  * new or has changed. */
 static bool note_mark(uintptr_t address, uintptr_t base, unsigned flags)
@@ -218,22 +209,18 @@ static bool note_mark(uintptr_t address, uintptr_t base, unsigned flags)
     return true;
 }
 
-void esi_module_mark(const void *address, unsigned flags)
+bool esi_module_kinds_add_mark(uintptr_t address, uintptr_t base, unsigned flags)
 {
-    const struct link_map *map = map_of(address);
     uint32_t before = esi_uninterrupted_lock(&lock);
-    bool is_new = note_mark((uintptr_t)address, map ? map->l_addr : 0, flags);
+    bool is_new = note_mark(address, base, flags);
     if (is_new && is_started && module_kind_build())
         warn_of_missing_flags();
     esi_uninterrupted_unlock(&lock, before);
-    if (is_new)
-        esi_cxx_find(map ? map->l_name : NULL);
+    return is_new;
 }
 
-void esi_module_unmark(const void *address)
+void esi_module_kinds_remove_mark(uintptr_t base)
 {
-    const struct link_map *map = map_of(address);
-    uintptr_t base = map ? map->l_addr : 0;
     uint32_t before = esi_uninterrupted_lock(&lock);
     for (int i = 0; i < mark_count; i++) {
         if (marks[i].base == base) {
@@ -274,28 +261,8 @@ void esi_module_kinds_stop(void)
     esi_uninterrupted_unlock(&lock, before);
 }
 
-struct search {
-    const char *soname;
-    bool is_found;
-};
-
-static int compare_name(struct dl_phdr_info *info, size_t size, void *argument)
+es_err esi_module_kinds_add_promise(const char *soname)
 {
-    struct search *search = argument;
-    (void)size;
-    const char *slash = strrchr(info->dlpi_name, '/');
-    search->is_found |= strcmp(slash ? slash + 1 : info->dlpi_name, search->soname) == 0;
-    return search->is_found;
-}
-
-es_err es_contain(const char *soname)
-{
-    struct search search = {.soname = soname};
-    if (!soname || strlen(soname) >= sizeof promises[0])
-        return ES_EINVAL;
-    dl_iterate_phdr(compare_name, &search);
-    if (!search.is_found)
-        return ES_ENOTFOUND;
     es_err err = ES_OK;
     uint32_t before = esi_uninterrupted_lock(&lock);
     bool is_new = !is_promised(soname);

@@ -34,6 +34,16 @@ ES_CHECKED es_err esi_module_kinds_start(void);
 /* Frees the table. Call it when no other thread runs processes any more. */
 void esi_module_kinds_stop(void);
 
+/* Notes that the module at `base`, which holds `address`, bears the mark. True: that is new, or its flags have
+ * changed. Any thread, also before a node starts; as the next two. */
+bool esi_module_kinds_add_mark(uintptr_t address, uintptr_t base, unsigned flags);
+void esi_module_kinds_remove_mark(uintptr_t base);
+
+/* Notes that es_contain() has named a library. The name with its 0 has at most ESI_PROMISE_BYTES. ES_ELIMIT,
+ * ES_ENOMEM. */
+enum { ESI_PROMISE_BYTES = 64 };
+es_err esi_module_kinds_add_promise(const char *soname);
+
 /* Returns the kind of the module whose code contains `address`. Async-signal-safe. */
 enum esi_module_kind esi_module_kind_of(uintptr_t address);
 

@@ -1,0 +1,36 @@
+/* platform/imports.h - redirects the calls that a loaded module makes of functions in other modules.
+ *
+ * A module calls such a function through an address that the dynamic loader stores for it, mostly in its global
+ * offset table. Another address in that place reaches all files of the module, and the calls that the compiler
+ * adds or renames. No other module is affected. A program that is linked with -static has no such addresses. */
+#ifndef PLATFORM_IMPORTS_H
+#define PLATFORM_IMPORTS_H
+
+#include <stdbool.h>
+
+struct link_map;
+
+/* Stands for a function of any type. */
+typedef void esi_function(void);
+
+/* One row of a table that ends with a NULL name. */
+struct esi_import {
+    const char *name;
+    esi_function *replacement;
+    /* Gets the function that the module has called so far, before the first call of `replacement`. It never
+     * changes afterwards. May be NULL. */
+    esi_function **original;
+    /* For a variadic function of libc: `*original` gets the function of this name, which takes a va_list. The
+     * row is left out if another library replaces `name`. */
+    const char *va_list_name;
+};
+
+/* Makes `module` call the replacements in place of the functions that it imports. Pointers to such a function
+ * that the module takes, or has in initialised data, lead to the replacement too. An import stays as it is if
+ * the module binds it to another definition than the program does (RTLD_DEEPBIND). A second call changes
+ * nothing. False: the kernel has refused to make the addresses writable, and some calls are not redirected.
+ *
+ * Takes the loader's lock. Any thread, also in a constructor; a process must not be killed meanwhile. */
+bool esi_imports_redirect(const struct link_map *module, const struct esi_import *table);
+
+#endif

@@ -1,0 +1,15 @@
+/* proc/libc/aborts.h - replaces the functions of libc by which code gives up, so that they end only the
+ * calling process. */
+#ifndef PROC_LIBC_ABORTS_H
+#define PROC_LIBC_ABORTS_H
+
+#include "platform/imports.h"
+
+/* A failed assert(), and a frame that the stack protector finds overwritten. */
+extern const struct esi_import esi_assert_imports[];
+
+/* abort(). Not for a module with the mark: it may hold the runtime, whose abort() must end the node, and its
+ * files that include engset.h call es_abort() anyway. */
+extern const struct esi_import esi_abort_imports[];
+
+#endif
