@@ -10,6 +10,9 @@
 #include "platform/park.h"
 #include "platform/thread.h"
 
+/* A strong reference would pull glibc's allocator into a static program that has its own. */
+#pragma weak malloc_trim
+
 enum {
     SMALL_PROGRAM_KIB = 32 << 10,
     PAUSE_FACTOR = 1000, /* the pause after a trim, as a multiple of its duration */
@@ -40,6 +43,8 @@ static void arenas_main(void *unused)
 void esi_arenas_trim(bool is_urgent)
 {
     struct rusage usage;
+    if (!malloc_trim)
+        return;
     if (trimmer.is_started) {
         if (is_urgent || esi_clock_now_ns() >= trimmer.pause_end_ns)
             esi_park_wake(&trimmer.park);

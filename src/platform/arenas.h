@@ -7,8 +7,9 @@
 
 #include <stdbool.h>
 
-/* Requests a trim, and does not wait for it. Does nothing in a program that has always been small. Unless
- * `is_urgent`, also does nothing soon after a trim that took long. One thread at a time. */
+/* Requests a trim, and does not wait for it. Does nothing in a program that has always been small, or in a
+ * static one whose allocator has no malloc_trim(). Unless `is_urgent`, also does nothing soon after a trim that
+ * took long. One thread at a time. */
 void esi_arenas_trim(bool is_urgent);
 
 /* Shrinks the calling thread's arena at its end, which malloc_trim() does only for the main arena. */

@@ -6,6 +6,10 @@
 #include "proc/node/hooks.h"
 #include "proc/process/memory.h"
 
+/* A strong reference would pull glibc's allocator into a static program whose own has only the four functions
+ * that glibc requires. */
+#pragma weak aligned_alloc
+
 enum { PROCESS_SLOTS_MAX = 1 << 28 };
 
 pthread_mutex_t esi_catalog_lock = PTHREAD_MUTEX_INITIALIZER;
@@ -34,6 +38,16 @@ static _Atomic(uint64_t) *sparse_at(esi_sparse_page *pages, uint64_t index)
     return &atomic_load(&pages[index / ESI_SPARSE_PAGE_WORDS])[index % ESI_SPARSE_PAGE_WORDS];
 }
 
+/* The memory is never freed. NULL: there is none. */
+static struct esi_term_table *catalog_allocate(void)
+{
+    enum { ALIGNMENT = _Alignof(struct esi_term_table), BYTES = sizeof(struct esi_term_table) };
+    if (aligned_alloc) /* a leak checker wants a pointer to the start of a block */
+        return aligned_alloc(ALIGNMENT, BYTES);
+    const uintptr_t block = (uintptr_t)malloc(BYTES + ALIGNMENT - 1);
+    return (struct esi_term_table *)((block + ALIGNMENT - 1) / ALIGNMENT * ALIGNMENT);
+}
+
 es_err esi_catalog_take(struct esi_term_table **out)
 {
     if (tables.free) {
@@ -45,7 +59,7 @@ es_err esi_catalog_take(struct esi_term_table **out)
         return ES_ELIMIT;
     if ((esi_fail_is_armed() && esi_fail_injection()) || !sparse_reserve(esi_catalog, tables.count))
         return ES_ENOMEM;
-    struct esi_term_table *table = aligned_alloc(_Alignof(struct esi_term_table), sizeof *table);
+    struct esi_term_table *table = catalog_allocate();
     if (!table)
         return ES_ENOMEM;
     memset(table, 0, sizeof *table);

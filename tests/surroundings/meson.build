@@ -16,3 +16,13 @@ test('surroundings/seeds', executable('test_surroundings_seeds', 'seeds.c',
 
 # A child program that the node may not signal.
 module_tests += 'child_foreign'
+
+# A static program with an allocator of its own, and with glibc's. The linker warns of getaddrinfo() and the like.
+if get_option('b_sanitize') == 'none' and cc.links('int main(void) { return 0; }', args: '-static', name: '-static')
+  foreach name, defines : {'own_malloc': [], 'static_malloc': ['-DWITH_GLIBC']}
+    test('surroundings/' + name, executable('test_surroundings_' + name, 'own_malloc.c',
+        dependencies: module_dependencies[module_names[-1]], c_args: consumer_cflags + defines,
+        link_args: ['-static', '-Wl,--no-fatal-warnings'], override_options: unoptimized),
+      suite: 'surroundings', env: test_env, timeout: test_timeout)
+  endforeach
+endif

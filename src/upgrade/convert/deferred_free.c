@@ -11,6 +11,10 @@
 #include <unistd.h>
 #include "behaviour/move.h"
 
+/* A strong reference would pull glibc's allocator into a static program that has its own. Only there can it be
+ * NULL, and a module of such a program does not use the program's allocator. */
+#pragma weak malloc_usable_size
+
 #ifdef __x86_64__
 enum { JUMP_SLOT = R_X86_64_JUMP_SLOT, GLOBAL_DATA = R_X86_64_GLOB_DAT };
 #else
@@ -95,7 +99,7 @@ static void map_redirect(const struct link_map *map, ElfW(Sxword) table, ElfW(Sx
 void esi_deferred_free_install(void *handle)
 {
     struct link_map *map;
-    if (dlinfo(handle, RTLD_DI_LINKMAP, (void *)&map) != 0)
+    if (!malloc_usable_size || dlinfo(handle, RTLD_DI_LINKMAP, (void *)&map) != 0)
         return;
     map_redirect(map, DT_JMPREL, DT_PLTRELSZ);
     map_redirect(map, DT_RELA, DT_RELASZ);
