@@ -16,8 +16,8 @@ typedef struct es_options {
     int schedulers; /* how many processes run at once; 0: the variable ES_SCHEDULERS, or else one a core */
     /* How many processes may exist. 0: the variable ES_PROCESS_LIMIT, or else 16,777,216. es_spawn() keeps to
      * the limit exactly. Children that a supervisor restarts, and processes that the runtime starts itself,
-     * may exceed it by 1 % and 64 more. Each process needs 0.4 KB of address space (ulimit -v) from the
-     * start. If there is less address space, the default is as many processes as fit: the log says so once,
+     * may exceed it by 1 % and 64 more. Each process needs 0.4 KB of address space (ulimit -v) when it
+     * starts. If there is less address space, the default is as many processes as fit: the log says so once,
      * and es_node_info_get() gives the number. A limit that the program sets and that does not fit is an
      * error. */
     int64_t process_limit;

@@ -1,8 +1,10 @@
 /* tests/surroundings/memory.c - a node where memory is limited, counted or locked. */
 #include <fcntl.h>
 #include <sys/mman.h>
+#include <sys/param.h>
 #include <sys/resource.h>
 #include "apart.h"
+#include "expect.h"
 #include "platform/sanitize.h"
 
 enum { MIB = 1 << 20, USUAL = 1 << 24 };
@@ -207,6 +209,72 @@ static void test_a_limit_that_fits_there_is_kept_without_a_word(void **state)
     unlink(said);
 }
 
+static rlim_t space_mib;
+
+static bool limit_space_quietly(void)
+{
+    return setenv("ES_LOG_LEVEL", "error", 1) == 0 &&
+           setrlimit(RLIMIT_AS, &(struct rlimit){space_mib * MIB, space_mib * MIB}) == 0;
+}
+
+/* Maps pieces of 1 MiB until the address space is full. Returns how many. */
+static int map_all(void **pieces)
+{
+    int count = 0;
+    while ((pieces[count] = mmap(NULL, MIB, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0)) != MAP_FAILED)
+        count++;
+    return count;
+}
+
+static void *pieces[8192];
+
+static void leaves_the_space_to_the_program(void *unused)
+{
+    enum { NODE_MIB_MAX = 400 }; /* each thread has a stack, and an arena of malloc() */
+    (void)unused;
+    const int count = map_all(pieces);
+    for (int i = 0; i < count; i++)
+        munmap(pieces[i], MIB);
+    EXPECT_INT(MIN(count, (int)space_mib - NODE_MIB_MAX), (int)space_mib - NODE_MIB_MAX);
+}
+
+static void test_the_table_takes_no_address_space_for_processes_that_do_not_exist(void **state)
+{
+    (void)state;
+    if (ESI_ASAN || ESI_TSAN)
+        skip_since("a sanitizer needs a large address space");
+    for (space_mib = 4096; space_mib <= 8192; space_mib *= 2)
+        play_apart(limit_space_quietly, leaves_the_space_to_the_program);
+}
+
+/* The program fills the address space, and frees every other piece: what it keeps lies wherever the kernel puts
+ * mappings. No process runs, so none needs a stack. */
+static bool spawn_beside_other_mappings(void)
+{
+    enum { LIMIT_MIN = 600000 }; /* a quarter of the space */
+    require(limit_space_quietly());
+    require(es_node_start(&(es_options){.is_driven = true}) == ES_OK && spawn_some(100) == ES_OK);
+    require(limit_now() > LIMIT_MIN);
+    const int count = map_all(pieces);
+    require(spawn_some(LIMIT_MIN) == ES_ENOMEM);
+    require(strstr(es_last_detail(), "ulimit -v"));
+    for (int i = 0; i < count; i += 2)
+        munmap(pieces[i], MIB);
+    require(spawn_some(USUAL) == ES_ELIMIT);
+    es_node_info info;
+    es_node_info_get(&info);
+    _exit(info.processes != info.process_limit);
+}
+
+static void test_the_table_grows_to_its_limit_beside_the_mappings_of_the_program(void **state)
+{
+    (void)state;
+    if (ESI_ASAN || ESI_TSAN)
+        skip_since("a sanitizer needs a large address space");
+    space_mib = 1024;
+    play_apart(spawn_beside_other_mappings, NULL);
+}
+
 int main(void)
 {
     struct rlimit space;
@@ -221,6 +289,8 @@ int main(void)
         cmocka_unit_test(
             test_in_a_small_address_space_the_node_takes_the_greatest_limit_that_fits_and_says_so_once),
         cmocka_unit_test(test_a_limit_that_fits_there_is_kept_without_a_word),
+        cmocka_unit_test(test_the_table_takes_no_address_space_for_processes_that_do_not_exist),
+        cmocka_unit_test(test_the_table_grows_to_its_limit_beside_the_mappings_of_the_program),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -275,7 +275,7 @@ static es_pid spawn(struct esi_process *self, const es_spawn_options *o, void (*
     bool is_urgent = self ? uses_reserve(self) : with != NULL;
     struct esi_process *p = is_urgent ? esi_table_take_reserved() : esi_table_take();
     if (!p && esi_table_lacks_memory())
-        return spawn_refuse(self, ES_ENOMEM, "no memory for another process");
+        return spawn_refuse(self, ES_ENOMEM, "no memory or address space (ulimit -v) for another process");
     if (!p)
         return spawn_refuse(self, ES_ELIMIT,
                             "as many processes exist as may (es_options.process_limit, ES_PROCESS_LIMIT)");

@@ -5,11 +5,16 @@
  * mlockall(2) does not lock it. A chunk without living blocks gives its pages back; it then reads as
  * zeros, which means closed. A trim does the same for the free pages of the other chunks.
  *
+ * A reserved range counts for `ulimit -v`. Under that limit the table therefore chooses a range far from all
+ * other mappings, leaves it unmapped, and maps its parts as it grows. The blocks are one array in both cases.
+ *
  * A pid's id is index | generation << 28. Chunks hand out blocks in batches to the schedulers' caches. A
  * block in a cache holds its next id. The memory of a block in a chunk may be given back, so the
  * generations of those blocks are in an array of their own. */
+#include <sys/auxv.h>
 #include <sys/mman.h>
 #include <sys/param.h>
+#include <sys/resource.h>
 #include <stdlib.h>
 #include <string.h>
 #include "base/alloc.h"
@@ -52,6 +57,8 @@ _Static_assert(GROWTH % (PAGE_MOST / 16384) == 0, "a growth is whole pages of an
 #define SPACE_FOR_OTHERS ((size_t)2 << 30)
 #define SPACE_LEAST      ((size_t)256 << 20)
 
+enum { MAP_FLAGS = MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE };
+
 struct chunk {
     uint64_t is_free[4]; /* one bit for each block */
     /* Written under the lock. esi_table_next() reads it without the lock, as a hint for chunks to pass
@@ -60,6 +67,11 @@ struct chunk {
     int32_t next_partial; /* 1 + the next chunk with free blocks; 0: none */
     bool is_listed;
     bool needs_trim; /* a block came back since the last trim */
+};
+
+/* The arrays of the table follow each other in memory. These are bytes of each array, in whole pages. */
+struct sizes {
+    size_t blocks, generations, chunks;
 };
 
 static struct {
@@ -74,6 +86,8 @@ static struct {
     _Atomic(int64_t) chunks_used;           /* written under the lock, read like free_count */
     _Atomic(bool) lacks_memory;             /* why the last block was refused. relaxed: for a message */
     bool is_short, was_told;                /* limit_most is less than was asked for; the log says so */
+    bool is_reserved;                       /* the part of the range without memory is mapped, too */
+    struct sizes ready; /* with memory; after a failed growth more than chunks_ready needs */
 } table = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
 struct esi_table esi_table;
@@ -128,12 +142,6 @@ static int64_t reserve_of(int64_t limit)
 
 /* ------------------------------------------------------------ address space, and memory behind it */
 
-/* The arrays of the table follow each other in memory. These are the bytes of each array for `chunk_count`
- * chunks, in whole pages. */
-struct sizes {
-    size_t blocks, generations, chunks;
-};
-
 static size_t whole_pages(size_t bytes)
 {
     return (bytes + PAGE_MOST - 1) / PAGE_MOST * PAGE_MOST;
@@ -152,13 +160,27 @@ static int64_t chunks_for(int64_t limit)
     return (limit + reserve_of(limit) + ROOM_SPARE) / CHUNK_BLOCKS + 1;
 }
 
-/* Reserves address space for a table of `limit` processes, if enough is left for `others`; else NULL. */
+/* Where the range should begin if it is not to stay reserved; NULL: the address space has no limit. That is
+ * half the address of the first thread's stack, where AT_RANDOM points. The kernel puts the program, its heap
+ * and all mappings near the ends of the address space or of its middle third, and a program with a limit maps
+ * too little to get from there to the middle. */
+static char *table_distant_address(void)
+{
+    enum { HUGE_PAGE_BYTES = 2 << 20 };
+    struct rlimit space;
+    if (getrlimit(RLIMIT_AS, &space) != 0 || space.rlim_cur == RLIM_INFINITY)
+        return NULL;
+    return (char *)(getauxval(AT_RANDOM) / 2 / HUGE_PAGE_BYTES * HUGE_PAGE_BYTES);
+}
+
+/* Reserves address space for a table of `limit` processes, if enough is left for `others`; else NULL. The range
+ * begins at table_distant_address() if all of it is free there. */
 static char *reserve(int64_t limit, size_t others)
 {
     struct sizes sizes = sizes_of(chunks_for(limit));
     size_t bytes = sizes.blocks + sizes.generations + sizes.chunks;
     size_t beside = bytes < others / 3 ? 3 * bytes : others;
-    char *memory = mmap(NULL, bytes + beside, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+    char *memory = mmap(table_distant_address(), bytes + beside, PROT_NONE, MAP_FLAGS, -1, 0);
     if (memory == MAP_FAILED)
         return NULL;
     esi_unmap(memory + bytes, beside);
@@ -190,9 +212,27 @@ static int64_t find_limit(int64_t limit, size_t others)
     return fits;
 }
 
-static bool table_back(void *array, size_t from, size_t to)
+/* Makes the bytes of an array from `*ready` to `to` usable, and advances `*ready`. */
+static bool table_back(void *array, size_t *ready, size_t to)
 {
-    return from == to || mprotect((char *)array + from, to - from, PROT_READ | PROT_WRITE) == 0;
+    char *const start = (char *)array + *ready;
+    const size_t bytes = to - *ready;
+    if (bytes == 0)
+        return true;
+    if (table.is_reserved) {
+        if (mprotect(start, bytes, PROT_READ | PROT_WRITE) != 0)
+            return false;
+    } else {
+        char *memory = mmap(start, bytes, PROT_READ | PROT_WRITE, MAP_FLAGS | MAP_FIXED_NOREPLACE, -1, 0);
+        if (memory == MAP_FAILED)
+            return false;
+        if (memory != start) { /* an emulator may ignore the flag */
+            esi_unmap(memory, bytes);
+            return false;
+        }
+    }
+    *ready = to;
+    return true;
 }
 
 /* Makes the memory of the next chunks usable. Called under the lock, or before there are threads. False:
@@ -202,10 +242,10 @@ static bool table_grow(void)
     int64_t count = table.chunks_ready + GROWTH;
     if (count > table.chunk_count)
         count = table.chunk_count;
-    struct sizes from = sizes_of(table.chunks_ready), to = sizes_of(count);
-    if (!table_back(esi_table.base, from.blocks, to.blocks) ||
-        !table_back(table.generations, from.generations, to.generations) ||
-        !table_back(table.chunks, from.chunks, to.chunks))
+    const struct sizes to = sizes_of(count);
+    if (!table_back(esi_table.base, &table.ready.blocks, to.blocks) ||
+        !table_back(table.generations, &table.ready.generations, to.generations) ||
+        !table_back(table.chunks, &table.ready.chunks, to.chunks))
         return false;
     table.chunks_ready = count;
     /* relaxed: a thread that has the pid of a block in this range got it through an operation that orders
@@ -227,6 +267,19 @@ static char *reserve_less(int64_t limit, bool may_be_less)
     return memory;
 }
 
+/* Unmaps a table whose first growth has failed. The array of chunks is the last to get memory, and has none. */
+static void table_close(void)
+{
+    if (table.is_reserved)
+        unreserve((char *)esi_table.base, table.limit_most);
+    if (!table.is_reserved && table.ready.blocks)
+        esi_unmap(esi_table.base, table.ready.blocks);
+    if (!table.is_reserved && table.ready.generations)
+        esi_unmap(table.generations, table.ready.generations);
+    table.ready = (struct sizes){0};
+    esi_table.base = NULL;
+}
+
 /* Succeeds once in an OS process. */
 static es_err open_table(int64_t limit, bool may_be_less)
 {
@@ -243,10 +296,12 @@ static es_err open_table(int64_t limit, bool may_be_less)
     esi_table.base = (struct esi_process *)(void *)memory;
     table.generations = (uint64_t *)(void *)(memory + sizes.blocks);
     table.chunks = (struct chunk *)(void *)(memory + sizes.blocks + sizes.generations);
+    table.is_reserved = memory != table_distant_address();
+    if (!table.is_reserved)
+        unreserve(memory, table.limit_most);
     if (table_grow())
         return ES_OK;
-    unreserve(memory, table.limit_most);
-    esi_table.base = NULL;
+    table_close();
     return ES_ENOMEM;
 }
 

@@ -28,8 +28,8 @@ struct esi_process *esi_table_take_reserved(void);
 
 /* ---- the table ---- */
 
-/* Reserves the address space; `limit` is how many processes may exist. A later node in the same OS process
- * gets no more than the first one reserved: its limit, or 16,777,216. Where the address space is too small
+/* Chooses the range of addresses; `limit` is how many processes may exist. A later node in the same OS process
+ * gets no more than the first one chose: its limit, or 16,777,216. Where the address space is too small
  * for `limit`, esi_table_limit() is the greatest limit that fits. With `may_be_less` the log says so,
  * once; otherwise the result is ES_ELIMIT. ES_ENOMEM: no memory. Call it before the first worker thread
  * starts. */
