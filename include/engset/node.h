@@ -48,6 +48,9 @@ typedef struct es_args {
  * with another reason, or the status of es_halt(). An OS process runs one node at a time: if one runs
  * already, the function prints a message and returns 70.
  *
+ * A supervisor that gives up ends with `shutdown`. If the first process ends with it through a link, the status
+ * is therefore 0, and the log says so. A program of ES_APPLICATION_MAIN() ends with status 1 in that case.
+ *
  * SIGTERM and SIGINT stop the node in order, with status 0; a second one stops it at once. SIGPIPE, SIGHUP
  * and SIGUSR1 have no effect. This holds for each signal unless the program has set another action, or was
  * started with the signal ignored, as a shell does with SIGINT for `program &` in a script. With ES_SIM=SEED

@@ -25,6 +25,7 @@
 #include "link/remote.h"
 #include "link/link.h"
 #include "link/reason.h"
+#include "proc/node/ends.h"
 #include "proc/node/hooks.h"
 #include "proc/schedule/schedule.h"
 #include "term/atom.h"
@@ -225,6 +226,8 @@ static void link_exit_arrives(struct esi_process *self, struct esi_message *sign
         esi_exit_to_mailbox(self, signal);
         return;
     case ESI_EXIT_ENDS:
+        if (es_is(reason, es_am_shutdown) && !self->is_doomed)
+            esi_ends_note_shutdown(self->id, esi_exit_from(signal));
         esi_process_doom(self, reason);
         break;
     case ESI_EXIT_IGNORED:

@@ -7,6 +7,7 @@
 #include <string.h>
 #include "behaviour/part.h"
 #include "behaviour/retry.h"
+#include "proc/node/ends.h"
 #include "proc/node/node.h"
 #include "proc/process/memory.h"
 
@@ -172,6 +173,7 @@ static ES_NORETURN void too_often(struct esi_gen *gen, struct esi_supervisor *s,
         esi_sup_say(s, child, "has been restarted too often; the supervisor gives up",
                     es_from_atom(es_am_reached_max_restart_intensity));
     esi_child_go(&s->children, child, ESI_CHILD_DOWN, ES_NO_PID);
+    esi_ends_note_give_up(es_self().id);
     backoff_give_up(gen);
 }
 

@@ -9,6 +9,46 @@
 
 struct esi_ends esi_ends;
 
+enum { GIVEN_UP_MAX = 64 };
+
+/* The latest supervisors that gave up, and the processes that ended with them through links. relaxed: the exit
+ * signal of such a process orders the store of its id before the loads. */
+static struct {
+    _Atomic(uint64_t) ids[GIVEN_UP_MAX];
+    _Atomic(uint64_t) count;
+    _Atomic(bool) has_first; /* the first process is one of them */
+} given_up;
+
+void esi_ends_note_give_up(uint64_t id)
+{
+    const uint64_t number = atomic_fetch_add_explicit(&given_up.count, 1, memory_order_relaxed);
+    atomic_store_explicit(&given_up.ids[number % GIVEN_UP_MAX], id, memory_order_relaxed);
+    if (id == atomic_load_explicit(&esi_ends.first, memory_order_relaxed))
+        atomic_store_explicit(&given_up.has_first, true, memory_order_relaxed);
+}
+
+void esi_ends_note_shutdown(uint64_t id, uint64_t from)
+{
+    const uint64_t count = atomic_load_explicit(&given_up.count, memory_order_relaxed);
+    for (uint64_t i = 0; i < count && i < GIVEN_UP_MAX; i++) {
+        if (atomic_load_explicit(&given_up.ids[i], memory_order_relaxed) == from) {
+            esi_ends_note_give_up(id);
+            return;
+        }
+    }
+}
+
+/* A service manager takes the status 0 for a success, and does not start the program again. */
+static void ends_log_give_up(int status)
+{
+    const bool has_first = atomic_exchange_explicit(&given_up.has_first, false, memory_order_relaxed);
+    if (has_first && status == 0)
+        esi_log(ESI_LOG_ERROR,
+                "the first process ended because a supervisor gave up, and the node with it. The exit status "
+                "is 0, which a service manager takes for a success: for status 1, start the supervisor in an "
+                "application, with ES_APPLICATION_MAIN() in place of ES_MAIN()");
+}
+
 /* The order of events after the end of the first process depends on the thread that ends the others: it is
  * not part of the trace. */
 void esi_trace_mix(uint64_t value)
@@ -30,6 +70,7 @@ void esi_node_process_gone(bool was_first, int status)
      * status counts. */
     if (was_first && !atomic_load_explicit(&esi_ends.first_is_gone, memory_order_relaxed)) {
         esi_node.exit_status = status;
+        ends_log_give_up(status);
         if (esi_node.is_sim)
             esi_trace_mix(esi_sim_trace_hash());
         atomic_store_explicit(&esi_ends.first_is_gone, true, memory_order_release);

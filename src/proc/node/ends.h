@@ -16,4 +16,11 @@ struct esi_ends {
 };
 extern struct esi_ends esi_ends;
 
+/* The supervisor `id` is about to end with `shutdown`, because it gives up. Any thread. */
+void esi_ends_note_give_up(uint64_t id);
+
+/* The process `id` ends with `shutdown`, because the linked process `from` did. If that goes back to a
+ * supervisor that gave up, and ends the first process, the log says so. Any thread. */
+void esi_ends_note_shutdown(uint64_t id, uint64_t from);
+
 #endif
