@@ -405,6 +405,19 @@ static void handler_put(struct esi_log_handler *o, const struct esi_log_event *e
         rouse(o);
 }
 
+void esi_handlers_map(void)
+{
+    EACH_HANDLER(o)
+    {
+        if (atomic_load_explicit(&o->level, memory_order_acquire) == ESI_LOG_NOTHING)
+            continue;
+        pthread_mutex_lock(&o->lock);
+        if (o->state == ESI_HANDLER_OPEN)
+            (void)esi_log_ring_map(&o->ring); /* each event tries again */
+        pthread_mutex_unlock(&o->lock);
+    }
+}
+
 static uint64_t speaker_now(void)
 {
     struct esi_worker *worker = esi_worker_self();

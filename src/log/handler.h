@@ -165,4 +165,8 @@ int esi_journal_open(const char *path);
 /* Does the descriptor lead to the journal, as JOURNAL_STREAM ("DEVICE:INODE") states? */
 bool esi_journal_is_behind(int descriptor, const char *stream);
 
+/* Maps the rings of the open handlers now: the first event may be the report that the address space is used
+ * up. Any thread. */
+void esi_handlers_map(void);
+
 #endif

@@ -238,7 +238,7 @@ static void rest(void)
     esi_handlers_rest();
 }
 
-static struct esi_node_hooks hooks = {.after_threads = rest};
+static struct esi_node_hooks hooks = {.before_threads = esi_handlers_map, .after_threads = rest};
 
 /* Opens the handler that writes to stderr until the program removes it. */
 static void open_default(void)

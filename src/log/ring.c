@@ -89,7 +89,7 @@ static bool find_room(const struct esi_log_ring *ring, size_t size, int level, u
     return *at + size - ring->first <= limit;
 }
 
-static bool has_memory(struct esi_log_ring *ring)
+bool esi_log_ring_map(struct esi_log_ring *ring)
 {
     if (ring->bytes)
         return true;
@@ -124,7 +124,7 @@ bool esi_log_ring_push(struct esi_log_ring *ring, const struct esi_log_event *ev
     struct word words[WORDS_MAX];
     int field_count;
     uint64_t at;
-    if (!has_memory(ring) || (ring->is_refusing && event->level > ESI_LOG_ERROR))
+    if (!esi_log_ring_map(ring) || (ring->is_refusing && event->level > ESI_LOG_ERROR))
         return false;
     list_words(event, words);
     size_t size = ring_measure(event, words, &field_count);

@@ -23,6 +23,9 @@ struct esi_log_record {
     char bytes[ESI_LOG_RECORD_BYTES];
 };
 
+/* Maps the memory of the ring, if it has none. False: there is none. */
+bool esi_log_ring_map(struct esi_log_ring *ring);
+
 /* Appends a copy of `event`. Fields that make it longer than a record are left out. False: there is no room,
  * or no memory for the ring. */
 bool esi_log_ring_push(struct esi_log_ring *ring, const struct esi_log_event *event);
