@@ -349,7 +349,9 @@ static void test_guards_that_cost_mappings_end_with_a_limit_and_not_with_a_crash
     struct esi_stack *stacks[LIMIT + 1];
     enum esi_guard_kind kind = esi_stack_guard_kind();
     esi_stack_pool_trim();
-    esi_stack_guard_use(ESI_GUARD_MPROTECT, LIMIT);
+    size_t others, used, limit; /* before Linux 6.13 the spare slabs of other sizes count, too */
+    esi_stack_guard_counts(&others, &limit);
+    esi_stack_guard_use(ESI_GUARD_MPROTECT, others + LIMIT);
     for (int round = 0; round < 3; round++) {
         int count = 0;
         es_err err = ES_OK;
@@ -358,10 +360,9 @@ static void test_guards_that_cost_mappings_end_with_a_limit_and_not_with_a_crash
             count++;
         assert_int_equal(err, ES_ELIMIT);
         assert_int_equal(count, LIMIT - SLABS);
-        size_t used, limit;
         esi_stack_guard_counts(&used, &limit);
-        assert_int_equal(used, LIMIT);
-        assert_int_equal(limit, LIMIT);
+        assert_int_equal(used, others + LIMIT);
+        assert_int_equal(limit, others + LIMIT);
         while (count > 0)
             esi_stack_close(NULL, &stacks[--count]);
         esi_stack_pool_trim();
