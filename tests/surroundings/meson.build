@@ -26,3 +26,6 @@ if get_option('b_sanitize') == 'none' and cc.links('int main(void) { return 0; }
       suite: 'surroundings', env: test_env, timeout: test_timeout)
   endforeach
 endif
+
+# For `run`, which starts the tests of stacks and faults with it.
+executable('old_kernel', 'old_kernel.c')
