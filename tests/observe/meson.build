@@ -25,6 +25,10 @@ if jansson.found()
   test('observe/doctor', observe_python,
     args: [files('test_doctor.py'), engset_command, troubled, get_option('b_sanitize') == 'none' ? '100000' : '500'],
     depends: engset_observe, kwargs: observe_test + {'timeout': 600})
+  observe_guards = executable('guards', 'fixtures/guards.c', c_args: consumer_cflags,
+    dependencies: module_dependencies[module_names[-1]], override_options: unoptimized)
+  test('observe/guards', observe_python, args: [files('test_guards.py'), engset_command, observe_guards],
+    depends: engset_observe, kwargs: observe_test)
   observe_ask = executable('ask', 'ask.c', dependencies: target_dep)
   observe_host = executable('host', 'fixtures/host.c', kwargs: observe_fixture)
   observe_static_host = executable('static_host', 'fixtures/host.c', c_args: consumer_cflags + '-DWITHOUT_CLUSTER',

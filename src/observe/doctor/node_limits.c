@@ -9,6 +9,7 @@
 #include <unistd.h>
 #include "observe/descriptors.h"
 #include "observe/doctor/diagnose.h"
+#include "platform/stack.h"
 #include "proc/schedule/worker.h"
 #include "term/atom.h"
 
@@ -62,6 +63,12 @@ void esi_doctor_report_limits(struct esi_finding *finding)
                 "Look for descriptors that are never closed, or raise `ulimit -n`.", "metrics");
     limit_check(finding, "spare threads", node.threads - node.spare_threads - node.schedulers, ESI_SPARES_MAX,
                 "Each process that blocks or spins takes one. Without them it stops a scheduler.", "top");
+    size_t guards, guards_max;
+    esi_stack_guard_counts(&guards, &guards_max);
+    limit_check(finding, "stack guards, which vm.max_map_count limits", (int64_t)guards, (int64_t)guards_max,
+                "A process that gets no stack ends with system_limit. Raise vm.max_map_count, or wait in "
+                "es_react() or in a server, which keep no stack.",
+                "tree");
     const int64_t mappings = mappings_count(), mappings_max = mappings_limit();
     if (mappings_max - mappings < MAPPINGS_FREE_MIN)
         limit_check(finding, "memory mappings", mappings, mappings_max,
