@@ -3,6 +3,7 @@
 #include "base/probe.h"
 #include "proc/schedule/enter.h"
 #include "proc/schedule/hibernate.h"
+#include "proc/schedule/no_stack.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/slice.h"
 #include "proc/schedule/thread_settings.h"
@@ -25,6 +26,10 @@ static inline bool is_default_stack(const struct esi_stack *stack)
     return stack->size_class == default_class && !stack->is_reserve_open;
 }
 
+/* The warning comes thousands of stacks before the limit, so few of them need to pay for the check. */
+enum { OPENS_A_CHECK = 32 };
+static __thread unsigned opened_count __attribute__((tls_model("initial-exec")));
+
 static struct esi_stack *open_stack(struct esi_worker *w, struct esi_process *p)
 {
     struct esi_stack *stack = w->scheduler->hot_stack;
@@ -33,7 +38,14 @@ static struct esi_stack *open_stack(struct esi_worker *w, struct esi_process *p)
         return stack;
     }
     size_t size = is_of_default_size(p) ? ESI_STACK_DEFAULT : p->extra->stack_size_bytes;
-    return esi_stack_open(&w->scheduler->stacks, size, &stack) == ES_OK ? stack : NULL;
+    const es_err error = esi_stack_open(&w->scheduler->stacks, size, &stack);
+    if (error != ES_OK) {
+        esi_no_stack_note(p, error);
+        return NULL;
+    }
+    if (++opened_count % OPENS_A_CHECK == 0)
+        esi_no_stack_check_guards();
+    return stack;
 }
 
 static void give_stack_back(struct esi_worker *w, struct esi_process *p)
