@@ -116,6 +116,9 @@ static inline es_pid esi_spawn_logged(es_pid pid, const char *file, int line)
  *               {badarg, spawn}
  *   ES_ENOMEM
  *
+ * The new process gets its stack when it runs. If there is none (no memory; before Linux 6.13,
+ * vm.max_map_count), it ends with system_limit and a crash report.
+ *
  * Unless the node is stopping, a failure is also logged as a warning with file and line, at most once a second
  * for a call site.
  *

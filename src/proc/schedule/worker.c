@@ -12,6 +12,7 @@
 #include "proc/schedule/foreign.h"
 #include "proc/schedule/thread_settings.h"
 #include "proc/schedule/hibernate.h"
+#include "proc/schedule/no_stack.h"
 #include "proc/node/hooks.h"
 #include "proc/node/node.h"
 #include "proc/schedule/rules.h"
@@ -169,7 +170,7 @@ static void cannot_run(struct esi_process *p)
 {
     if (!p->is_doomed && (p->suspend_count || (p->react && (!p->mailbox.count || p->is_held)))) {
         if (!p->suspend_count && esi_process_may_react(p)) /* its safe point waits for a stack */
-            esi_make_runnable(p, false);
+            esi_no_stack_retry(p);
         else
             esi_go_to_sleep(p);
         return;
@@ -179,12 +180,12 @@ static void cannot_run(struct esi_process *p)
         return;
     }
     if (p->waits_for_stack && !p->is_doomed) {
-        esi_make_runnable(p, false);
+        esi_no_stack_retry(p);
         return;
     }
-    esi_process_doom(p, es_from_atom(es_am_system_limit));
+    esi_no_stack_doom(p);
     if (owns_something(p)) {
-        esi_make_runnable(p, false);
+        esi_no_stack_retry(p);
         return;
     }
     esi_end_without_stack(p);
