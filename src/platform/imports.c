@@ -28,6 +28,7 @@ struct module {
     int segment_count;
     const ElfW(Sym) * symbols;
     const char *names;
+    bool may_open; /* false: its constructors may not have run yet, and dlopen() would run them too early */
 };
 
 /* ---- the module ---- */
@@ -149,7 +150,7 @@ static bool slot_leads_to(const struct module *module, esi_function **slot, bool
     if (!is_for_calls || !module_segment(module, PT_LOAD, now))
         return false;
     const bool is_executable = !module->map->l_prev;
-    return is_executable || definition_below(module->map->l_name, name) == definition;
+    return is_executable || !module->may_open || definition_below(module->map->l_name, name) == definition;
 }
 
 static bool import_redirect(const struct module *module, const struct esi_import *import, esi_function **slot,
@@ -203,9 +204,9 @@ static bool relocations_redirect(const struct module *module, int64_t tag, int64
     return is_complete;
 }
 
-bool esi_imports_redirect(const struct link_map *map, const struct esi_import *table)
+static bool module_redirect(const struct link_map *map, bool may_open, const struct esi_import *table)
 {
-    struct module module = {.map = map};
+    struct module module = {.map = map, .may_open = may_open};
     if (!map->l_ld || !dl_iterate_phdr(module_take_segments, &module))
         return true;
     module.symbols = module_address(&module, DT_SYMTAB);
@@ -213,4 +214,15 @@ bool esi_imports_redirect(const struct link_map *map, const struct esi_import *t
     const bool has_data = relocations_redirect(&module, DT_RELA, DT_RELASZ, table);
     const bool has_calls = relocations_redirect(&module, DT_JMPREL, DT_PLTRELSZ, table);
     return has_data && has_calls;
+}
+
+bool esi_imports_redirect(const struct link_map *map, const struct esi_import *table)
+{
+    return module_redirect(map, true, table);
+}
+
+void esi_imports_redirect_everywhere(const struct esi_import *table)
+{
+    for (const struct link_map *map = _r_debug.r_map; map; map = map->l_next)
+        module_redirect(map, false, table);
 }

@@ -33,4 +33,8 @@ struct esi_import {
  * Takes the loader's lock. Any thread, also in a constructor; a process must not be killed meanwhile. */
 bool esi_imports_redirect(const struct link_map *module, const struct esi_import *table);
 
+/* The same for each loaded module, as far as the kernel allows. An import that is not bound yet is redirected
+ * even in a module with RTLD_DEEPBIND. Call from: a constructor, during which no module is unloaded. */
+void esi_imports_redirect_everywhere(const struct esi_import *table);
+
 #endif

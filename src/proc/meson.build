@@ -15,4 +15,5 @@ module_sources = files(
   'fault/panic.c', 'fault/place.c', 'fault/sampler.c', 'fault/report.c', 'fault/error_trace.c', 'fault/where.c', 'fault/mark.c',
   # what a module calls in place of functions of libc
   'libc/aborts.c',
+  'libc/lookups.c', 'libc/results.c', 'libc/texts.c', 'libc/times.c', 'libc/tokens.c',
 )

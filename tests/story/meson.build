@@ -22,6 +22,28 @@ test('story/foreign', foreign_program, suite: ['story', 'threads', 'compiler'], 
 thread_test_programs += foreign_program
 compiler_test_programs += foreign_program
 
+# Results of libc, in a program with three kinds of code that does not include engset.h.
+results_plugin = shared_module('test_results_plugin', 'libc_results_plain.c', c_args: '-DNAME=cut_in_plugin')
+results_sources = ['libc_results.c', 'libc_results_plain.c']
+results_settings = {
+  'include_directories': [public_include, source_include, test_support_include],
+  'c_args': consumer_cflags + ['-DNAME=cut_in_file', '-DPLUGIN="@0@"'.format(results_plugin.full_path()), '-fvisibility=default'],
+  'link_with': shared_library('test_results_library', 'libc_results_plain.c', c_args: '-DNAME=cut_in_library'),
+  'link_depends': results_plugin,
+  'override_options': unoptimized,
+}
+if cc.get_id() == 'clang' and get_option('b_sanitize') == 'thread'
+  # clang puts the sanitizer's strtok() into the executable, whose own calls then cannot be redirected. So a library has the tests.
+  results_program = executable('test_story_libc_results', 'libc_results_plain.c', c_args: '-DNAME=not_called',
+    dependencies: module_dependencies['link'], export_dynamic: true,
+    link_with: shared_library('test_results', results_sources, dependencies: cmocka, link_args: '-Wl,-z,now', kwargs: results_settings))
+else
+  results_program = executable('test_story_libc_results', results_sources,
+    dependencies: [module_dependencies['link'], cmocka], kwargs: results_settings)
+endif
+test('story/libc_results', results_program, suite: ['story', 'threads'], env: test_env, timeout: test_timeout)
+thread_test_programs += results_program
+
 # A module with one of each object to which the library keeps a pointer, and a program that loads and closes it.
 plugin = shared_module('test_plugin', 'plugin.c', dependencies: engset_dep, c_args: '-fvisibility=default')
 test('story/closed', executable('test_story_closed', 'closed.c',

@@ -12,9 +12,14 @@
 #include "proc/fault/cxx_runtime.h"
 #include "proc/fault/module_kind.h"
 #include "proc/libc/aborts.h"
+#include "proc/libc/lookups.h"
+#include "proc/libc/texts.h"
+#include "proc/libc/times.h"
+#include "proc/libc/tokens.h"
 
 /* For all code in which a fault ends only its process. */
-static const struct esi_import *const tables[] = {esi_assert_imports};
+static const struct esi_import *const tables[] = {esi_assert_imports, esi_lookup_imports, esi_text_imports,
+                                                  esi_time_imports, esi_token_imports};
 
 /* NULL in a static program. */
 static const struct link_map *mark_map_of(const void *address)
@@ -56,8 +61,10 @@ void esi_module_mark(const void *address, unsigned flags)
     if (!esi_module_kinds_add_mark((uintptr_t)address, map ? map->l_addr : 0, flags))
         return;
     esi_cxx_find(map ? map->l_name : NULL);
-    if (map)
-        mark_redirect_all(map);
+    if (!map)
+        return;
+    mark_redirect_all(map);
+    esi_tokens_redirect_others();
 }
 
 void esi_module_unmark(const void *address)

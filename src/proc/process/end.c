@@ -20,6 +20,7 @@
 #include "base/probe.h"
 #include "platform/clock.h"
 #include "proc/node/hooks.h"
+#include "proc/libc/results.h"
 #include "proc/mailbox/block.h"
 #include "proc/call/call.h"
 #include "proc/process/misuse.h"
@@ -337,6 +338,8 @@ static void release_rest(struct esi_process *self)
             esi_thread_settings_end(self);
         esi_error_trace_free(self);
         esi_explanation_free(self);
+        if (self->extra->results)
+            esi_results_give(self->extra->results);
         if (self->extra->detail)
             esi_block_free(self->extra->detail, ESI_DETAIL_BYTES);
         if (self->extra->metadata)

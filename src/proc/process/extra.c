@@ -1,6 +1,13 @@
 /* extra.c - the part of a process's block that few processes need. */
 #include "proc/process/process.h"
 
+void esi_process_extra_init(struct esi_process *self, struct esi_process_extra *block)
+{
+    memset(block, 0, sizeof *block);
+    esi_list_init(&block->owned);
+    self->extra = block;
+}
+
 struct esi_process_extra *esi_process_extra(struct esi_process *self)
 {
     if (self->extra)
@@ -8,8 +15,6 @@ struct esi_process_extra *esi_process_extra(struct esi_process *self)
     struct esi_process_extra *extra = esi_block_alloc(sizeof *extra);
     if (!extra)
         return NULL;
-    memset(extra, 0, sizeof *extra);
-    esi_list_init(&extra->owned);
-    self->extra = extra;
+    esi_process_extra_init(self, extra);
     return extra;
 }

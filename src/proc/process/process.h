@@ -215,6 +215,7 @@ struct esi_process_extra {
     struct esi_list owned;    /* struct esi_owned, newest first */
     struct esi_defer *defers; /* on the process's stack, innermost first */
     es_limit_policy limit_policy;
+    es_err last_error;
     size_t memory_limit_bytes;
     int64_t builder_bytes; /* the part of memory_bytes that is in unfinished builders */
     size_t stack_size_bytes;
@@ -222,8 +223,8 @@ struct esi_process_extra {
     int64_t over_limit_bytes;      /* its memory when it exceeded the limit; 0: it never did */
     char *detail;                  /* es_last_detail(): a block of ESI_DETAIL_BYTES, or NULL */
     char *explanation;             /* what its crash report adds to the reason: allocated as `detail` */
-    es_err last_error;
     struct esi_thread_settings *thread_settings; /* NULL: none */
+    struct esi_results *results;                 /* of libc/results.h; NULL: none */
     /* Its metadata for the log: a block of ESI_METADATA_BYTES, or NULL. Written by log/. */
     char *metadata;
     uint32_t metadata_size;
@@ -394,6 +395,9 @@ bool esi_start_marks(bool does_mark);
 
 /* Returns the extra part, which is allocated if it is missing; NULL: no memory. On behalf of `self`. */
 struct esi_process_extra *esi_process_extra(struct esi_process *self);
+
+/* Makes `block`, from the node's pool, the extra part of `self`, which has none. On behalf of `self`. */
+void esi_process_extra_init(struct esi_process *self, struct esi_process_extra *block);
 
 /* `self` ends with `reason` the next time it runs, instead of going on. `reason` is copied; without memory
  * it is system_limit. Only the first call counts. On behalf of `self`; the process itself calls
