@@ -9,6 +9,7 @@ module_sources = files(
   'doctor/diagnose.c',
   'doctor/doctor.c',
   'doctor/finding.c',
+  'doctor/lock_waits.c',
   'doctor/node_limits.c',
   'doctor/sample.c',
   'doctor/stranded.c',

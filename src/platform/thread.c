@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <sched.h>
 #include <semaphore.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
@@ -127,17 +128,16 @@ static void mask_for(const sigset_t *unblocked, sigset_t *mask)
             sigdelset(mask, signal);
 }
 
-es_err esi_thread_open(void (*run)(void *argument), void *argument, const char *name,
-                       const sigset_t *unblocked, struct esi_thread *out)
+static es_err thread_start(struct opening opening, const sigset_t *unblocked,
+                           const pthread_attr_t *attributes, struct esi_thread *out)
 {
-    struct opening opening = {.run = run, .argument = argument, .name = name};
     sigset_t mask, before;
     pthread_t handle;
     sem_init(&opening.ready, 0, 0);
     /* A thread starts with its maker's mask: so no signal can arrive before it has its own. */
     mask_for(unblocked, &mask);
     pthread_sigmask(SIG_SETMASK, &mask, &before);
-    int failed = pthread_create(&handle, NULL, thread_main, &opening);
+    int failed = pthread_create(&handle, attributes, thread_main, &opening);
     pthread_sigmask(SIG_SETMASK, &before, NULL);
     if (failed) {
         sem_destroy(&opening.ready);
@@ -150,14 +150,82 @@ es_err esi_thread_open(void (*run)(void *argument), void *argument, const char *
         pthread_join(handle, NULL);
         return opening.err;
     }
-    out->handle = handle;
+    *out = (struct esi_thread){.handle = handle};
     return ES_OK;
+}
+
+es_err esi_thread_open(void (*run)(void *argument), void *argument, const char *name,
+                       const sigset_t *unblocked, struct esi_thread *out)
+{
+    return thread_start((struct opening){.run = run, .argument = argument, .name = name}, unblocked, NULL,
+                        out);
+}
+
+enum { SHIFT_STEP_BYTES = 64, SHIFT_MAX_BYTES = 1 << 20 };
+
+/* glibc puts a thread's descriptor at the top of its stack. Returns by how much the next stack ends below its
+ * mapping: never by whole pages, as glibc's own stacks do. */
+static size_t thread_next_shift(size_t page)
+{
+    static _Atomic(size_t) count; /* relaxed: only a number */
+    size_t shift;
+    do
+        shift =
+            atomic_fetch_add_explicit(&count, 1, memory_order_relaxed) * SHIFT_STEP_BYTES % SHIFT_MAX_BYTES;
+    while (shift % page == 0);
+    return shift;
+}
+
+es_err esi_thread_open_distinct(void (*run)(void *argument), void *argument, const char *name,
+                                const sigset_t *unblocked, struct esi_thread *out)
+{
+    const size_t page = (size_t)getpagesize();
+    pthread_attr_t attributes;
+    size_t bytes = 0;
+    es_err error = ES_ELIMIT; /* as for a stack that glibc cannot map */
+    if (pthread_attr_init(&attributes) != 0)
+        return ES_ENOMEM;
+    if (pthread_attr_getstacksize(&attributes, &bytes) != 0)
+        goto destroy_attributes;
+    bytes = (bytes + page - 1) / page * page + page + SHIFT_MAX_BYTES;
+    char *stack = mmap(NULL, bytes, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_STACK, -1, 0);
+    if (stack == MAP_FAILED)
+        goto destroy_attributes;
+    if (mprotect(stack + page, bytes - page, PROT_READ | PROT_WRITE) == 0 &&
+        pthread_attr_setstack(&attributes, stack + page, bytes - page - thread_next_shift(page)) == 0)
+        error = thread_start((struct opening){.run = run, .argument = argument, .name = name}, unblocked,
+                             &attributes, out);
+    if (error == ES_OK) {
+        out->stack = stack;
+        out->stack_bytes = bytes;
+    } else {
+        esi_unmap(stack, bytes);
+    }
+destroy_attributes:
+    pthread_attr_destroy(&attributes);
+    return error;
+}
+
+static void thread_free_stack(struct esi_thread *thread)
+{
+    if (thread->stack)
+        esi_unmap(thread->stack, thread->stack_bytes);
+    thread->stack = NULL;
 }
 
 void esi_thread_join(struct esi_thread *thread)
 {
     int failed = pthread_join(thread->handle, NULL);
     esi_assert(!failed);
+    thread_free_stack(thread);
+}
+
+bool esi_thread_try_join(struct esi_thread *thread)
+{
+    if (pthread_tryjoin_np(thread->handle, NULL) != 0)
+        return false;
+    thread_free_stack(thread);
+    return true;
 }
 
 pid_t esi_thread_id(void)

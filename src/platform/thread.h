@@ -14,6 +14,8 @@
 
 struct esi_thread {
     pthread_t handle;
+    void *stack; /* the mapping of esi_thread_open_distinct(), or NULL */
+    size_t stack_bytes;
 };
 
 /* Removes from `mask` the signals that a fault raises in the thread that caused it: if they were blocked, the
@@ -27,8 +29,16 @@ void esi_thread_spare_faults(sigset_t *mask);
 ES_CHECKED es_err esi_thread_open(void (*run)(void *argument), void *argument, const char *name,
                                   const sigset_t *unblocked, struct esi_thread *out);
 
+/* The same for a thread whose pthread_t differs from those of the last 16,000 such threads. A lock of stdio
+ * knows its owner by that address, and glibc gives the address of a joined thread to the next new one. */
+ES_CHECKED es_err esi_thread_open_distinct(void (*run)(void *argument), void *argument, const char *name,
+                                           const sigset_t *unblocked, struct esi_thread *out);
+
 /* Waits until the thread ends. */
 void esi_thread_join(struct esi_thread *thread);
+
+/* Joins the thread if it has ended. False: it has not. */
+bool esi_thread_try_join(struct esi_thread *thread);
 
 /* Returns the kernel's number of the calling thread. */
 pid_t esi_thread_id(void);

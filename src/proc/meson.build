@@ -6,9 +6,12 @@ module_sources = files(
   # who runs when, and in which thread
   'schedule/worker_threads.c', 'schedule/thread_settings.c', 'schedule/loop.c', 'schedule/placement.c', 'schedule/poll_spin.c', 'schedule/yield.c', 'schedule/runq.c', 'schedule/scheduler.c',
   'schedule/deadline.c', 'schedule/timer.c', 'schedule/wait.c', 'schedule/leave.c', 'schedule/no_stack.c', 'schedule/runnable.c', 'schedule/signal_mask.c', 'schedule/state.c', 'schedule/steal.c', 'schedule/wake.c', 'schedule/watchdog.c', 'schedule/worker.c',
+  'schedule/retire.c',
   # a message's way, from who sends it to who receives it
   'mailbox/batch.c', 'mailbox/binaries.c', 'mailbox/mailbox.c', 'mailbox/hand.c', 'mailbox/send_wait.c', 'mailbox/message.c', 'mailbox/quarantine.c', 'mailbox/receive.c', 'mailbox/references.c', 'mailbox/room.c', 'mailbox/send.c', 'mailbox/signal.c', 'mailbox/trap.c',
   'mailbox/typed.c',
+  # locks that an ended process has left
+  'fault/abrupt_end.c', 'fault/library_frame.c', 'fault/lock_wait.c',
   # what happens when code of a process faults, and what is said of it
   'fault/decide.c', 'fault/report_text.c', 'fault/dump.c', 'fault/fault.c', 'fault/fault_rules.c', 'fault/leaf.c', 'fault/loader.c', 'fault/module_kind.c', 'fault/wrong_free.c',
   'fault/crash_history.c', 'fault/fortify.c', 'fault/libc_code.c', 'fault/cxx_runtime.c', 'fault/uncaught.c',

@@ -15,6 +15,22 @@ test('observe/processes', observe_python, args: [files('test_processes.py'), ins
 observe_states = executable('states', 'fixtures/call/states.c', c_args: consumer_cflags + '-g',
   include_directories: public_include, link_with: libengset.get_static_lib(), dependencies: threads, override_options: unoptimized)
 test('observe/states', observe_python, args: [files('test_states.py'), observe_states], kwargs: observe_test)
+# ThreadSanitizer reports the locks that these leave behind.
+if get_option('b_sanitize') != 'thread'
+  observe_library = shared_library('test_foreign', '../story/foreign_library.c')
+  observe_locked = executable('locked', 'fixtures/locked.c', link_with: observe_library, kwargs: observe_fixture)
+  test('observe/locks', observe_python, args: [files('test_locks.py'), observe_locked, observe_library, 'Locks'], kwargs: observe_test)
+  observe_sqlite = dependency('sqlite3', required: false)
+  if observe_sqlite.found()
+    observe_locked = executable('locked_sqlite', 'fixtures/locked.c', link_with: observe_library,
+      kwargs: observe_fixture + {'dependencies': [engset_dep, observe_sqlite], 'c_args': ['-g', '-DWITH_SQLITE']})
+    test('observe/locks_sqlite', observe_python, args: [files('test_locks.py'), observe_locked, observe_library, 'SQLite'],
+      kwargs: observe_test + {'suite': ['observe', 'all']})
+  else
+    test('observe/locks_sqlite', find_program('sh'), suite: ['observe', 'all'],
+      args: ['-c', 'echo "skipped: libsqlite3-dev is not installed"; exit 77'])
+  endif
+endif
 # These compile programs as a user does, without a sanitizer.
 if get_option('b_sanitize') == 'none'
   test('observe/node', observe_python, args: [files('test_node.py'), meson.project_build_root()],

@@ -4,7 +4,7 @@ if not get_option('b_lto')
     include_directories: [source_include, test_support_include],
     dependencies: [module_dependencies['proc'], cmocka],
     c_args: consumer_cflags,
-    link_args: '-Wl,--wrap=esi_thread_open', override_options: unoptimized)
+    link_args: '-Wl,--wrap=esi_thread_open_distinct', override_options: unoptimized)
   test('proc/worker_threads', worker_threads_program, suite: ['proc', 'threads'], env: test_env, timeout: test_timeout)
   thread_test_programs += worker_threads_program
 endif

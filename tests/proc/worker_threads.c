@@ -13,11 +13,11 @@
 #include "base/alloc.h"
 #include "proc/node/node.h"
 
-/* The linker puts this one in the place of esi_thread_open(). */
-es_err __real_esi_thread_open(void (*run)(void *), void *argument, const char *name,
-                              const sigset_t *unblocked, struct esi_thread *out);
-es_err __wrap_esi_thread_open(void (*run)(void *), void *argument, const char *name,
-                              const sigset_t *unblocked, struct esi_thread *out);
+/* The linker puts this one in the place of esi_thread_open_distinct(). */
+es_err __real_esi_thread_open_distinct(void (*run)(void *), void *argument, const char *name,
+                                       const sigset_t *unblocked, struct esi_thread *out);
+es_err __wrap_esi_thread_open_distinct(void (*run)(void *), void *argument, const char *name,
+                                       const sigset_t *unblocked, struct esi_thread *out);
 
 static es_err no_thread_because;
 static bool is_node; /* threads are real */
@@ -31,8 +31,8 @@ static void goes_home(void *unused)
     (void)unused;
 }
 
-es_err __wrap_esi_thread_open(void (*run)(void *), void *argument, const char *name,
-                              const sigset_t *unblocked, struct esi_thread *out)
+es_err __wrap_esi_thread_open_distinct(void (*run)(void *), void *argument, const char *name,
+                                       const sigset_t *unblocked, struct esi_thread *out)
 {
     if (is_node) {
         if (strcmp(name, "engset") == 0 && ++workers_opened == 2)
@@ -41,10 +41,10 @@ es_err __wrap_esi_thread_open(void (*run)(void *), void *argument, const char *n
                 nanosleep(&(struct timespec){.tv_nsec = 2000000}, NULL);
                 ran_too_early = first_has_run;
             }
-        return __real_esi_thread_open(run, argument, name, unblocked, out);
+        return __real_esi_thread_open_distinct(run, argument, name, unblocked, out);
     }
     return no_thread_because ? no_thread_because
-                             : __real_esi_thread_open(goes_home, NULL, name, unblocked, out);
+                             : __real_esi_thread_open_distinct(goes_home, NULL, name, unblocked, out);
 }
 
 static es_err open_one(struct esi_worker **out)

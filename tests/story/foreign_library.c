@@ -5,3 +5,10 @@ int call_back(int (*callback)(void *), void *argument)
 {
     return callback(argument) + 1; /* the addition keeps this function's frame on the stack */
 }
+
+int call_back_locked(pthread_mutex_t *lock, int (*callback)(void *), void *argument)
+{
+    pthread_mutex_lock(lock);
+    const int result = callback(argument);
+    return pthread_mutex_unlock(lock) == 0 ? result : -1;
+}

@@ -1,8 +1,14 @@
-/* foreign_library.h - the function of foreign_library.c. */
+/* foreign_library.h - the functions of foreign_library.c. */
 #ifndef TESTS_STORY_FOREIGN_LIBRARY_H
 #define TESTS_STORY_FOREIGN_LIBRARY_H
 
+#include <pthread.h>
+
 /* Calls `callback` with `argument` and returns its result plus one. */
 __attribute__((visibility("default"))) int call_back(int (*callback)(void *), void *argument);
+
+/* Calls `callback` with `lock` held, and returns its result. -1: the lock could not be released. */
+__attribute__((visibility("default"))) int call_back_locked(pthread_mutex_t *lock, int (*callback)(void *),
+                                                            void *argument);
 
 #endif

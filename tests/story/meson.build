@@ -21,6 +21,13 @@ foreign_program = executable('test_story_foreign', 'foreign.c',
 test('story/foreign', foreign_program, suite: ['story', 'threads', 'compiler'], env: test_env, timeout: test_timeout)
 thread_test_programs += foreign_program
 compiler_test_programs += foreign_program
+retire_program = executable('test_story_retire', 'retire.c',
+  include_directories: [source_include, test_support_include],
+  dependencies: [module_dependencies[module_names[-1]], cmocka],
+  c_args: consumer_cflags,
+  link_with: foreign_library)
+test('story/retire', retire_program, suite: ['story', 'compiler'], env: test_env, timeout: test_timeout)
+compiler_test_programs += retire_program
 
 # Results of libc, in a program with three kinds of code that does not include engset.h.
 results_plugin = shared_module('test_results_plugin', 'libc_results_plain.c', c_args: '-DNAME=cut_in_plugin')

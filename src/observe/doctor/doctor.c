@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 #include "observe/doctor/crash_loops.h"
+#include "observe/doctor/lock_waits.h"
 #include "observe/doctor/node_limits.h"
 #include "observe/doctor/sample.h"
 #include "observe/doctor/stranded.h"
@@ -222,6 +223,7 @@ void esi_answer_doctor(struct esi_query *query)
     esi_put_int(query, "processes", sampling->processes);
     esi_put_list(query, "findings");
     cycles_report(&finding, sampling->cycles, sampling->cycle_count);
+    esi_doctor_report_lock_waits(&finding, sampling);
     suspects_report(&finding, sampling);
     esi_doctor_report_stranded(&finding);
     esi_doctor_report_crash_loops(&finding);

@@ -32,6 +32,7 @@
 #include "proc/fault/leaf.h"
 #include "proc/fault/panic.h"
 #include "proc/fault/loader.h"
+#include "proc/fault/lock_wait.h"
 #include "proc/fault/module_kind.h"
 #include "proc/fault/crash_history.h"
 #include "proc/fault/place.h"
@@ -291,6 +292,7 @@ static void on_fault(int signo, siginfo_t *info, void *context)
     fault->address = found.address;
     fault->pc = found.at.pc;
     fault->text[0] = '\0';
+    fault->library = esi_library_frame_find(found.caller.pc ? &found.caller : &found.at, found.span);
     note_frames(fault, &found);
     if (found.facts.is_wrong_free ||
         found.facts.is_fortify) { /* the report begins at the call, not in abort() */
@@ -344,12 +346,15 @@ static void try_to_leave(struct esi_worker *w, struct esi_process *p, const void
     /* relaxed: values for the watchdog, which asks for them repeatedly */
     bool wants_place = atomic_exchange_explicit(&w->want_place, 0, memory_order_relaxed);
     if (is_ours && !wants_place && must_leave(p, context)) {
+        const struct esi_frame at = esi_frame_of_context(context);
+        w->fault->library = esi_library_frame_find(&at, esi_span_of(p));
         w->fault->signo = 0;
         fault_leave(w);
     }
     /* The place of a kill that failed is for the report of a stranded process. */
     if (is_ours && (wants_place || !atomic_load_explicit(&w->interrupted_at, memory_order_relaxed))) {
         uintptr_t place = esi_place_of_running(esi_frame_of_context(context), esi_span_of(p), p->function);
+        atomic_store_explicit(&w->awaited_lock, esi_lock_of_context(context), memory_order_relaxed);
         atomic_store_explicit(&w->interrupted_at, place, memory_order_relaxed);
     }
     /* release: as esi_leave() */
@@ -439,8 +444,10 @@ void esi_fault_landed(struct esi_worker *w, struct esi_process *p)
     esi_cxx_discard();
     if (fault->signo == 0) {
         landed_from_kill(p);
+        esi_abrupt_end_by_signal(p, 0, fault->library);
         return;
     }
+    esi_abrupt_end_by_signal(p, fault_place_of(fault), fault->library);
     if (fault->kind != ESI_FAULT_ABORT)
         fault->is_admitted = esi_report_admits(&fault->suppressed);
     /* relaxed: statistics */
@@ -509,6 +516,7 @@ static __attribute__((noinline)) void leave_for_abort(const struct esi_frame *at
     fault->rule = ESI_RULE_ABORT;
     fault->address = 0;
     fault->pc = at->pc - 1; /* the call instruction, not the one after it */
+    fault->library = esi_library_frame_find(at, esi_span_of(p));
     note_callers(fault, at, p);
     size_t length = strnlen(text, sizeof fault->text - 1);
     memcpy(fault->text, text, length);
@@ -589,6 +597,8 @@ es_err esi_fault_start(void)
     }
     esi_leaves_start();
     esi_loader_start();
+    esi_library_frames_start();
+    esi_lock_waits_start();
     esi_wrong_free_start();
     esi_fortify_start();
     esi_dump_start();

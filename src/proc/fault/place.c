@@ -128,18 +128,25 @@ static bool read_state(pid_t tid, char *bytes, size_t size)
     return got > 0;
 }
 
-long esi_system_call_of(pid_t tid, struct esi_frame *frame)
+long esi_system_call_read(pid_t tid, struct esi_frame *frame,
+                          uintptr_t arguments[static ESI_SYSTEM_CALL_ARGUMENTS])
 {
     char bytes[256], *rest;
     /* "-1": blocked, but not in a system call: for example in a page fault */
     if (!read_state(tid, bytes, sizeof bytes) || bytes[0] < '0' || bytes[0] > '9')
         return -1;
     long number = strtol(bytes, &rest, 10);
-    for (int i = 0; i < 6; i++)
-        (void)strtoull(rest, &rest, 16);
+    for (int i = 0; i < ESI_SYSTEM_CALL_ARGUMENTS; i++)
+        arguments[i] = (uintptr_t)strtoull(rest, &rest, 16);
     *frame = (struct esi_frame){.sp = (uintptr_t)strtoull(rest, &rest, 16)};
     frame->pc = (uintptr_t)strtoull(rest, &rest, 16);
     return number;
+}
+
+long esi_system_call_of(pid_t tid, struct esi_frame *frame)
+{
+    uintptr_t arguments[ESI_SYSTEM_CALL_ARGUMENTS];
+    return esi_system_call_read(tid, frame, arguments);
 }
 
 bool esi_place_of(pid_t tid, struct esi_stack_span stack, void (*function)(void), struct esi_text *out)

@@ -23,4 +23,9 @@ const char *esi_system_call_name(long number);
  * none, or it is unknown. Reads /proc. */
 long esi_system_call_of(pid_t tid, struct esi_frame *frame);
 
+/* The same, and writes the arguments of the call. */
+enum { ESI_SYSTEM_CALL_ARGUMENTS = 6 };
+long esi_system_call_read(pid_t tid, struct esi_frame *frame,
+                          uintptr_t arguments[static ESI_SYSTEM_CALL_ARGUMENTS]);
+
 #endif

@@ -5,13 +5,16 @@
 
 #include <string.h>
 #include "backtrace/symbol.h"
+#include "platform/clock.h"
 #include "proc/process/attachment.h"
 #include "proc/fault/crash_history.h"
+#include "proc/fault/lock_wait.h"
 #include "proc/fault/module_kind.h"
 #include "proc/fault/report_text.h"
 #include "proc/fault/error_trace.h"
 #include "proc/node/hooks.h"
 #include "proc/process/label.h"
+#include "proc/schedule/retire.h"
 #include "term/print.h"
 
 enum { ANCESTORS_SHOWN = 5, WAITING_SHOWN = 3, FRAMES_SHOWN = 4, TOLD_SHOWN = 3, COUNTED_MAX = 10000 };
@@ -235,6 +238,18 @@ static void add_told(struct esi_report_text *r, struct esi_process *p)
     esi_report_text_finish(r, "told");
 }
 
+static void add_library(struct esi_report_text *r, uintptr_t library)
+{
+    if (!library)
+        return;
+    struct esi_text *text = esi_report_text_field(r);
+    esi_library_frame_text(library, text);
+    esi_text_str(text, esi_threads_can_retire()
+                           ? ", which may still hold a lock: the thread retires"
+                           : ", which may still hold a lock: the node's only thread keeps it");
+    esi_report_text_finish(r, "below");
+}
+
 /* ---- crashes ---- */
 
 /* Adds the process that started `p`, the one that started that process, and so on, as far as they are
@@ -401,6 +416,7 @@ void esi_report_fault(struct esi_process *p, const struct esi_fault *fault, es_t
     if (fault->text[0])
         esi_report_text_say(r, "assertion", fault->text);
     add_frames(r, p, fault->frames, fault->frame_count);
+    add_library(r, fault->library);
     if (!is_overflow)
         add_touched(r, fault);
     add_messages(r, p);
@@ -493,6 +509,7 @@ void esi_report_crash(struct esi_process *p, es_term reason)
     esi_text_str(&r->heading, p->is_faulted ? " crashed: " : " exited: ");
     esi_print_short(&r->heading, reason);
     add_frames(r, p, frames, esi_error_trace_of_user(p, frames));
+    add_library(r, p->extra ? p->extra->library_pc : 0);
     add_explanation(r, p);
     if (is_over)
         add_limit(r, p);
@@ -532,6 +549,21 @@ void esi_report_held(struct esi_process *p, int64_t count)
     add_frames(r, p, frames, esi_error_trace_of_user(p, frames));
     esi_report_text_say(r, "hint",
                         "es_ask() drops the answer itself; what es_call() and its like give needs es_drop()");
+    esi_report_text_publish(r);
+}
+
+void esi_report_below_library(struct esi_process *p, uintptr_t library, es_term reason)
+{
+    if (!esi_report_text_is_admitted())
+        return;
+    struct esi_report_text *r = esi_report_text_begin(ESI_LOG_WARNING, "E0124", p->id);
+    if (!r)
+        return;
+    append_process(&r->heading, p);
+    esi_text_str(&r->heading, " ends in a callback of a library: ");
+    esi_print_short(&r->heading, reason);
+    add_library(r, library);
+    esi_report_text_say(r, "hint", "let the callback return, and end the process after the library's call");
     esi_report_text_publish(r);
 }
 
@@ -603,5 +635,60 @@ void esi_report_stranded(const struct esi_long_run *run)
     esi_report_text_say(r, "its thread", "stays apart and runs nothing else; its memory is kept");
     esi_report_text_say(
         r, "hint", "code that cannot be interrupted needs a time-out of its own, or a program of its own");
+    esi_report_text_publish(r);
+}
+
+void esi_report_append_end(struct esi_text *text, const struct esi_abrupt_end *end)
+{
+    char label[ESI_LABEL_BYTES];
+    esi_label_get(end->id, label);
+    append_who(text, end->id, end->name, label, end->function);
+    esi_text_str(text, end->fault ? " crashed " : " exited or was killed ");
+    esi_text_u64(text, ((uint64_t)(esi_since_now() - end->since) << 20) / ESI_NS_PER_S);
+    esi_text_str(text, " s ago");
+    if (end->fault) {
+        esi_text_str(text, " at ");
+        report_append_place(text, end->fault);
+    }
+    if (end->library) {
+        esi_text_str(text, ", below ");
+        esi_library_frame_text(end->library, text);
+    }
+}
+
+const char *esi_report_evidence_of(const struct esi_lock_wait *wait)
+{
+    if (wait->evidence == ESI_EVIDENCE_LIBRARY)
+        return "The thread on which it ended there has taken the lock, and has not released it.";
+    if (wait->evidence == ESI_EVIDENCE_THREAD)
+        return "The thread on which it ended has taken the lock, for it or for another process.";
+    return "The holder of the lock is not known, and may be alive.";
+}
+
+void esi_report_lock_waits(const struct esi_lock_wait *waits, size_t count)
+{
+    enum { WAITERS_SHOWN = 8 };
+    struct esi_report_text *r =
+        esi_report_text_is_off() ? NULL : esi_report_text_begin(ESI_LOG_ERROR, "E0123", waits->id);
+    if (!r)
+        return;
+    esi_text_u64(&r->heading, count);
+    esi_text_str(&r->heading, count == 1 ? " process waits" : " processes wait");
+    esi_text_str(&r->heading, " for a lock that an ended process may have held");
+    struct esi_text *text = esi_report_text_field(r);
+    for (size_t i = 0; i < count && i < WAITERS_SHOWN; i++) {
+        char label[ESI_LABEL_BYTES];
+        esi_label_get(waits[i].id, label);
+        esi_text_str(text, i ? ", " : "");
+        append_who(text, waits[i].id, waits[i].name, label, 0);
+    }
+    esi_text_str(text, count > WAITERS_SHOWN ? ", ..." : "");
+    esi_report_text_finish(r, "waiters");
+    if (waits->place[0])
+        esi_report_text_say(r, "blocked", waits->place);
+    esi_report_append_end(esi_report_text_field(r), &waits->end);
+    esi_report_text_finish(r, "ended");
+    esi_report_text_say(r, "evidence", esi_report_evidence_of(waits));
+    esi_report_text_say(r, "hint", ESI_LOCK_WAIT_ADVICE);
     esi_report_text_publish(r);
 }

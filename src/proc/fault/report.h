@@ -8,6 +8,7 @@
 #ifndef PROC_FAULT_REPORT_H
 #define PROC_FAULT_REPORT_H
 
+#include "base/text.h"
 #include "proc/fault/decide.h"
 #include "proc/fault/fault.h"
 
@@ -62,6 +63,25 @@ void esi_report_long_run(const struct esi_long_run *run);
 /* Reports E0121: the process could not be ended and counts as ended; its thread runs nothing else. Call from:
  * the watchdog's thread. */
 void esi_report_stranded(const struct esi_long_run *run);
+
+/* Reports E0124, a warning: `p` ends with `reason` below the frame `library`, and not by a fault. In the
+ * runtime, on behalf of `p`. */
+void esi_report_below_library(struct esi_process *p, uintptr_t library, es_term reason);
+
+/* Reports E0123 for waits that are alike. The limit of reports does not apply: the crashes may use it up.
+ * Call from: the watchdog's thread. */
+struct esi_lock_wait;
+void esi_report_lock_waits(const struct esi_lock_wait *waits, size_t count);
+#define ESI_LOCK_WAIT_ADVICE                                                                               \
+    "If that process held the lock, only a restart of the program frees it. Use es_mutex, or an isolated " \
+    "child"
+
+/* Returns a sentence about what is known of the lock's holder. */
+const char *esi_report_evidence_of(const struct esi_lock_wait *wait);
+
+/* Appends "process kv <0.5.1> (store) crashed 2 s ago at PLACE, below PLACE". Reads files. */
+struct esi_abrupt_end;
+void esi_report_append_end(struct esi_text *text, const struct esi_abrupt_end *end);
 
 /* Sets the function that receives finished reports, without the line end; NULL: stderr. For tests and the
  * dashboard. */

@@ -65,6 +65,14 @@ void esi_worker_give_back(struct esi_worker *worker);
 /* Sleeps until the worker thread gets a scheduler, or the node stops. The worker thread. */
 void esi_worker_wait_among_spares(struct esi_worker *worker);
 
+/* As esi_worker_wait_among_spares(), for a worker that retires. Unless it `is_needed`, it is retired at once.
+ * Otherwise it sleeps at most until `deadline_ns`. */
+void esi_worker_wait_to_retire(struct esi_worker *worker, bool is_needed, uint64_t deadline_ns);
+
+/* Gives the scheduler of `worker`, which wants a successor, to a spare thread if there can be one. Then wakes
+ * `worker`. The watchdog. */
+void esi_worker_replace(struct esi_worker *worker);
+
 /* Gives the scheduler of `worker` to a spare thread that has pinned processes to run, if there is one. The
  * worker thread. */
 void esi_worker_lend_to_wanting(struct esi_worker *worker);
@@ -77,8 +85,14 @@ void esi_worker_orphan_pinned(struct esi_worker *worker, bool *why);
  * thread. */
 void esi_want_a_scheduler(void);
 
+/* As es_pin(), in the runtime. On behalf of `self`, on the thread that has run it last. */
+void esi_pin_begin(struct esi_process *self);
+
 /* es_pin() no longer ties `self` to its thread. */
 void esi_pin_end(struct esi_process *self);
+
+/* Removes the pin of proc/fault/abrupt_end.h, if there is one. `p` has its extra part. On behalf of `p`. */
+void esi_unpin_for_end(struct esi_process *p);
 
 /* The watchdog may be about to take the scheduler of `worker` away, or to declare its process ended. Waits
  * until the watchdog has decided, and returns the decision. A loss of the scheduler is thereby
@@ -102,8 +116,9 @@ bool esi_worker_look_at(struct esi_worker *worker, void (*look)(struct esi_worke
 
 /* Processes may wait to go on in the thread of `worker` while another process occupies it. Those that were
  * told to end meanwhile end in another thread: their code does not go on. This does not apply to a process
- * that es_pin() ties to the thread. The watchdog. */
-void esi_worker_free_killed(struct esi_worker *worker);
+ * that es_pin() ties to the thread. If the thread `is_stuck`, those that were pinned only for their end go on
+ * elsewhere, too. The watchdog. */
+void esi_worker_free_killed(struct esi_worker *worker, bool is_stuck);
 
 /* Declares that the process that `worker` runs in its turn number `slice` has ended, although its code
  * goes on. Returns true if this was possible: the process is outside the runtime, and a signal that must
@@ -120,6 +135,9 @@ void esi_watchdog_stop(void);
 
 /* A worker thread found a process to run after it slept: makes sure that the watchdog is awake. Cheap. */
 void esi_watchdog_rouse(void);
+
+/* Makes the watchdog check all workers now. Any thread. */
+void esi_watchdog_wake(void);
 
 /* Returns how many schedulers ES_SCHEDULERS asks for, or else the number of cores. Any thread. */
 int esi_node_default_schedulers(void);

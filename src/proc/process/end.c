@@ -30,6 +30,7 @@
 #include "proc/process/counted.h"
 #include "proc/process/memory.h"
 #include "proc/node/node.h"
+#include "proc/fault/abrupt_end.h"
 #include "proc/fault/cxx_runtime.h"
 #include "proc/fault/panic.h"
 #include "proc/fault/report.h"
@@ -46,7 +47,7 @@ void esi_branches_end(struct esi_process *self)
         esi_wait(self, ESI_NO_DEADLINE);
 }
 
-ES_NORETURN void esi_end_now(struct esi_process *self)
+static ES_NORETURN void end_leave_frames(struct esi_process *self)
 {
     esi_assert(self->is_doomed || self->is_ending);
     if (!self->frame_refs) /* else branches may use what these functions free */
@@ -65,12 +66,20 @@ ES_NORETURN void esi_end_now(struct esi_process *self)
         esi_switch_out(self, ESI_REQUEST_YIELD);
 }
 
+__attribute__((noinline)) ES_NORETURN void esi_end_now(struct esi_process *self)
+{
+    const struct esi_frame at = ESI_FRAME_OF_CALLER();
+    esi_abrupt_end_here(self, &at, self->reason);
+    end_leave_frames(self);
+}
+
 /* The terminate hook decided that the process goes on: clears what is left of the error. The process waits
  * for its react handler's turn. */
 static void end_go_on(struct esi_process *self)
 {
     self->has_terminate_hook = true;
     self->is_faulted = false;
+    esi_abrupt_end_revoke(self);
     esi_error_trace_free(self);
     esi_explanation_free(self);
     esi_hand_back(self);
@@ -134,8 +143,10 @@ static __attribute__((noinline)) void doom_with_tag(struct esi_process *self, es
     esi_process_doom(self, es_lend(ES_TUPLE(self->extra->exit_tag, es_am_exit, reason)));
 }
 
-ES_NORETURN void esi_end_with(struct esi_process *self, es_term reason)
+__attribute__((noinline)) ES_NORETURN void esi_end_with(struct esi_process *self, es_term reason)
 {
+    const struct esi_frame at = ESI_FRAME_OF_CALLER();
+    esi_abrupt_end_here(self, &at, reason);
     if (!self->is_doomed && !self->is_faulted && esi_report_wants_exit(reason))
         esi_error_trace_note(self);
     if (!self->is_doomed && !self->is_ending)
@@ -147,7 +158,7 @@ ES_NORETURN void esi_end_with(struct esi_process *self, es_term reason)
         doom_with_tag(self, reason);
     else
         esi_process_doom(self, reason);
-    esi_end_now(self);
+    end_leave_frames(self);
 }
 
 ES_NORETURN void esi_badarg(struct esi_process *self, const char *function)

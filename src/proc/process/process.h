@@ -234,6 +234,9 @@ struct esi_process_extra {
     esi_fiber_entry *then;
     es_term exit_tag; /* not none: es_exit(Reason) ends it with {Tag, exit, Reason}, as erpc expects */
     struct esi_spawn_limits *spawn_limits; /* of a supervisor, while a start function runs; or NULL */
+    /* It ends below this frame of a library, and stays on its thread for that: abrupt_end.h. 0: it does not. */
+    uintptr_t library_pc;
+    bool is_pinned_for_end;
 };
 
 /* ------------------------------------------------------------ the table (table.c) */

@@ -5,6 +5,7 @@
  * the process can be preempted there as anywhere else. The original stack stays unchanged. The process
  * owns it, as by es_own(), so that it is also given back when the process ends on the big stack. */
 #include "platform/clock.h"
+#include "proc/fault/abrupt_end.h"
 #include "proc/process/own.h"
 #include "proc/process/process.h"
 #include "proc/schedule/schedule.h"
@@ -32,8 +33,9 @@ static struct esi_stack_cache *own_cache(void)
 static void home_lost(void *resource)
 {
     struct visit *visit = resource;
-    esi_enter();
+    struct esi_process *self = esi_enter();
     struct esi_stack *stack = visit->home.stack;
+    esi_abrupt_end_stopped(self, &visit->home, esi_worker_self());
     esi_fiber_abandon(&visit->home);
     esi_stack_close(own_cache(), &stack);
     esi_block_free(visit, sizeof *visit);

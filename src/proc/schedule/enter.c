@@ -1,5 +1,7 @@
 /* enter.c - enters and leaves the runtime. */
 #include "proc/schedule/enter.h"
+#include "proc/fault/library_frame.h"
+#include "proc/fault/panic.h"
 #include "proc/node/fork.h"
 #include "proc/node/node.h"
 #include "proc/schedule/rules.h"
@@ -33,6 +35,15 @@ static void enter_end_turn(struct esi_worker *w, struct esi_process *self)
     self->budget = 0;
 }
 
+/* A process in a callback of libc must go on in its thread, which owns the stream's lock. The check of
+ * foreign.h does not see libc. */
+static __attribute__((noinline)) void enter_keep_thread(struct esi_process *self)
+{
+    const struct esi_frame at = ESI_FRAME_OF_CALLER();
+    if (!self->pin_count && esi_library_frame_find(&at, esi_span_of(self)))
+        self->is_pinned = true;
+}
+
 struct esi_process *esi_enter_lost(struct esi_worker *w, struct esi_process *self)
 {
     esi_fork_check();
@@ -53,6 +64,7 @@ struct esi_process *esi_enter_lost(struct esi_worker *w, struct esi_process *sel
         esi_worker_stay_stranded(w);
     if (lost == ESI_LOST_SCHEDULER) {
         enter_end_turn(w, self);
+        enter_keep_thread(self);
         esi_switch_out(self, ESI_REQUEST_YIELD); /* goes on in a thread that holds a scheduler */
     }
     return self;

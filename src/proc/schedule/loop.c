@@ -112,6 +112,7 @@ static es_err become_driver(void)
     sigemptyset(&kill);
     sigaddset(&kill, esi_fault_kill_signal());
     pthread_sigmask(SIG_UNBLOCK, &kill, &loop.mask_before);
+    w->self = pthread_self();
     w->tid = esi_thread_id();
     w->errno_address = es_errno();
     esi_fiber_init_thread(&w->fiber);

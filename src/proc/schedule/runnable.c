@@ -6,6 +6,7 @@
 #include "platform/poller.h"
 #include "proc/node/node.h"
 #include "proc/schedule/placement.h"
+#include "proc/schedule/retire.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/scheduler.h"
 #include "proc/schedule/worker.h"
@@ -155,11 +156,43 @@ void esi_make_runnable_pinned(struct esi_process *p)
         esi_want_a_scheduler();
 }
 
+void esi_pin_begin(struct esi_process *self)
+{
+    if (self->pin_count++ > 0)
+        return;
+    self->is_pinned = true;
+    atomic_fetch_add_explicit(&self->last_worker->pin_holders, 1, memory_order_seq_cst);
+}
+
 void esi_pin_end(struct esi_process *self)
 {
     int32_t before = atomic_fetch_sub_explicit(&self->last_worker->pin_holders, 1, memory_order_seq_cst);
     esi_assert(before > 0);
     self->is_pinned = false;
+}
+
+void esi_unpin_for_end(struct esi_process *p)
+{
+    if (p->extra->is_pinned_for_end && p->pin_count && --p->pin_count == 0)
+        esi_pin_end(p);
+    p->extra->is_pinned_for_end = false;
+}
+
+void esi_retire_begin(struct esi_worker *w)
+{
+    pthread_spin_lock(&w->pinned_lock);
+    if (!w->is_retired)
+        atomic_store_explicit(&w->is_retiring, true, memory_order_seq_cst);
+    pthread_spin_unlock(&w->pinned_lock);
+    /* A hint: a worker that gets a scheduler after this read sees the flag first. */
+    struct esi_scheduler *s = atomic_load_explicit(&w->holds, memory_order_seq_cst);
+    if (s) /* no process switches directly to the next one */
+        atomic_store_explicit(&s->ticked, 1, memory_order_relaxed);
+    if (w == esi_worker_self())
+        return;
+    if (s)
+        esi_scheduler_rouse(s);
+    esi_park_wake(&w->park);
 }
 
 /* ---- all processes ---- */

@@ -81,6 +81,11 @@ static struct esi_process *pop_pinned(struct esi_worker *w)
     return node ? ESI_CONTAINER_OF(node, struct esi_process, in_queue) : NULL;
 }
 
+struct esi_process *esi_worker_pop_pinned(struct esi_worker *w)
+{
+    return pop_pinned(w);
+}
+
 /* Returns the time. */
 static uint64_t fire_timers_now(struct esi_scheduler *s)
 {

@@ -19,6 +19,9 @@ void esi_runq_push_all(struct esi_scheduler *scheduler, struct esi_list *list);
  * one; NULL: none. */
 struct esi_process *esi_scheduler_pick(struct esi_worker *worker);
 
+/* Takes a process that only `worker` may run; NULL: none. The worker. */
+struct esi_process *esi_worker_pop_pinned(struct esi_worker *worker);
+
 /* After so many slices the scheduler reads the clock and the poller, even if the watchdog's tick did not ask
  * for it: 10 us of the shortest slices. */
 enum { ESI_SLICES_A_LOOK = 128 };

@@ -10,6 +10,8 @@
  *                  its scheduler goes to a spare thread (worker_threads.c). A second later a report names the
  *                  process, its place in the code, and how long it ran. A node that the program's loop drives
  *                  stays in that thread: there the report comes after 100 ms, and nothing else happens
+ *   it has waited for a second for a lock that an ended process may have held:
+ *                  a report names the waiters and that process (proc/fault/lock_wait.h)
  *   a signal that may end it has waited 10 ms:
  *                  the thread gets the kill signal, in bursts, each tick, until its handler finds it in code
  *                  that can be left (fault.c)
@@ -20,8 +22,8 @@
  *   them has arrived:
  *                  they end in another thread
  *
- * The watchdog also ensures that a worker reads the poller while others compute, and it checks for cycles of
- * waiting processes after a process has run.
+ * The watchdog also ensures that a worker reads the poller while others compute, it finds a successor for a
+ * thread that retires (retire.h), and it checks for cycles of waiting processes after a process has run.
  *
  * In a simulated world it only reports a process that has kept the world, and its clock, from advancing for a
  * second of real time. */
@@ -30,6 +32,7 @@
 #include <signal.h>
 #include <pthread.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/syscall.h>
 #include <time.h>
@@ -40,6 +43,7 @@
 #include "platform/thread.h"
 #include "platform/thread_clock.h"
 #include "proc/fault/fault.h"
+#include "proc/fault/lock_wait.h"
 #include "proc/node/attach.h"
 #include "proc/process/cycle.h"
 #include "proc/process/label.h"
@@ -60,6 +64,8 @@ enum {
     STRAND_AFTER_NS = 1000000000,
     REAL_TICK_NS = 100000000, /* beside a simulated world */
     LOOK_COUNTS_NS = 20000000,
+    LOCK_CHECK_NS = 1000000000,
+    LOCK_GATHER_NS = 300000000, /* for further waiters to join a report */
     QUIET_TICKS = 8,
     KILL_BURST = 3
 };
@@ -83,7 +89,8 @@ static struct {
     bool is_tick;     /* this check counts for turns */
     uint64_t tick_ns; /* of the last one that did */
     uint64_t looked_at_ns, lived_ns;
-    uint32_t seen_polls; /* at the last check */
+    uint64_t report_locks_at_ns; /* 0: no report is due */
+    uint32_t seen_polls;         /* at the last check */
     struct esi_random random;
 } dog;
 
@@ -93,6 +100,11 @@ void esi_watchdog_rouse(void)
     if (atomic_load_explicit(&dog.is_asleep, memory_order_seq_cst) &&
         atomic_exchange_explicit(&dog.is_asleep, 0, memory_order_seq_cst))
         esi_park_wake(&dog.park);
+}
+
+void esi_watchdog_wake(void)
+{
+    esi_park_wake(&dog.park);
 }
 
 /* Counts the time in which threads could have reacted: at most `most_ns` from one check to the next. If the
@@ -115,7 +127,9 @@ static uint64_t running_for(struct esi_worker *w, uint64_t now)
         w->seen_slice = slice;
         w->seen_since_ns = now;
         w->kill_since_ns = w->place_since_ns = w->used_when_asked_ns = w->check_priority_at_ns = 0;
+        w->check_lock_at_ns = LOCK_CHECK_NS;
         w->is_reported = false;
+        atomic_store_explicit(&w->awaited_lock, 0, memory_order_relaxed);
         atomic_store_explicit(&w->interrupted_at, 0, memory_order_relaxed);
     }
     return now - w->seen_since_ns;
@@ -133,16 +147,9 @@ static void send_kill(struct esi_worker *w)
     }
 }
 
-/* The process that a worker runs. */
-struct runner {
-    uint64_t id, name;
-    void (*function)(void);
-    struct esi_stack_span span;
-};
-
 static void see_runner(struct esi_worker *w, void *seen)
 {
-    struct runner *runner = seen;
+    struct esi_runner *runner = seen;
     struct esi_process *p = atomic_load_explicit(&w->current, memory_order_relaxed);
     if (!p)
         return;
@@ -158,7 +165,7 @@ static void see_runner(struct esi_worker *w, void *seen)
 static bool watchdog_describe(struct esi_worker *w, uint64_t ran_ns, struct esi_long_run *run,
                               char label[ESI_LABEL_BYTES], struct esi_text *place)
 {
-    struct runner runner = {.id = 0};
+    struct esi_runner runner = {.id = 0};
     if (!esi_worker_look_at(w, see_runner, &runner) || !runner.id)
         return false;
     esi_label_get(runner.id, label);
@@ -212,6 +219,35 @@ static void report_long_run(struct esi_worker *w, uint64_t ran_ns)
     run.pc = atomic_load_explicit(&w->interrupted_at, memory_order_relaxed);
     w->is_reported = true;
     esi_report_long_run(&run);
+}
+
+/* The report of a lock replaces that of a long run, which would say that nothing is broken. */
+static void watchdog_check_lock(struct esi_worker *w, uint64_t ran_ns, uint64_t now)
+{
+    struct esi_runner runner = {.id = 0};
+    if (ran_ns < w->check_lock_at_ns)
+        return;
+    w->check_lock_at_ns = ran_ns + LOCK_CHECK_NS;
+    if (!esi_worker_look_at(w, see_runner, &runner) || !runner.id || !esi_lock_wait_check(w, &runner))
+        return;
+    w->is_reported = true;
+    if (!dog.report_locks_at_ns)
+        dog.report_locks_at_ns = now + LOCK_GATHER_NS;
+}
+
+/* Without memory the next check of a waiter leads here again. */
+static void watchdog_report_locks(uint64_t now)
+{
+    if (!dog.report_locks_at_ns || now < dog.report_locks_at_ns)
+        return;
+    dog.report_locks_at_ns = 0;
+    struct esi_lock_wait *waits = malloc(ESI_WORKERS_MAX * sizeof *waits);
+    const size_t count = waits ? esi_lock_waits_read(waits, true) : 0;
+    for (size_t i = 0, alike; i < count; i += alike) {
+        alike = esi_lock_waits_alike(waits + i, count - i);
+        esi_report_lock_waits(waits + i, alike);
+    }
+    free(waits);
 }
 
 static void strand(struct esi_worker *w, uint64_t ran_ns)
@@ -326,6 +362,8 @@ static bool watchdog_look_at(struct esi_worker *w, uint64_t now)
 {
     if (w->never_comes_back)
         return false;
+    if (atomic_load_explicit(&w->wants_successor, memory_order_seq_cst))
+        esi_worker_replace(w);
     uint64_t ran_ns = running_for(w, now);
     struct esi_process *p = atomic_load_explicit(&w->current, memory_order_relaxed);
     if (!p)
@@ -347,7 +385,8 @@ static bool watchdog_look_at(struct esi_worker *w, uint64_t now)
     if (ran_ns >= TICK_NS)
         look_at_kill(w, p, ran_ns);
     if (ran_ns >= TICK_NS && atomic_load_explicit(&w->pinned_count, memory_order_relaxed))
-        esi_worker_free_killed(w);
+        esi_worker_free_killed(w, ran_ns >= STRAND_AFTER_NS);
+    watchdog_check_lock(w, ran_ns, now);
     if (ran_ns >= report_after_ns() && !w->is_reported && !w->never_comes_back)
         report_long_run(w, ran_ns);
     return true;
@@ -412,6 +451,7 @@ static bool look_at_all(void)
         if (w && watchdog_look_at(w, now))
             is_busy = true;
     }
+    watchdog_report_locks(now);
     return is_busy;
 }
 
@@ -518,9 +558,12 @@ static void simulated_watchdog_main(void *argument)
         for (int i = 0; i < ESI_WORKERS_MAX; i++) {
             struct esi_worker *w = atomic_load_explicit(&esi_node.workers[i], memory_order_acquire);
             uint64_t ran_ns = w ? running_for(w, now) : 0;
+            if (ran_ns)
+                watchdog_check_lock(w, ran_ns, now);
             if (ran_ns >= report_after_ns() && !w->is_reported)
                 report_long_run(w, ran_ns);
         }
+        watchdog_report_locks(now);
     }
 }
 

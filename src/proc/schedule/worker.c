@@ -8,6 +8,7 @@
 #include "platform/clock.h"
 #include "proc/process/end.h"
 #include "proc/schedule/enter.h"
+#include "proc/fault/abrupt_end.h"
 #include "proc/fault/fault.h"
 #include "proc/schedule/foreign.h"
 #include "proc/schedule/thread_settings.h"
@@ -15,6 +16,7 @@
 #include "proc/schedule/no_stack.h"
 #include "proc/node/hooks.h"
 #include "proc/node/node.h"
+#include "proc/schedule/retire.h"
 #include "proc/schedule/rules.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/scheduler.h"
@@ -124,8 +126,9 @@ static bool make_ready_for_hook(struct esi_process *p)
     return true;
 }
 
-/* Prepares the process to run its function, its handler or its end. False: it cannot run now. */
-static bool make_ready(struct esi_worker *w, struct esi_process *p)
+/* Prepares the process to run its function, its handler or its end. `last` has run it before. False: it cannot
+ * run now. */
+static bool make_ready(struct esi_worker *w, struct esi_process *p, struct esi_worker *last)
 {
     if (esi_has_lost_its_thread(p)) {
         p->pin_count = 0; /* also for a process that ends already: its destructors may call es_unpin() */
@@ -141,10 +144,13 @@ static bool make_ready(struct esi_worker *w, struct esi_process *p)
         (atomic_load_explicit(&p->flags, memory_order_relaxed) & ESI_FLAG_SIGNALS))
         esi_signals_take(p, ESI_BUDGET);
     if (p->is_doomed && !p->is_deferring) {
+        const bool has_frames = p->fiber.stack && p->fiber.sp;
         if (!may_leave_frames(p) || !esi_has_stack(w, p, esi_end_main))
             return false;
+        if (has_frames)
+            esi_abrupt_end_stopped(p, &p->fiber, last);
         esi_fiber_restart(&p->fiber, esi_end_main, p);
-        return true;
+        return p->last_worker == w;
     }
     if (p->suspend_count)
         return p->suspend_count == 1 && p->extra && p->extra->then && make_ready_for_hook(p);
@@ -152,7 +158,7 @@ static bool make_ready(struct esi_worker *w, struct esi_process *p)
         if ((!p->mailbox.count || p->is_held) && !p->taken)
             esi_signals_take(p, p->budget);
         if (p->is_doomed)
-            return make_ready(w, p);
+            return make_ready(w, p, last);
         return esi_process_may_react(p) && esi_has_stack(w, p, react_main);
     }
     return esi_has_stack(w, p, process_main);
@@ -164,10 +170,14 @@ static bool owns_something(const struct esi_process *p)
     return p->extra && !esi_list_is_empty(&p->extra->owned);
 }
 
-/* The process cannot run: it is suspended, has no message for its handler, or there is no memory for a
- * stack. */
+/* The process cannot run: it must end on another thread, is suspended, has no message for its handler, or
+ * there is no memory for a stack. */
 static void cannot_run(struct esi_process *p)
 {
+    if (p->last_worker != esi_worker_self()) {
+        esi_make_runnable(p, false);
+        return;
+    }
     if (!p->is_doomed && (p->suspend_count || (p->react && (!p->mailbox.count || p->is_held)))) {
         if (!p->suspend_count && esi_process_may_react(p)) /* its safe point waits for a stack */
             esi_no_stack_retry(p);
@@ -211,8 +221,9 @@ static void worker_run(struct esi_worker *w, struct esi_process *p)
 {
     if (goes_back(w, p))
         return;
+    struct esi_worker *last = p->last_worker;
     esi_slice_begin(w, p);
-    if (make_ready(w, p)) {
+    if (make_ready(w, p, last)) {
         if (__builtin_expect(p->has_thread_settings, 0))
             esi_thread_settings_on(p);
         esi_check(!atomic_load_explicit(&p->is_hibernated, memory_order_relaxed));
@@ -252,11 +263,28 @@ static void landed(struct esi_worker *w)
     esi_make_runnable(p, w->scheduler != NULL);
 }
 
+/* One step of a worker that retires. False: it must serve its scheduler for now. */
+static __attribute__((noinline)) bool worker_retire_step(struct esi_worker *w)
+{
+    if (!w->scheduler) {
+        esi_retire_wait(w);
+        return true;
+    }
+    struct esi_process *p = esi_retire_pick(w);
+    if (p)
+        worker_run(w, p);
+    return !w->scheduler || esi_retire_hand_over(w);
+}
+
 static void worker_loop(struct esi_worker *w)
 {
     int looks = 0;
     while (atomic_load_explicit(&esi_node.state, memory_order_acquire) != ESI_NODE_STOPPED &&
            !w->is_retired) {
+        /* relaxed: esi_retire_begin() brings the worker here again. */
+        if (__builtin_expect(atomic_load_explicit(&w->is_retiring, memory_order_relaxed), 0) &&
+            worker_retire_step(w))
+            continue;
         if (w->scheduler &&
             __builtin_expect(atomic_load_explicit(&esi_node.wanted, memory_order_relaxed) != 0, 0))
             esi_worker_lend_to_wanting(w);
@@ -312,6 +340,7 @@ void esi_worker_main(void *argument)
     if (atomic_load_explicit(&esi_node.handovers, memory_order_relaxed))
         esi_thread_set_short_slices(false); /* it has inherited the watchdog's */
     esi_worker_become(w);
+    w->self = pthread_self();
     w->tid = esi_thread_id();
     w->errno_address = es_errno();
     atomic_store_explicit(&w->in_runtime, 1, memory_order_relaxed);

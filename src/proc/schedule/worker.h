@@ -87,6 +87,7 @@ struct esi_scheduler {
     _Atomic(uint32_t) seen_picks;        /* `picks` at its last tick; only the watchdog writes it */
     _Atomic(uint32_t) is_idle;           /* its holder sleeps */
     _Atomic(bool) has_slept;             /* since the last tick; relaxed, for the watchdog */
+    uint32_t kept_until_picks;           /* the holder does not lend it before this next pick */
     char apart[64];                      /* the next scheduler's queue lies in another cache line */
 };
 
@@ -114,7 +115,6 @@ enum esi_lost {
 };
 
 struct esi_worker {
-    _Atomic(pid_t) tid;     /* written by the worker */
     int *errno_address;     /* of this thread */
     struct esi_fiber fiber; /* its own stack */
     /* the scheduler that it holds, or NULL; only the worker uses it, or the watchdog while it is lost */
@@ -141,6 +141,11 @@ struct esi_worker {
     bool may_be_lowered; /* from a hand-over until it is a spare; guarded by `handover` */
     bool is_sleeping;
     uint32_t quiet_slice; /* only the worker uses it: `slice` when it last reported what it ran (quiet.c) */
+    _Atomic(uintptr_t) awaited_lock; /* by esi_lock_of_context(), where the handler gave the place; relaxed */
+    /* retire.c; only the worker uses them */
+    int retire_tries;
+    uint64_t retire_retry_ns, retire_wait_ns;
+    _Atomic(bool) wants_successor; /* it waits until the watchdog has called esi_worker_replace() */
     /* only the watchdog uses these */
     uint32_t seen_slice;
     uint64_t seen_since_ns;
@@ -150,11 +155,14 @@ struct esi_worker {
     uint64_t used_at_tick_ns;      /* processor time at the last tick that counted for a turn */
     uint64_t used_when_seen_ns;    /* and when this slice was first seen */
     uint64_t check_priority_at_ns; /* counted from then */
+    uint64_t check_lock_at_ns;     /* counted from then */
     bool is_reported;
     /* The following fields keep their values when the memory is used for another thread. A process that ran
      * on the earlier worker, or a thread that wakes such a process, may have a pointer to it and may use one
      * of these fields at that moment. */
     int index;
+    _Atomic(pid_t) tid; /* written by the worker, as `self`; 0: its thread has not begun */
+    _Atomic(pthread_t) self;
     struct esi_fault *fault; /* what the handler leaves for the report; see containment */
     struct esi_thread thread;
     bool has_thread; /* `thread` is to be joined; guarded by the node's lock */
@@ -169,7 +177,8 @@ struct esi_worker {
     bool was_pinned;
     /* its thread ends, or it has none; guarded by both the node's lock and pinned_lock */
     bool is_retired;
-    bool never_comes_back; /* it is stranded; written by the watchdog, under pinned_lock */
+    _Atomic(bool) is_retiring; /* retire.h; written under pinned_lock */
+    bool never_comes_back;     /* it is stranded; written by the watchdog, under pinned_lock */
 };
 
 /* Returns the calling worker; NULL: the thread is not one. A caller must not keep the result over a wait. */

@@ -56,7 +56,10 @@ static struct esi_worker *retired_worker(void)
         struct esi_worker *worker = esi_node.workers[i];
         if (!worker || !worker->is_retired)
             continue;
-        if (worker->has_thread)
+        /* A library's destructor of thread-specific data may wait for the lock that made the thread retire. */
+        if (worker->has_thread && worker->is_retiring && !esi_thread_try_join(&worker->thread))
+            continue;
+        if (worker->has_thread && !worker->is_retiring)
             esi_thread_join(&worker->thread);
         worker->has_thread = false;
         return worker;
@@ -69,6 +72,7 @@ static void set_retired(struct esi_worker *w, bool is_retired)
 {
     pthread_spin_lock(&w->pinned_lock);
     w->is_retired = is_retired;
+    w->is_retiring = false;
     pthread_spin_unlock(&w->pinned_lock);
 }
 
@@ -101,6 +105,7 @@ static struct esi_worker *clear_worker(struct esi_scheduler *scheduler, bool may
     if (!worker)
         return NULL;
     memset(worker, 0, offsetof(struct esi_worker, index));
+    worker->tid = 0;
     memset(worker->fault, 0, sizeof *worker->fault);
     hold(worker, scheduler);
     atomic_store_explicit(&worker->in_runtime, 1, memory_order_relaxed);
@@ -135,7 +140,7 @@ es_err esi_worker_open(struct esi_scheduler *scheduler, struct esi_worker **out)
     sigset_t unblocked;
     sigemptyset(&unblocked);
     sigaddset(&unblocked, esi_fault_kill_signal());
-    es_err error = esi_thread_open(esi_life.worker, worker, "engset", &unblocked, &worker->thread);
+    es_err error = esi_thread_open_distinct(esi_life.worker, worker, "engset", &unblocked, &worker->thread);
     worker->has_thread = error == ES_OK;
     if (error != ES_OK) {
         hold(worker, NULL);
@@ -170,6 +175,8 @@ void esi_worker_lend_to_wanting(struct esi_worker *w)
     /* Two workers that both want a scheduler would otherwise hand it back and forth for ever. So a worker
      * that has received one first runs one of its own processes. */
     if (w->slice == w->lent_at_slice && wants_a_scheduler(w))
+        return;
+    if (w->scheduler->picks + 1 == w->scheduler->kept_until_picks)
         return;
     pthread_mutex_lock(&esi_node.lock);
     atomic_store_explicit(&esi_node.wanted, 0, memory_order_seq_cst);
@@ -209,15 +216,15 @@ static void restore_priority(struct esi_worker *w)
 enum { SPARES_KEPT = 2 };
 #define SPARE_LINGERS_NS ESI_NS_PER_S
 
-/* The spare was not needed for a while, and there are others: its thread ends. */
-static bool retire(struct esi_worker *w)
+/* The thread of the spare ends, if no process is pinned to it and more than `kept` spares exist. */
+static bool retire(struct esi_worker *w, int32_t kept)
 {
     bool done = false;
     pthread_mutex_lock(&esi_node.lock);
     pthread_spin_lock(&w->pinned_lock);
     if (esi_list_is_linked(&w->in_spares) && !wants_a_scheduler(w) &&
         !atomic_load_explicit(&w->pin_holders, memory_order_seq_cst) &&
-        atomic_load_explicit(&esi_node.spare_count, memory_order_relaxed) > SPARES_KEPT) {
+        atomic_load_explicit(&esi_node.spare_count, memory_order_relaxed) > kept) {
         esi_list_remove(&w->in_spares);
         atomic_fetch_sub_explicit(&esi_node.spare_count, 1, memory_order_relaxed);
         atomic_fetch_sub_explicit(&esi_node.worker_count, 1, memory_order_relaxed);
@@ -228,7 +235,7 @@ static bool retire(struct esi_worker *w)
     return done;
 }
 
-void esi_worker_wait_among_spares(struct esi_worker *w)
+static void join_spares(struct esi_worker *w)
 {
     restore_priority(w); /* first: with a low one it would hold the lock, or a scheduler, for long */
     pthread_mutex_lock(&esi_node.lock);
@@ -241,8 +248,10 @@ void esi_worker_wait_among_spares(struct esi_worker *w)
     pthread_mutex_unlock(&esi_node.lock);
     if (wants_a_scheduler(w))
         esi_want_a_scheduler();
-    if (!esi_park_wait(&w->park, esi_clock_now_ns() + SPARE_LINGERS_NS) && retire(w))
-        return;
+}
+
+static void take_lent(struct esi_worker *w)
+{
     pthread_mutex_lock(&esi_node.lock);
     hold(w, w->lent);
     w->lent = NULL;
@@ -251,13 +260,33 @@ void esi_worker_wait_among_spares(struct esi_worker *w)
     pthread_mutex_unlock(&esi_node.lock);
 }
 
+void esi_worker_wait_among_spares(struct esi_worker *w)
+{
+    join_spares(w);
+    if (!esi_park_wait(&w->park, esi_clock_now_ns() + SPARE_LINGERS_NS) && retire(w, SPARES_KEPT))
+        return;
+    take_lent(w);
+}
+
+void esi_worker_wait_to_retire(struct esi_worker *w, bool is_needed, uint64_t deadline_ns)
+{
+    join_spares(w);
+    if (!is_needed && retire(w, 0))
+        return;
+    esi_park_wait(&w->park, deadline_ns);
+    take_lent(w);
+}
+
 /* Takes a spare worker off the list, or opens a new one; NULL: neither is possible. Under the node's lock. */
 static struct esi_worker *take_spare(struct esi_scheduler *scheduler)
 {
-    struct esi_list *node = esi_list_pop_front(&esi_node.spares);
-    if (node) {
-        atomic_fetch_sub_explicit(&esi_node.spare_count, 1, memory_order_relaxed);
+    ESI_LIST_EACH(node, &esi_node.spares)
+    {
         struct esi_worker *spare = ESI_CONTAINER_OF(node, struct esi_worker, in_spares);
+        if (spare->is_retiring)
+            continue;
+        esi_list_remove(node);
+        atomic_fetch_sub_explicit(&esi_node.spare_count, 1, memory_order_relaxed);
         esi_assert(!spare->lent);
         spare->lent = scheduler;
         atomic_store_explicit(&scheduler->holder, spare, memory_order_release);
@@ -345,6 +374,22 @@ bool esi_worker_hand_over(struct esi_worker *w)
     return done;
 }
 
+void esi_worker_replace(struct esi_worker *w)
+{
+    struct esi_scheduler *scheduler = w->scheduler;
+    pthread_mutex_lock(&esi_node.lock);
+    scheduler->slice_budget = 0;
+    /* Else a pinned process that never waits would have the scheduler lent back before any other one runs. */
+    scheduler->kept_until_picks = scheduler->picks + 1;
+    if (take_spare(scheduler))
+        hold(w, NULL);
+    else
+        atomic_store_explicit(&scheduler->holder, w, memory_order_release);
+    pthread_mutex_unlock(&esi_node.lock);
+    atomic_store_explicit(&w->wants_successor, false, memory_order_seq_cst);
+    esi_park_wake(&w->park);
+}
+
 void esi_worker_lower_priority(struct esi_worker *w)
 {
     pthread_mutex_lock(&w->handover);
@@ -410,7 +455,7 @@ static bool must_end(struct esi_process *p)
 
 /* Takes a process that must end off the list of those that wait for the thread of `w`; NULL: there is none. A
  * process pinned by es_pin() stays: its resources may belong to that thread. */
-static struct esi_process *take_killed(struct esi_worker *w)
+static struct esi_process *take_killed(struct esi_worker *w, bool is_stuck)
 {
     struct esi_process *found = NULL;
     pthread_spin_lock(&w->pinned_lock);
@@ -418,7 +463,8 @@ static struct esi_process *take_killed(struct esi_worker *w)
     {
         struct esi_process *p = ESI_CONTAINER_OF(it, struct esi_process, in_queue);
         bool is_asked = atomic_load_explicit(&p->flags, memory_order_relaxed) & ESI_FLAG_EXIT_SENT;
-        if (!found && is_asked && !p->pin_count && must_end(p))
+        const bool is_pinned_for_end = p->pin_count == 1 && p->extra && p->extra->is_pinned_for_end;
+        if (!found && (is_pinned_for_end ? is_stuck : is_asked && !p->pin_count && must_end(p)))
             found = p;
     }
     if (found) {
@@ -429,13 +475,17 @@ static struct esi_process *take_killed(struct esi_worker *w)
     return found;
 }
 
-void esi_worker_free_killed(struct esi_worker *w)
+void esi_worker_free_killed(struct esi_worker *w, bool is_stuck)
 {
-    for (struct esi_process *p; (p = take_killed(w));) {
-        while (!p->is_doomed && !esi_signals_take(p, ESI_BUDGET)) {
+    for (struct esi_process *p; (p = take_killed(w, is_stuck));) {
+        const bool ends_already = p->pin_count > 0;
+        if (ends_already)
+            esi_unpin_for_end(p);
+        while (!ends_already && !p->is_doomed && !esi_signals_take(p, ESI_BUDGET)) {
         }
         p->is_pinned = false;
-        p->last_worker = NULL;
+        if (ends_already || p->is_deferring) /* it would go back to that thread */
+            p->last_worker = NULL;
         esi_make_runnable(p, false);
     }
 }
@@ -480,10 +530,7 @@ void es_pin(void)
     struct esi_process *self = esi_enter();
     if (!self)
         return;
-    if (self->pin_count++ == 0) {
-        self->is_pinned = true;
-        atomic_fetch_add_explicit(&self->last_worker->pin_holders, 1, memory_order_seq_cst);
-    }
+    esi_pin_begin(self);
     esi_leave();
 }
 

@@ -1,0 +1,50 @@
+/* lock_waits.c - makes one finding of the waiters that the watchdog has found for each ended process. */
+#include "observe/doctor/lock_waits.h"
+
+#include <stdlib.h>
+#include "proc/fault/lock_wait.h"
+#include "proc/fault/report.h"
+#include "proc/node/outside.h"
+#include "proc/schedule/scheduler.h"
+
+static void lock_waits_report(struct esi_finding *finding, const struct esi_lock_wait *waits, size_t count)
+{
+    char bytes[768];
+    struct esi_text end;
+    if (!esi_finding_begin(finding, "lock"))
+        return;
+    esi_text_init(&end, bytes, sizeof bytes);
+    esi_report_append_end(&end, &waits->end);
+    esi_finding_print(finding, "%zu %s for a lock that an ended process may have held: %s. %s", count,
+                      count == 1 ? "process waits" : "processes wait", end.bytes,
+                      esi_report_evidence_of(waits));
+    for (size_t i = 0; i < count && i < ESI_CULPRITS_MAX; i++) {
+        const struct esi_culprit *waiter = esi_finding_add_living(finding, waits[i].id);
+        esi_finding_print(finding, " %s waits", waiter->title);
+        esi_finding_print_location(finding, waiter);
+        esi_finding_print(finding, ".");
+    }
+    esi_finding_end(finding, count, ESI_LOCK_WAIT_ADVICE ".", "log", "--level warning");
+}
+
+void esi_doctor_report_lock_waits(struct esi_finding *finding, struct esi_sampling *sampling)
+{
+    /* Without memory the waiters are reported as blocked. */
+    struct esi_lock_wait *waits = malloc(ESI_WORKERS_MAX * sizeof *waits);
+    size_t count = 0;
+    if (waits && esi_outside_enter()) {
+        pthread_rwlock_rdlock(&esi_workers_lock);
+        count = esi_lock_waits_read(waits, false);
+        pthread_rwlock_unlock(&esi_workers_lock);
+        esi_outside_leave();
+    }
+    for (size_t i = 0; i < count; i++)
+        for (size_t k = 0; k < sampling->suspect_count; k++)
+            if (sampling->suspects[k].id == waits[i].id)
+                sampling->suspects[k].diagnosis = ESI_DIAGNOSIS_NONE;
+    for (size_t i = 0, alike; i < count; i += alike) {
+        alike = esi_lock_waits_alike(waits + i, count - i);
+        lock_waits_report(finding, waits + i, alike);
+    }
+    free(waits);
+}

@@ -1,0 +1,248 @@
+/* proc/fault/lock_wait.c - see lock_wait.h. */
+#include "proc/fault/lock_wait.h"
+
+#include <fcntl.h>
+#include <linux/futex.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/syscall.h>
+#include <ucontext.h>
+#include <unistd.h>
+#include "backtrace/search.h"
+#include "proc/fault/libc_code.h"
+#include "proc/fault/module_kind.h"
+#include "proc/fault/place.h"
+
+/* The other functions of libc that wait for a lock. Their locks do not tell the holder. */
+static struct esi_libc_set lock_functions;
+
+/* By the index of the worker. Only the watchdog adds entries. No other lock is taken under `lock`. */
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+static struct {
+    struct esi_lock_wait wait;
+    uint32_t slice;
+    bool is_new;
+} waits[ESI_WORKERS_MAX];
+static int wait_count; /* the entries from here on were never used */
+
+/* ---- the lock that a thread waits for ---- */
+
+/* glibc waits so for a mutex, a stream and its own locks, and not for a condition or a semaphore. */
+static bool futex_is_for_lock(uintptr_t operation, uintptr_t value)
+{
+    enum { CONTENDED = 2 };
+    return ((int)operation & FUTEX_CMD_MASK) == FUTEX_WAIT && (uint32_t)value == CONTENDED;
+}
+
+uintptr_t esi_lock_of_context(const void *context)
+{
+    const mcontext_t *registers = &((const ucontext_t *)context)->uc_mcontext;
+    const uintptr_t pc = esi_frame_of_context(context).pc;
+    if (esi_module_kind_of(pc - 4) != ESI_MODULE_LIBC)
+        return 0;
+#if defined(__x86_64__)
+    const greg_t *r = registers->gregs;
+    const bool is_after_call = memcmp((const void *)(pc - 2), "\x0f\x05", 2) == 0;
+    /* The result has replaced the number of the system call, so all other arguments must fit. */
+    const bool waits_for_lock = is_after_call && (r[REG_RSI] & ~FUTEX_PRIVATE_FLAG) == FUTEX_WAIT &&
+                                !r[REG_R10] &&
+                                futex_is_for_lock((uintptr_t)r[REG_RSI], (uintptr_t)r[REG_RDX]);
+    return waits_for_lock ? (uintptr_t)r[REG_RDI] : 0;
+#elif defined(__aarch64__)
+    const bool is_after_call = *(const uint32_t *)(pc - 4) == 0xd4000001;
+    return is_after_call && registers->regs[8] == SYS_futex &&
+                   futex_is_for_lock(registers->regs[1], registers->regs[2])
+               ? ESI_LOCK_UNKNOWN
+               : 0;
+#else
+    (void)registers;
+    return 0;
+#endif
+}
+
+static bool frame_is_in_lock_function(struct esi_frame frame, struct esi_stack_span stack)
+{
+    for (int i = 0; i < ESI_LIBC_CALL_FRAMES && esi_module_kind_of(frame.pc - 1) == ESI_MODULE_LIBC; i++) {
+        if (esi_libc_set_holds(&lock_functions, frame.pc - 1))
+            return true;
+        if (!esi_unwind_step(&frame, stack) && !esi_frame_search_caller(&frame, stack))
+            break;
+    }
+    return false;
+}
+
+/* Returns as esi_lock_of_context(). A program that is not dumpable may not read its threads' system calls.
+ * There the answer comes from the watchdog's signal for the report of a long run. */
+static uintptr_t lock_of_thread(const struct esi_worker *w, struct esi_stack_span stack)
+{
+    struct esi_frame frame;
+    uintptr_t arguments[ESI_SYSTEM_CALL_ARGUMENTS];
+    const long number = esi_system_call_read(w->tid, &frame, arguments);
+    if (number < 0) {
+        const uintptr_t address = atomic_load_explicit(&w->awaited_lock, memory_order_relaxed);
+        return address && esi_thread_is_blocked(w->tid) ? address : 0;
+    }
+    if (number != SYS_futex)
+        return 0;
+    if (futex_is_for_lock(arguments[1], arguments[2]))
+        return arguments[0];
+    return frame_is_in_lock_function(frame, stack) ? ESI_LOCK_UNKNOWN : 0;
+}
+
+/* ---- its holder ---- */
+
+/* The second word of a lock. */
+union holder {
+    struct {
+        pid_t tid;
+        uint32_t users;
+    } mutex;
+    pthread_t thread; /* of a stream */
+};
+
+/* Reads through a pipe: the wait may be over and the lock unmapped. All zero: unknown. */
+static union holder holder_read(uintptr_t address)
+{
+    union holder holder = {0};
+    int ends[2];
+    if (address == ESI_LOCK_UNKNOWN || pipe2(ends, O_CLOEXEC) != 0)
+        return holder;
+    if (syscall(SYS_write, ends[1], address + sizeof holder, sizeof holder) != sizeof holder ||
+        read(ends[0], &holder, sizeof holder) != sizeof holder)
+        holder = (union holder){0};
+    close(ends[0]);
+    close(ends[1]);
+    return holder;
+}
+
+static bool holder_is_tid(const union holder *holder)
+{
+    enum { TID_MAX = 1 << 22, USERS_MAX = 1 << 12 };
+    return holder->mutex.tid > 0 && holder->mutex.tid <= TID_MAX && holder->mutex.users > 0 &&
+           holder->mutex.users < USERS_MAX;
+}
+
+static bool holder_is_thread(const union holder *holder, pid_t tid, pthread_t thread)
+{
+    return holder_is_tid(holder) ? holder->mutex.tid == tid : holder->thread && holder->thread == thread;
+}
+
+static bool holder_has_run(const struct esi_abrupt_end *end, const void *holder)
+{
+    return holder_is_thread(holder, end->tid, end->thread);
+}
+
+enum holder_state { HOLDER_UNKNOWN, HOLDER_BUSY, HOLDER_ABSENT };
+
+/* BUSY: a thread of the program, or one whose process has not come back since the wait began. ABSENT: the thread
+ * has ended, or has run other processes since. */
+static enum holder_state holder_state(const union holder *holder, const struct esi_worker *waiter)
+{
+    for (int i = 0; i < ESI_WORKERS_MAX; i++) {
+        const struct esi_worker *w = atomic_load_explicit(&esi_node.workers[i], memory_order_acquire);
+        if (!w || !holder_is_thread(holder, w->tid, w->self))
+            continue;
+        const bool is_busy = w != waiter && w->current && w->seen_since_ns <= waiter->seen_since_ns;
+        return is_busy ? HOLDER_BUSY : HOLDER_ABSENT;
+    }
+    if (!holder_is_tid(holder))
+        return HOLDER_UNKNOWN;
+    return syscall(SYS_tgkill, getpid(), holder->mutex.tid, 0) == 0 ? HOLDER_BUSY : HOLDER_ABSENT;
+}
+
+/* A process may take a lock on one thread and end on another. */
+static enum esi_lock_evidence holder_find_end(const union holder *holder, const struct esi_worker *waiter,
+                                              struct esi_abrupt_end *out)
+{
+    if (esi_abrupt_end_find(true, holder_has_run, holder, out))
+        return ESI_EVIDENCE_LIBRARY;
+    if (esi_abrupt_end_find(false, holder_has_run, holder, out))
+        return ESI_EVIDENCE_THREAD;
+    const enum holder_state state = holder_state(holder, waiter);
+    if ((state == HOLDER_ABSENT && esi_abrupt_end_find(false, NULL, NULL, out)) ||
+        (state != HOLDER_BUSY && esi_abrupt_end_find(true, NULL, NULL, out)))
+        return ESI_EVIDENCE_EARLIER;
+    return ESI_EVIDENCE_NONE;
+}
+
+/* ---- called by other files ---- */
+
+void esi_lock_waits_start(void)
+{
+    static const char *const names[] = {"pthread_rwlock_rdlock", "pthread_rwlock_wrlock", "pthread_once",
+                                        NULL};
+    if (!lock_functions.count)
+        esi_libc_set_add(&lock_functions, names, true);
+    esi_abrupt_ends_clear();
+    memset(waits, 0, (size_t)wait_count * sizeof *waits);
+    wait_count = 0;
+}
+
+bool esi_lock_wait_check(struct esi_worker *w, const struct esi_runner *runner)
+{
+    struct esi_lock_wait wait = {.id = runner->id, .name = runner->name};
+    const bool has_ends =
+        esi_abrupt_end_find(true, NULL, NULL, &wait.end) || esi_abrupt_end_find(false, NULL, NULL, &wait.end);
+    if (!has_ends)
+        return false;
+    const uintptr_t address = lock_of_thread(w, runner->span);
+    if (address) {
+        const union holder holder = holder_read(address);
+        wait.evidence = holder_find_end(&holder, w, &wait.end);
+    }
+    struct esi_text place;
+    esi_text_init(&place, wait.place, sizeof wait.place);
+    if (wait.evidence)
+        esi_place_of(w->tid, runner->span, runner->function, &place);
+
+    pthread_mutex_lock(&lock);
+    const struct esi_lock_wait *before = &waits[w->index].wait;
+    const bool goes_on = before->id == wait.id && waits[w->index].slice == w->seen_slice;
+    /* A later end with no better evidence does not replace the one that was reported. */
+    if (!wait.evidence || !goes_on || wait.evidence > before->evidence) {
+        waits[w->index].wait = wait;
+        waits[w->index].slice = w->seen_slice;
+        waits[w->index].is_new = true;
+    }
+    wait_count = w->index < wait_count ? wait_count : w->index + 1;
+    pthread_mutex_unlock(&lock);
+    return wait.evidence != ESI_EVIDENCE_NONE;
+}
+
+static int wait_compare(const void *left, const void *right)
+{
+    const struct esi_lock_wait *a = left, *b = right;
+    if (a->evidence != b->evidence)
+        return a->evidence < b->evidence ? 1 : -1;
+    return (a->end.id > b->end.id) - (a->end.id < b->end.id);
+}
+
+static bool wait_goes_on(int index)
+{
+    const struct esi_worker *w = atomic_load_explicit(&esi_node.workers[index], memory_order_acquire);
+    const struct esi_process *p = w ? w->current : NULL;
+    return p && p->id == waits[index].wait.id && w->slice == waits[index].slice &&
+           p->state != ES_STATE_STRANDED;
+}
+
+size_t esi_lock_waits_read(struct esi_lock_wait out[static ESI_WORKERS_MAX], bool only_new)
+{
+    size_t count = 0;
+    pthread_mutex_lock(&lock);
+    for (int i = 0; i < wait_count; i++) {
+        if (waits[i].wait.evidence && (waits[i].is_new || !only_new) && wait_goes_on(i))
+            out[count++] = waits[i].wait;
+        waits[i].is_new &= !only_new;
+    }
+    pthread_mutex_unlock(&lock);
+    qsort(out, count, sizeof *out, wait_compare);
+    return count;
+}
+
+size_t esi_lock_waits_alike(const struct esi_lock_wait *first, size_t count)
+{
+    size_t alike = 1;
+    while (alike < count && wait_compare(first, first + alike) == 0)
+        alike++;
+    return alike;
+}

@@ -1,0 +1,50 @@
+/* proc/fault/lock_wait.h - finds the processes that wait for a lock which an ended process may have held.
+ *
+ * A lock of glibc tells which thread has taken it, but not for which process. So a living process may be the
+ * holder in all cases, and the evidence has grades. */
+#ifndef PROC_FAULT_LOCK_WAIT_H
+#define PROC_FAULT_LOCK_WAIT_H
+
+#include "proc/fault/abrupt_end.h"
+
+enum esi_lock_evidence {
+    ESI_EVIDENCE_NONE,
+    ESI_EVIDENCE_EARLIER, /* the process has ended, and no living holder is known */
+    ESI_EVIDENCE_THREAD,  /* it has ended on the thread that has taken the lock */
+    ESI_EVIDENCE_LIBRARY, /* and below a library's frame */
+};
+
+struct esi_lock_wait {
+    uint64_t id, name; /* of the waiter */
+    enum esi_lock_evidence evidence;
+    struct esi_abrupt_end end;
+    char place[256]; /* by esi_place_of(), or "" */
+};
+
+/* The process that a worker runs in its turn `seen_slice`. */
+struct esi_runner {
+    uint64_t id, name;
+    void (*function)(void);
+    struct esi_stack_span span;
+};
+
+/* Forgets all waits and ends. Call it after esi_module_kinds_start(), while no process runs. */
+void esi_lock_waits_start(void);
+
+/* Returns the address of the lock for which a thread waited when a signal interrupted it; 0: none. Where the
+ * address is lost, it is ESI_LOCK_UNKNOWN. Async-signal-safe. */
+enum { ESI_LOCK_UNKNOWN = 1 };
+uintptr_t esi_lock_of_context(const void *context);
+
+/* Checks `runner`, which has not come back for long. True: it waits for such a lock. Call from: the watchdog. */
+bool esi_lock_wait_check(struct esi_worker *worker, const struct esi_runner *runner);
+
+/* Copies the waits that go on, and returns their number. With `only_new` it copies those that no such call
+ * has copied with the same evidence. The waits for one ended process stand together, the best evidence first.
+ * Call from: the watchdog, or between esi_outside_enter() and esi_outside_leave(). */
+size_t esi_lock_waits_read(struct esi_lock_wait out[static ESI_WORKERS_MAX], bool only_new);
+
+/* Returns how many of the first `count` waits have the ended process and the evidence of the first. */
+size_t esi_lock_waits_alike(const struct esi_lock_wait *waits, size_t count);
+
+#endif
