@@ -12,6 +12,7 @@
 #include "proc/mailbox/send.h"
 #include "proc/process/memory.h"
 #include "proc/process/table.h"
+#include "proc/schedule/active_time.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/worker.h"
 #include "supervise/spec.h"
@@ -19,23 +20,32 @@
 ES_ATOMS(duplicate_child_name, bad_start_spec, bad_return, heartbeat, failed_to_start_child, process_limit,
          module_closed, invalid_limit);
 
+static void await_heartbeat(struct esi_child *child)
+{
+    esi_active_watch(child->spec->heartbeat_ms);
+    esi_child_start_timer(child, child->spec->heartbeat_ms, ES_TUPLE(heartbeat, child->pid));
+}
+
 /* Sends a heartbeat request every .heartbeat_ms. A child that has not answered by the next one hangs; it is
  * killed and counts as failed. */
 static void watch_heart(struct esi_child *child)
 {
-    int64_t time_ms = child->spec->heartbeat_ms;
-    if (time_ms <= 0)
+    if (child->spec->heartbeat_ms <= 0)
         return;
     es_err error = es_send(
         child->pid, ES_TUPLE(es_am_system, ES_TUPLE(es_self(), ES_TUPLE(heartbeat, child->pid)), heartbeat));
     child->has_answered = error != ES_OK; /* a child that got no request does not hang */
-    esi_child_start_timer(child, time_ms, ES_TUPLE(heartbeat, child->pid));
+    await_heartbeat(child);
 }
 
 void esi_sup_heartbeat(struct esi_supervisor *s, struct esi_child *child)
 {
     if (child->has_answered) {
         watch_heart(child);
+        return;
+    }
+    if (esi_pause_ended_within(child->spec->heartbeat_ms)) { /* the child has not had its time */
+        await_heartbeat(child);
         return;
     }
     esi_sup_say(s, child, "hangs and is killed: it did not answer in time", es_from_atom(heartbeat));

@@ -4,6 +4,7 @@ import os
 import re
 import shutil
 import signal
+import time
 
 from release_node import Node, main
 
@@ -141,6 +142,66 @@ class Health(Faulty):
         self.ask('a', 'work')
         self.logs('has failed: it has not returned within')
         self.assertEqual(self.record(), 'good 1\n')
+
+
+class Pauses(Faulty):
+    """Each test checks that a verdict does not come too early. A slow machine only delays it."""
+
+    def pause(self, seconds: float) -> float:
+        """Returns the time at which the node is about to go on."""
+        assert self.node
+        self.node.send_signal(signal.SIGSTOP)
+        time.sleep(seconds)
+        self.log_in_pause = self.log()
+        now = time.monotonic()
+        self.node.send_signal(signal.SIGCONT)
+        return now
+
+    def needs_active_time(self, seconds: float, began: float, text: str) -> None:
+        self.pause(seconds)
+        self.logs(text)
+        if text not in self.log_in_pause:
+            self.assertGreater(time.monotonic() - began, 2 * seconds - 0.5)
+
+    def test_a_pause_passes_no_trial(self) -> None:
+        self.start('--trial-seconds', '2', '--trial-reductions', '1')
+        began = time.monotonic()
+        self.engset('upgrade', 'app', '2')
+        self.ask('b', 'exercise')
+        self.needs_active_time(2, began, 'version 2 is known good')
+
+    def test_a_pause_fails_no_health_check(self) -> None:
+        self.on('health-hangs')
+        self.start(*SHORT_TRIAL)
+        began = time.monotonic()
+        self.engset('upgrade', 'app', '2')
+        self.needs_active_time(5, began, 'it has not returned within')
+
+    def test_a_pause_is_no_hang(self) -> None:
+        self.on('sleeps')
+        self.upgraded('--trial-seconds', '0.1', '--trial-reductions', '5000')
+        began = time.monotonic()
+        self.begin('a')
+        self.ask('a', 'work', timeout_ms=300)
+        self.needs_active_time(5, began, 'it hangs')
+
+    def test_calls_that_time_out_in_a_pause_do_not_count_against_the_version(self) -> None:
+        self.upgraded()
+        self.ask('b', 'callers')
+        self.pause(4)
+        self.soon(lambda: re.search(r'\n  2 .*\b5 processes', self.engset('status', 'app')) or 'refused' in self.log())
+        self.engset('promote', 'app', '2')
+
+    def test_a_child_gets_a_whole_heartbeat_after_a_pause(self) -> None:
+        self.on('heartbeat', 'sleeps')
+        self.upgraded()
+        self.logs('hangs and is killed')
+        self.logs('restarted')
+        time.sleep(1.3)  # the child answers its first request, and not its second
+        resumed = self.pause(2)
+        self.soon(lambda: self.log().count('hangs and is killed') > 1)
+        if self.log_in_pause.count('hangs and is killed') == 1:
+            self.assertGreater(time.monotonic() - resumed, 1)
 
 
 class Commands(Faulty):

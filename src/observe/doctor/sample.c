@@ -15,6 +15,7 @@
 #include "proc/fault/place.h"
 #include "proc/mailbox/deliver.h"
 #include "proc/node/outside.h"
+#include "proc/schedule/active_time.h"
 #include "proc/schedule/worker.h"
 
 enum { PROBES_A_SAMPLE = 24, MESSAGE_WEIGHT_BYTES = 256 };
@@ -282,6 +283,8 @@ static void suspect_sample(struct esi_suspect *suspect, struct history *history,
         return;
     suspect->turn_ms =
         info.state == ES_STATE_RUNNING ? (es_now_ns() - info.since_ns) / (int64_t)ESI_NS_PER_MS : 0;
+    if (esi_pause_ended_within(suspect->turn_ms))
+        suspect->turn_ms = 0;
     suspect->function = (uintptr_t)info.function;
     suspect->messages.samples[sample] = info.messages;
     suspect->messages.limit = process_message_limit(esi_process_slot(suspect->id));
@@ -359,11 +362,11 @@ static bool sampler_run(struct sampler *sampler, struct esi_query *query, int64_
     if (!sampler_step(sampler, query, 0, sampler_take_baseline) ||
         !sampler_step(sampler, query, duration_ms / 4, sampler_choose))
         return false;
-    const int64_t start_ms = sampler_now_ms(), pause_ms = duration_ms * 3 / 4 / (ESI_SAMPLES - 1);
+    const int64_t start_ns = esi_active_now_ns(), pause_ms = duration_ms * 3 / 4 / (ESI_SAMPLES - 1);
     while (sampler->sample < ESI_SAMPLES)
         if (!sampler_step(sampler, query, sampler->sample ? pause_ms : 0, sampler_sample))
             return false;
-    out->span_ms = sampler_now_ms() - start_ms;
+    out->span_ms = (esi_active_now_ns() - start_ns) / ESI_NS_PER_MS;
     for (size_t i = 0; i < out->suspect_count; i++)
         out->suspects[i].is_in_cycle = cycles_contain(out, out->suspects[i].id);
     return true;

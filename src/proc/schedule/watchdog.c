@@ -49,6 +49,7 @@
 #include "proc/process/label.h"
 #include "proc/fault/place.h"
 #include "proc/fault/report.h"
+#include "proc/schedule/active_time.h"
 #include "proc/schedule/placement.h"
 #include "proc/schedule/scheduler.h"
 
@@ -116,7 +117,8 @@ static void live_on(uint64_t now, uint64_t most_ns)
     dog.looked_at_ns = now;
 }
 
-static uint64_t running_for(struct esi_worker *w, uint64_t now)
+/* In the time of live_on(), so a pause of the whole program is no long run. */
+static uint64_t running_for(struct esi_worker *w)
 {
     uint32_t slice = atomic_load_explicit(&w->slice, memory_order_relaxed);
     if (!atomic_load_explicit(&w->current, memory_order_relaxed)) {
@@ -125,14 +127,14 @@ static uint64_t running_for(struct esi_worker *w, uint64_t now)
     }
     if (slice != w->seen_slice) {
         w->seen_slice = slice;
-        w->seen_since_ns = now;
+        w->seen_since_ns = dog.lived_ns;
         w->kill_since_ns = w->place_since_ns = w->used_when_asked_ns = w->check_priority_at_ns = 0;
         w->check_lock_at_ns = LOCK_CHECK_NS;
         w->is_reported = false;
         atomic_store_explicit(&w->awaited_lock, 0, memory_order_relaxed);
         atomic_store_explicit(&w->interrupted_at, 0, memory_order_relaxed);
     }
-    return now - w->seen_since_ns;
+    return dog.lived_ns - w->seen_since_ns;
 }
 
 static void send_kill(struct esi_worker *w)
@@ -364,7 +366,7 @@ static bool watchdog_look_at(struct esi_worker *w, uint64_t now)
         return false;
     if (atomic_load_explicit(&w->wants_successor, memory_order_seq_cst))
         esi_worker_replace(w);
-    uint64_t ran_ns = running_for(w, now);
+    uint64_t ran_ns = running_for(w);
     struct esi_process *p = atomic_load_explicit(&w->current, memory_order_relaxed);
     if (!p)
         return false;
@@ -469,8 +471,10 @@ static uint64_t watchdog_check_cycles(bool has_run)
 /* Sleeps until a worker wakes the watchdog. The check for cycles that is still due interrupts the sleep. */
 static void watchdog_sleep(uint64_t check_ns)
 {
-    while (!esi_park_wait(&dog.park, check_ns))
-        check_ns = watchdog_check_cycles(false);
+    while (!esi_park_wait(&dog.park, esi_active_promise(check_ns)))
+        if (esi_clock_now_ns() >= check_ns)
+            check_ns = watchdog_check_cycles(false);
+    esi_active_promise(0);
 }
 
 /* A static program can be watched, too. Nothing calls that higher layer. */
@@ -507,7 +511,8 @@ static void watchdog_main(void *argument)
         const uint64_t check_ns = watchdog_check_cycles(true);
         if (quiet < QUIET_TICKS) {
             const uint64_t pause_ns = is_busy ? ESI_TURN_NS : TICK_NS;
-            esi_park_wait(&dog.park, esi_clock_now_ns() + (dog.saw_blocked ? SOON_NS : pause_ns));
+            const uint64_t wake_ns = esi_clock_now_ns() + (dog.saw_blocked ? SOON_NS : pause_ns);
+            esi_park_wait(&dog.park, esi_active_promise(wake_ns));
             continue;
         }
         /* seq_cst: is_asleep is set before the watchdog reads which schedulers are awake; a worker first
@@ -518,6 +523,7 @@ static void watchdog_main(void *argument)
         atomic_store_explicit(&dog.is_asleep, 0, memory_order_seq_cst);
         quiet = 0;
     }
+    esi_active_suspend();
 }
 
 /* ------------------------------------------------------------ beside a simulated world */
@@ -557,7 +563,7 @@ static void simulated_watchdog_main(void *argument)
         live_on(now, REAL_TICK_NS);
         for (int i = 0; i < ESI_WORKERS_MAX; i++) {
             struct esi_worker *w = atomic_load_explicit(&esi_node.workers[i], memory_order_acquire);
-            uint64_t ran_ns = w ? running_for(w, now) : 0;
+            uint64_t ran_ns = w ? running_for(w) : 0;
             if (ran_ns)
                 watchdog_check_lock(w, ran_ns, now);
             if (ran_ns >= report_after_ns() && !w->is_reported)

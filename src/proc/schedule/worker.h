@@ -148,8 +148,7 @@ struct esi_worker {
     _Atomic(bool) wants_successor; /* it waits until the watchdog has called esi_worker_replace() */
     /* only the watchdog uses these */
     uint32_t seen_slice;
-    uint64_t seen_since_ns;
-    uint64_t kill_since_ns, place_since_ns; /* in the watchdog's own time: watchdog.c */
+    uint64_t seen_since_ns, kill_since_ns, place_since_ns; /* in the watchdog's own time: watchdog.c */
     /* processor time; 0: no process asked in this slice whether the running one is alive */
     uint64_t used_when_asked_ns;
     uint64_t used_at_tick_ns;      /* processor time at the last tick that counted for a turn */

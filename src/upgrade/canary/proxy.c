@@ -9,6 +9,7 @@
 #include "behaviour/retry.h"
 #include "proc/call/call.h"
 #include "proc/process/process.h"
+#include "proc/schedule/active_time.h"
 
 ES_ATOM(proxy_tag, "$proxy");
 ES_ATOM(tick, "$proxy_tick");
@@ -66,7 +67,7 @@ static void call_forward(struct proxy *p, es_term from, es_pid caller, es_term r
     *call = (struct call){.alias = es_alias(ES_ALIAS_EXPLICIT_UNALIAS),
                           .from = es_keep(from),
                           .side = side,
-                          .begun_ns = es_now_ns()};
+                          .begun_ns = esi_active_now_ns()};
     (void)esi_map_insert(&p->calls, &call->in_map, (struct esi_key){call->alias.id, 0});
     esi_list_push_back(&p->by_age, &call->in_by_age);
     esi_routing_table_add_unanswered(p->table, side, 1);
@@ -84,7 +85,8 @@ static struct call *call_find(const struct proxy *p, es_ref alias)
 static void call_answer(struct proxy *p, struct call *call, es_term answer, bool is_refused)
 {
     ESI_RETRY(is_refused ? esi_refuse_call(call->from, answer) : esi_reply_to(call->from, answer));
-    esi_routing_table_answered(p->table, call->side, answer, is_refused, es_now_ns() - call->begun_ns);
+    esi_routing_table_answered(p->table, call->side, answer, is_refused,
+                               esi_active_now_ns() - call->begun_ns);
     call_forget(p, call);
 }
 
@@ -150,7 +152,7 @@ static bool proxy_takes_down(struct proxy *p, es_ref ref, es_term object, es_ter
 /* A client may have looked up the name just before the name moved: the proxy waits for two quiet ticks. */
 static void proxy_tick(struct proxy *p)
 {
-    const int64_t now_ns = es_now_ns();
+    const int64_t now_ns = esi_active_now_ns();
     es_info info;
     esi_routing_table_tick(p->table);
     ESI_LIST_EACH_SAFE(it, &p->by_age)

@@ -22,6 +22,7 @@
 #include "platform/spin.h"
 #include "proc/call/shortcut.h"
 #include "proc/node/hooks.h"
+#include "proc/schedule/active_time.h"
 #include "proc/schedule/schedule.h"
 
 enum { PERCENT_MAX = 100, NO_SIDE = -1 };
@@ -437,7 +438,7 @@ static void shortcut_begin(struct esi_process *self, es_term request, struct esi
     shortcut->client = caller;
     esi_spin_unlock(&lock);
     if (shortcut->weight)
-        shortcut->begun_ns = (int64_t)esi_clock_now_ns();
+        shortcut->begun_ns = esi_active_now_ns();
 }
 
 /* With the lock held. A call without an answer in time counts with its timeout, which is a lower bound. */
@@ -455,7 +456,8 @@ static void shortcut_count(struct esi_side_counts *counts, const struct esi_shor
 static void shortcut_end(struct esi_process *self, const struct esi_shortcut *shortcut,
                          const struct esi_call *call, es_err result)
 {
-    const int64_t time_ns = shortcut->weight ? (int64_t)esi_clock_now_ns() - shortcut->begun_ns : 0;
+    const int64_t time_ns = shortcut->weight ? esi_active_now_ns() - shortcut->begun_ns : 0;
+    const es_err counted = result == ES_ETIMEOUT && esi_pause_is_recent() ? ES_OK : result;
     esi_spin_lock(&lock);
     struct esi_routing_table *table = shortcut_table(shortcut);
     struct esi_client *caller = !table             ? NULL
@@ -463,7 +465,7 @@ static void shortcut_end(struct esi_process *self, const struct esi_shortcut *sh
                                                    : client_find(table, key_of_caller(esi_process_pid(self)));
     esi_check(!caller || caller == client_find(table, key_of_caller(esi_process_pid(self)))); /* I3 */
     if (caller && caller->calling != NO_SIDE)
-        shortcut_count(&table->of[caller->calling], shortcut, call, result, time_ns);
+        shortcut_count(&table->of[caller->calling], shortcut, call, counted, time_ns);
     if (caller) {
         caller->calling = NO_SIDE;
         caller->has_timed_out |= result == ES_ETIMEOUT;

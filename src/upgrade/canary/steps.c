@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "link/name.h"
 #include "platform/clock.h"
+#include "proc/schedule/active_time.h"
 #include "supervise/proxied.h"
 #include "upgrade/canary/proxy.h"
 #include "upgrade/command/commands.h"
@@ -118,7 +119,7 @@ static bool trial_seems_to_hang(void)
 
 static es_err trial_step(const es_release_proxy *options, int share, int64_t limit_ms)
 {
-    const int64_t begun_ns = es_now_ns(),
+    const int64_t begun_ns = esi_active_now_ns(),
                   calls = counts_of(ESI_NEW).calls + (share > 0 ? options->step_calls : 0);
     es_err error = ES_OK;
     esi_routing_table_set_share(share);
@@ -134,7 +135,7 @@ static es_err trial_step(const es_release_proxy *options, int share, int64_t lim
             return es_fail(ES_ETIMEOUT,
                            "the new version has had too few calls for a comparison: lower --step-calls");
         error = trial_poll();
-        passed_ms = (es_now_ns() - begun_ns) / ESI_NS_PER_MS;
+        passed_ms = (esi_active_now_ns() - begun_ns) / ESI_NS_PER_MS;
     }
     if (error == ES_OK) {
         trial_list_side(ESI_OLD, esi_version_current);

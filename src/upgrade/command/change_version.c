@@ -5,6 +5,7 @@
 #include <string.h>
 #include "platform/clock.h"
 #include "proc/process/process.h"
+#include "proc/schedule/active_time.h"
 #include "supervise/application.h"
 #include "upgrade/convert/warnings.h"
 #include "upgrade/release/state.h"
@@ -72,7 +73,7 @@ void esi_change_version_begin_count(struct esi_version *version)
     version->violations = 0;
     version->starts = 0;
     release->timeouts[version - esi_versions] = 0;
-    version->since_ns = es_now_ns();
+    version->since_ns = esi_active_now_ns();
 }
 
 /* The trial begins before the commit: the first crashes may come at once. */

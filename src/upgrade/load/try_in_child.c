@@ -16,6 +16,7 @@
 #include <unistd.h>
 #include "backtrace/origin.h"
 #include "platform/program.h"
+#include "proc/schedule/active_time.h"
 #include "supervise/application.h"
 
 enum { PROBE_MS = 5000, OUTPUT_BYTES = 512 };
@@ -156,10 +157,10 @@ static es_err probe_check_status(int status, const char *output)
     return es_fail(ES_EINVAL, "a constructor or destructor ends the program with status %d", status);
 }
 
-es_err esi_probe(const es_release_options *release, const char *version, const char *hash)
+static es_err probe_once(const es_release_options *release, const char *version, const char *hash,
+                         int64_t limit_ms)
 {
     char program[ESI_PROGRAM_PATH_BYTES], variable[PATH_MAX + 160], output[2 * OUTPUT_BYTES + 1];
-    const int64_t limit_ms = release->probe_ms > 0 ? release->probe_ms : PROBE_MS;
     es_child child;
     int status = 0;
     if (!esi_program_path(program))
@@ -177,6 +178,7 @@ es_err esi_probe(const es_release_options *release, const char *version, const c
     if (error != ES_OK)
         return error;
     const int64_t deadline_ns = es_now_ns() + limit_ms * ESI_NS_PER_MS;
+    esi_active_watch(limit_ms);
     probe_read_output(child.output, deadline_ns, output);
     es_close(child.output);
     if (es_child_wait(child, deadline_ns, &status) == ES_OK)
@@ -185,4 +187,14 @@ es_err esi_probe(const es_release_options *release, const char *version, const c
     (void)!es_child_wait(child, ES_INFINITY, NULL);
     return es_fail(ES_ETIMEOUT, "a constructor or destructor has not returned within %lld ms",
                    (long long)limit_ms);
+}
+
+/* A pause of the whole program may have taken the child's time. Then it gets a second try. */
+es_err esi_probe(const es_release_options *release, const char *version, const char *hash)
+{
+    const int64_t limit_ms = release->probe_ms > 0 ? release->probe_ms : PROBE_MS;
+    const es_err error = probe_once(release, version, hash, limit_ms);
+    if (error != ES_ETIMEOUT || !esi_pause_ended_within(limit_ms))
+        return error;
+    return probe_once(release, version, hash, limit_ms);
 }

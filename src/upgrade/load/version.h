@@ -28,7 +28,7 @@ struct esi_version {
     struct esi_retired *retired;     /* allocated before its constructors run, so that retiring cannot fail */
     _Atomic int64_t crashes, starts; /* of its processes, since `since_ns` */
     _Atomic int64_t violations;      /* those of the crashes that broke a contract */
-    _Atomic int64_t since_ns;        /* when it became current, or a candidate */
+    _Atomic int64_t since_ns;        /* when it became current, or a candidate; active time */
 };
 extern struct esi_version esi_versions[ESI_VERSIONS];
 

@@ -8,6 +8,7 @@
 #include "platform/clock.h"
 #include "proc/fault/fault.h"
 #include "proc/process/memory.h"
+#include "proc/schedule/active_time.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/worker.h"
 #include "upgrade/release/state.h"
@@ -45,6 +46,13 @@ static bool is_crash(es_term reason)
            !(es_tuple_size(reason) == 2 && es_is(es_tuple_get(reason, 0), es_am_shutdown));
 }
 
+/* A caller ends so when its call has timed out. */
+static bool is_due_to_pause(es_term reason)
+{
+    const es_term head = es_is_tuple(reason) ? es_tuple_get(reason, 0) : reason;
+    return es_is(head, es_am_timeout) && esi_pause_is_recent();
+}
+
 /* The innermost module of a fault need not be that of the process: an event handler and an exported function
  * run in processes of the runtime. NULL: the process has no fault, or had it outside of all modules. */
 static struct esi_version *version_of_fault(void)
@@ -61,7 +69,7 @@ static struct esi_version *version_of_fault(void)
 
 void esi_release_crashed(const struct esi_process *self, es_term reason)
 {
-    if (!esi_version_current || !is_crash(reason) || self->defers_frees)
+    if (!esi_version_current || !is_crash(reason) || self->defers_frees || is_due_to_pause(reason))
         return;
     struct esi_version *version = version_of_fault();
     if (!version && !self->has_behaviour)
@@ -80,7 +88,8 @@ void esi_release_crashed(const struct esi_process *self, es_term reason)
 void esi_release_timed_out(uint64_t server, bool is_call)
 {
     es_info info;
-    if (!esi_version_current || !es_process_info((es_pid){.id = server}, &info))
+    if (!esi_version_current || (is_call && esi_pause_is_recent()) ||
+        !es_process_info((es_pid){.id = server}, &info))
         return;
     const struct esi_version *version = esi_release_version_of(info.function);
     /* Calls of a good version time out, too: without its rate they prove nothing. */
@@ -108,8 +117,10 @@ bool esi_release_goes_back(const void *address)
     const struct esi_version *version = esi_version_at((uintptr_t)address);
     if (version && (int64_t)esi_clock_now_ns() < esi_release.killing_until_ns)
         return true;
-    if (!esi_release.is_on_trial || !version || version != esi_version_current ||
-        version->crashes + esi_release_timeouts_of(version).count == 0)
+    if (!esi_release.is_on_trial || !version || version != esi_version_current)
+        return false;
+    /* Crashes after a pause are not counted, but a fall-back is still better than the node's end. */
+    if (version->crashes + esi_release_timeouts_of(version).count == 0 && !esi_pause_is_recent())
         return false;
     esi_enter();
     esi_release_raise_alarm(ESI_ALARM_INTENSITY);

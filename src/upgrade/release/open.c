@@ -11,6 +11,7 @@
 #include "behaviour/part.h"
 #include "behaviour/retry.h"
 #include "cluster/epmd/registration.h"
+#include "proc/schedule/active_time.h"
 #include "upgrade/switch/changeover.h"
 #include "upgrade/command/commands.h"
 #include "upgrade/command/handler.h"
@@ -105,7 +106,7 @@ static es_err open_load_first(void)
     may_try_older = !esi_successor_version() && release->record.good_count > 1 && !esi_starts_has(version);
     release->started = version;
     release->timeouts[version - esi_versions] = 0;
-    version->since_ns = es_now_ns();
+    version->since_ns = esi_active_now_ns();
     release->is_on_trial = strcmp(version->name, esi_release_good()) != 0;
     esi_version_make_current(version);
     es_log(ES_LOG_NOTICE, "release: %s starts in version %s", version->application->name, version->name);

@@ -3,8 +3,8 @@
 
 #include <engset/event.h>
 #include "base/assert.h"
-#include "platform/clock.h"
 #include "proc/process/kin.h"
+#include "proc/schedule/active_time.h"
 #include "proc/schedule/schedule.h"
 
 struct esi_release esi_release = {.crashes_fd = -1};
@@ -16,7 +16,7 @@ const char *esi_release_good(void)
 
 struct esi_crashes esi_release_crashes_of(const struct esi_version *version)
 {
-    return (struct esi_crashes){version->crashes, (int64_t)esi_clock_now_ns() - version->since_ns};
+    return (struct esi_crashes){version->crashes, esi_active_now_ns() - version->since_ns};
 }
 
 struct esi_crashes esi_release_timeouts_of(const struct esi_version *version)

@@ -18,6 +18,7 @@
 #include "platform/clock.h"
 #include "platform/program.h"
 #include "proc/process/process.h"
+#include "proc/schedule/active_time.h"
 #include "proc/schedule/worker.h"
 #include "upgrade/command/commands.h"
 #include "upgrade/restart/successor.h"
@@ -187,8 +188,10 @@ static int64_t launch(struct launch *l)
 static es_err restart_await(int socket, char wanted)
 {
     char text[ESI_DETAIL_BYTES] = "";
-    const int64_t got =
-        esi_successor_read(socket, text, sizeof text - 1, es_now_ns() + START_MS * ESI_NS_PER_MS);
+    esi_active_watch(START_MS);
+    int64_t got = esi_successor_read(socket, text, sizeof text - 1, es_now_ns() + START_MS * ESI_NS_PER_MS);
+    if (got == ES_ETIMEOUT && esi_pause_ended_within(START_MS)) /* the successor may have been paused, too */
+        got = esi_successor_read(socket, text, sizeof text - 1, es_now_ns() + START_MS * ESI_NS_PER_MS);
     const char *application = esi_version_current->application->name;
     if (got > 1 && text[0] == ESI_SUCCESSOR_LOADED &&
         strncmp(text + 1, application, ESI_SUCCESSOR_NAME_LENGTH) != 0)

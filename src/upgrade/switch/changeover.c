@@ -13,6 +13,7 @@
 #include <stdio.h>
 #include <string.h>
 #include "base/alloc.h"
+#include "proc/schedule/active_time.h"
 #include "upgrade/switch/process_name.h"
 #include "upgrade/switch/member_safe_point.h"
 #include "upgrade/release/state.h"
@@ -442,7 +443,7 @@ static es_err changeover_try_to_settle(bool leaves_late)
     char process[ESI_DESCRIPTION_BYTES];
     if (change->phase == ESI_CHANGE_NONE)
         return ES_OK;
-    if (esi_clock_now_ns() >= overdue_ns)
+    if (esi_clock_now_ns() >= overdue_ns && !esi_pause_ended_within(timeout_ms))
         kill_working();
     esi_enter();
     note_ended_members();

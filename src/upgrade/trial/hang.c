@@ -7,6 +7,7 @@
 #include "platform/clock.h"
 
 #include <stdio.h>
+#include "proc/schedule/active_time.h"
 #include "upgrade/switch/process_name.h"
 #include "upgrade/switch/member_safe_point.h"
 #include "upgrade/release/state.h"
@@ -46,7 +47,7 @@ static void hang_add(es_pid pid)
     esi_assert(busy_count < BUSY_MAX);
     esi_member_flag(pid.id);
     busy[busy_count].pid = pid;
-    busy[busy_count++].since_ns = es_now_ns();
+    busy[busy_count++].since_ns = esi_active_now_ns();
 }
 
 void esi_hang_scan(void)
@@ -98,10 +99,11 @@ static void hang_probe_arrive(struct esi_process *self, struct esi_message *sign
 static const struct esi_signal_kind hang_probe_kind = {"find_calls", hang_probe_arrive, NULL, NULL};
 
 /* In the runtime. A process that never yields takes no signal: all that is sent to it stays in its inbox. */
-static void hang_probe(const es_info *info, int64_t time_ns)
+static void hang_probe(const es_info *info, int64_t limit_ns)
 {
-    if (info->state == ES_STATE_RUNNING && info->since_ns <= time_ns) {
-        if (esi_inbox_has_any(&esi_process_slot(info->pid.id)->inbox))
+    if (info->state == ES_STATE_RUNNING && info->since_ns <= es_now_ns() - limit_ns) {
+        if (esi_inbox_has_any(&esi_process_slot(info->pid.id)->inbox) &&
+            !esi_pause_ended_within(limit_ns / ESI_NS_PER_MS))
             hang_alarm(info->pid);
         return;
     }
@@ -112,13 +114,13 @@ static void hang_probe(const es_info *info, int64_t time_ns)
 
 void esi_hang_check(int64_t limit_ns)
 {
-    const int64_t time_ns = es_now_ns() - limit_ns;
+    const int64_t time_ns = esi_active_now_ns() - limit_ns;
     es_info info;
     hang_limit_ns = limit_ns;
     esi_enter();
     for (int i = 0; i < busy_count && busy[i].since_ns <= time_ns; i++)
         if (es_process_info(busy[i].pid, &info))
-            hang_probe(&info, time_ns);
+            hang_probe(&info, limit_ns);
     esi_leave();
 }
 

@@ -6,6 +6,7 @@
 #include <engset/logger.h>
 #include <stdio.h>
 #include <string.h>
+#include "proc/schedule/active_time.h"
 #include "upgrade/release/state.h"
 #include "proc/process/process.h"
 #include "proc/schedule/schedule.h"
@@ -62,13 +63,13 @@ static void health_fail(void)
 void esi_health_poll(void)
 {
     const es_application *application = esi_version_current->application;
-    if ((es_now_ns() - health.begun_ns) / ESI_NS_PER_MS >= TIMEOUT_MS && health_kill()) {
+    if ((esi_active_now_ns() - health.begun_ns) / ESI_NS_PER_MS >= TIMEOUT_MS && health_kill()) {
         snprintf(health.failure, sizeof health.failure, "it has not returned within %d ms", TIMEOUT_MS);
         health_fail();
     }
     if (!application->health || !esi_release.was_up || !es_pid_is_none(health.pid))
         return;
-    health.begun_ns = es_now_ns();
+    health.begun_ns = esi_active_now_ns();
     health.pid =
         esi_spawn_unmarked(ES_WITH(.monitor = &health.monitor), health_main, (void *)(uintptr_t)application);
 }

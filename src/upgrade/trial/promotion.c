@@ -8,6 +8,7 @@
 
 #include <engset/logger.h>
 #include <string.h>
+#include "proc/schedule/active_time.h"
 #include "upgrade/switch/process_name.h"
 #include "upgrade/trial/hang.h"
 #include "upgrade/trial/health.h"
@@ -68,7 +69,7 @@ static bool promotion_is_due(const struct esi_version *version)
 {
     const int64_t hang_ns = promotion_time_ns(HANG_MIN_MS, HANG_MAX_MS);
     esi_hang_scan();
-    const int64_t now_ns = es_now_ns();
+    const int64_t now_ns = esi_active_now_ns();
     esi_hang_check(hang_ns);
     esi_health_poll();
     const struct esi_crashes timeouts = esi_release_timeouts_of(version);
@@ -97,5 +98,6 @@ bool esi_promotion_check(int64_t *wait_ms)
         promotion.next_ns = now_ns + promotion_time_ns(CHECK_MIN_MS, CHECK_MAX_MS) +
                             esi_table_count() / PROCESSES_PER_MS * ESI_NS_PER_MS;
     *wait_ms = (promotion.next_ns - now_ns + ESI_NS_PER_MS - 1) / ESI_NS_PER_MS;
+    esi_active_watch(*wait_ms);
     return checks && promotion_is_due(esi_version_current);
 }
