@@ -452,6 +452,61 @@ CASE(the_thread_serves_only_the_processes_that_are_bound_to_it_and_ends_after_th
     story_check(es_run(story_first, NULL, &(es_options){.schedulers = 1}), "real node", 0);
 }
 
+static void occupies_the_thread(void)
+{
+    if (thread_now() != ending_thread)
+        return;
+    bound_thread = ending_thread;
+    while (!may_leave)
+        usleep(1000);
+}
+
+static void is_killed_behind_another_process(void)
+{
+    es_ref ref;
+    lock_init(&lock);
+    observer = es_self();
+    ending = waits_for_a_kill;
+    bound_thread = 0;
+    may_leave = false;
+    const es_pid pid = es_spawn_monitor(&ref, owns_and_ends_in_a_library);
+    EXPECT(got(inside));
+    while (!bound_thread) {
+        es_spawn(occupies_the_thread);
+        es_sleep(1);
+    }
+    es_send_exit(pid, es_am_kill);
+    EXPECT(got_down(ref, pid, es_am_killed));
+    may_leave = true;
+    EXPECT(thread_ends(ending_thread));
+}
+
+CASE(a_kill_ends_the_process_also_if_its_thread_never_becomes_free, 1, "")
+{
+    story_begin(is_killed_behind_another_process);
+    story_check(es_run(story_first, NULL, &(es_options){.schedulers = 1}), "real node", 0);
+}
+
+static es_answer handler_event(int *self, es_term event)
+{
+    (void)self, (void)event;
+    ends_in_a_library();
+    return es_ok();
+}
+ES_EVENT_HANDLER(failing_handler, int, .event = handler_event);
+
+REAL_STORY(an_event_manager_that_survives_its_handler_goes_on_in_another_thread, 1, "")
+{
+    const es_pid manager = es_event_start(ES_WITH(.name = "manager"));
+    for (int i = 0; i < 4; i++) {
+        lock_init(&lock);
+        ending = i % 2 ? faults : exits_with_an_error;
+        EXPECT(es_event_add(manager, ES_HANDLER(failing_handler), es_nil(), NULL) == ES_OK);
+        EXPECT(es_event_sync_notify(manager, go) == ES_OK);
+        EXPECT(thread_ends(ending_thread));
+    }
+}
+
 /* ---- many ends ---- */
 
 static long status_figure(const char *key)
@@ -557,6 +612,8 @@ int main(void)
         cmocka_unit_test(an_end_in_qsort_and_its_like_or_in_own_code_retires_no_thread),
         cmocka_unit_test(the_destructors_of_the_process_run_on_the_thread_that_owns_the_lock),
         cmocka_unit_test(the_thread_serves_only_the_processes_that_are_bound_to_it_and_ends_after_them),
+        cmocka_unit_test(a_kill_ends_the_process_also_if_its_thread_never_becomes_free),
+        cmocka_unit_test(an_event_manager_that_survives_its_handler_goes_on_in_another_thread),
         cmocka_unit_test(many_such_ends_leave_threads_and_memory_level),
         cmocka_unit_test(the_report_names_the_library_and_tells_what_becomes_of_the_thread),
     };
