@@ -66,6 +66,17 @@ static unsigned class_for(size_t size_bytes)
 
 /* ---- warm and cold ---- */
 
+_Atomic(size_t) esi_stack_largest_bytes;
+
+static void stack_note_size(size_t bytes)
+{
+    size_t largest = atomic_load_explicit(&esi_stack_largest_bytes, memory_order_relaxed);
+    while (largest < bytes &&
+           !atomic_compare_exchange_weak_explicit(&esi_stack_largest_bytes, &largest, bytes,
+                                                  memory_order_relaxed, memory_order_relaxed))
+        continue;
+}
+
 /* Takes a stack from a slab and writes its descriptor. */
 static es_err warm(const struct esi_stack_cache *cache, unsigned size_class, struct esi_stack **out)
 {
@@ -87,6 +98,7 @@ static es_err warm(const struct esi_stack_cache *cache, unsigned size_class, str
         .slab = slab,
     };
     esi_stack_announce_cut(stack);
+    stack_note_size(esi_slab_stack_bytes(size_class) + ESI_STACK_RESERVE);
     *out = stack;
     return ES_OK;
 }
@@ -317,7 +329,8 @@ void esi_stack_close(struct esi_stack_cache *cache, struct esi_stack **given)
     struct esi_stack *stack = *given;
     *given = NULL;
     esi_assert(stack->magic == STACK_MAGIC);
-    esi_stack_reserve_close(stack);
+    if (__builtin_expect(stack->is_reserve_open, 0))
+        esi_stack_reserve_close(stack);
     esi_stack_announce_closed(stack);
     stack->next = NULL;
     if (cache)

@@ -50,6 +50,7 @@ struct esi_stack {
     uint8_t size_class;
     bool is_reserve_open; /* then `low` is the beginning of the reserve */
     uint8_t slot;         /* which of its slab's stacks */
+    bool is_checked;      /* by valgrind's memcheck */
     char *low;            /* the first usable byte */
     char *high;           /* just behind the last usable byte, 16-aligned */
     char *guard_low;      /* the guard below is [guard_low, low) */
@@ -124,6 +125,10 @@ static inline bool esi_stack_holds(const struct esi_stack *stack, uintptr_t addr
 {
     return address >= (uintptr_t)stack->low && address < (uintptr_t)stack->high;
 }
+
+/* The size of the largest stack that was ever opened, with its reserve. relaxed: a thread that runs on a stack has
+ * got it through an operation that orders memory. */
+extern _Atomic(size_t) esi_stack_largest_bytes __attribute__((visibility("hidden")));
 
 struct esi_stack_stats {
     uint64_t open_count;   /* with an owner */

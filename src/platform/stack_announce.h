@@ -48,8 +48,9 @@ static inline size_t esi_stack_usable_bytes(const struct esi_stack *stack)
 /* Discards what was on the stack; its memory may be written again. */
 static inline void esi_stack_announce_fresh(struct esi_stack *stack)
 {
-    (void)esi_valgrind_request(ESI_VALGRIND_MAKE_UNDEFINED, (uintptr_t)stack->low,
-                               esi_stack_usable_bytes(stack));
+    if (__builtin_expect(stack->is_checked, 0))
+        (void)esi_valgrind_request(ESI_VALGRIND_MAKE_UNDEFINED, (uintptr_t)stack->low,
+                                   esi_stack_usable_bytes(stack));
 #if ESI_ASAN
     esi_stack_unpoison(stack);
 #endif
@@ -58,6 +59,7 @@ static inline void esi_stack_announce_fresh(struct esi_stack *stack)
 /* The descriptor has just been written. */
 static inline void esi_stack_announce_cut(struct esi_stack *stack)
 {
+    stack->is_checked = esi_valgrind_make_defined(&stack->magic, sizeof stack->magic);
     stack->valgrind_id = (unsigned)esi_valgrind_request(ESI_VALGRIND_STACK_REGISTER, (uintptr_t)stack->low,
                                                         (uintptr_t)stack->high);
 }
