@@ -10,8 +10,9 @@
 #include "proc/schedule/wait.h"
 #include "proc/schedule/worker.h"
 
-/* The stack that was given back last is kept for the next process that needs the default size: its top is in
- * the cache, and no pool is asked. Not with sanitizers, which must see each stack being opened and closed. */
+/* Two stacks that were given back are kept for the next processes that need the default size: their tops are in
+ * the cache, and no pool is asked. A process that starts another needs two.
+ * Not with sanitizers, which must see each stack being opened and closed. */
 #define KEEPS_HOT_STACK (!ESI_ASAN && !ESI_TSAN)
 
 static inline bool is_of_default_size(struct esi_process *p)
@@ -37,6 +38,11 @@ static struct esi_stack *open_stack(struct esi_worker *w, struct esi_process *p)
         w->scheduler->hot_stack = NULL;
         return stack;
     }
+    stack = w->scheduler->second_hot_stack;
+    if (stack && is_of_default_size(p)) {
+        w->scheduler->second_hot_stack = NULL;
+        return stack;
+    }
     size_t size = is_of_default_size(p) ? ESI_STACK_DEFAULT : p->extra->stack_size_bytes;
     const es_err error = esi_stack_open(&w->scheduler->stacks, size, &stack);
     if (error != ES_OK) {
@@ -53,8 +59,11 @@ static void give_stack_back(struct esi_worker *w, struct esi_process *p)
     struct esi_stack *stack = p->fiber.stack;
     esi_assert(stack);
     p->fiber.stack = NULL;
-    if (KEEPS_HOT_STACK && w->scheduler && !w->scheduler->hot_stack && is_default_stack(stack))
+    const bool may_keep = KEEPS_HOT_STACK && w->scheduler && is_default_stack(stack);
+    if (may_keep && !w->scheduler->hot_stack)
         w->scheduler->hot_stack = stack;
+    else if (may_keep && !w->scheduler->second_hot_stack)
+        w->scheduler->second_hot_stack = stack;
     else
         esi_stack_close(w->scheduler ? &w->scheduler->stacks : NULL, &stack);
 }

@@ -60,8 +60,8 @@ struct esi_scheduler {
     bool is_gathering;
     bool bypasses_next; /* woken processes go to shared_next; in a simulated world, to the queue */
     struct esi_stack_cache stacks;
-    /* the default-sized stack that was given back last, for the next process; or NULL */
-    struct esi_stack *hot_stack;
+    /* default-sized stacks that were given back last, for the next processes; or NULL */
+    struct esi_stack *hot_stack, *second_hot_stack;
     /* processes made less processes ended here; processes made here. Written by the holder, relaxed */
     _Atomic(int64_t) live, spawned;
     /* the next number for a reference, and the end of the range that this scheduler has taken */
