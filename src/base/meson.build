@@ -4,6 +4,7 @@ module_sources = files(
   'error.c',
   'fail.c',
   'heap.c',
+  'last_message.c',
   'log.c',
   'log_frame.c',
   'map.c',

@@ -18,6 +18,7 @@
 #include <sys/socket.h>
 #include <sys/resource.h>
 #include <unistd.h>
+#include "base/last_message.h"
 #include "base/assert.h"
 #include "base/text.h"
 #include "behaviour/isolated.h"
@@ -147,7 +148,7 @@ static void relay_main(void)
  * none. */
 static ES_NORETURN void keeper_lacks_memory(void)
 {
-    (void)!fputs("engset: the child has run out of memory; see .isolation.memory_bytes\n", stderr);
+    esi_last_printf("engset: the child has run out of memory; see .isolation.memory_bytes\n");
     (void)fflush(NULL); /* an error could not be reported */
     _exit(STATUS);
 }

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include "base/last_message.h"
 #include "behaviour/retry.h"
 #include "proc/node/hooks.h"
 #include "proc/node/node.h"
@@ -311,7 +312,7 @@ enum { FAILED = 1 };
 
 static void say_why(const char *what)
 {
-    fprintf(stderr, "engset: %s: %s\n", what, es_last_detail());
+    esi_last_printf("engset: %s: %s\n", what, es_last_detail());
 }
 
 static char program_failure[512];
@@ -557,7 +558,7 @@ static int64_t application_wait_for_the_end(es_ref controller, es_ref start)
             es_case(ES_TUPLE(es_am_DOWN, start, ES_ANY, ES_ANY, ES_ANY))
                 es_exit(es_am_error);
             es_case(ES_TUPLE(es_am_DOWN, controller, ES_ANY, ES_ANY, ES_ANY)) {
-                fprintf(stderr, "engset: the application controller ended, and the node with it\n");
+                esi_last_printf("engset: the application controller ended, and the node with it\n");
                 es_exit(es_am_error);
             }
         }
@@ -589,7 +590,7 @@ void esi_program_main(void *argument)
     int64_t status = application_wait_for_the_end(watch, start);
     end_starter(starter);
     if (es_application_stop_all(esi_application_stop_ms()) != ES_OK)
-        fprintf(stderr, "engset: the applications did not stop in time; the rest is ended\n");
+        esi_last_printf("engset: the applications did not stop in time; the rest is ended\n");
     if (status)
         es_exit(es_am_error);
 }

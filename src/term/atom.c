@@ -19,6 +19,7 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <sys/auxv.h>
+#include "base/last_message.h"
 #include "base/alloc.h"
 #include "base/layout.h"
 #include "base/uninterrupted.h"
@@ -339,8 +340,8 @@ void esi_atoms_declare(es_atom *const *atoms, const char *const *names, size_t c
             length--;
         err = es_atom_make(names[i], length, atoms[i]);
         if (err != ES_OK) {
-            fprintf(stderr, "engset: cannot make the atom '%s': %s\n", names[i],
-                    err == ES_ELIMIT ? "the table is full" : "no memory, or no UTF-8");
+            esi_last_printf("engset: cannot make the atom '%s': %s\n", names[i],
+                            err == ES_ELIMIT ? "the table is full" : "no memory, or no UTF-8");
             abort();
         }
     }

@@ -4,8 +4,8 @@
  * ends only the caller. */
 #include <engset/call.h>
 
-#include <stdio.h>
 #include <stdlib.h>
+#include "base/last_message.h"
 #include "proc/call/call.h"
 #include "proc/fault/error_trace.h"
 #include "proc/schedule/enter.h"
@@ -70,8 +70,8 @@ static struct esi_process *enter_caller(void)
 {
     struct esi_process *self = esi_enter();
     if (!self) {
-        fprintf(stderr,
-                "engset: es_ask() was called in a thread outside the runtime; es_try_ask() works there\n");
+        esi_last_printf(
+            "engset: es_ask() was called in a thread outside the runtime; es_try_ask() works there\n");
         abort();
     }
     return self;

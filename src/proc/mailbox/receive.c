@@ -11,6 +11,7 @@
 #include <engset/receive.h>
 
 #include <stdlib.h>
+#include "base/last_message.h"
 #include "base/assert.h"
 #include "platform/clock.h"
 #include "proc/mailbox/deliver.h"
@@ -103,8 +104,8 @@ static inline __attribute__((always_inline)) struct esi_process *enter_receive(v
 {
     struct esi_process *self = esi_enter_here();
     if (!self) {
-        fprintf(stderr,
-                "engset: es_receive in a thread that is no process; start one with es_run() or es_spawn()\n");
+        esi_last_printf(
+            "engset: es_receive in a thread that is no process; start one with es_run() or es_spawn()\n");
         abort();
     }
     return self;

@@ -12,6 +12,7 @@
 #include <string.h>
 #include <time.h>
 #include <unistd.h>
+#include "base/last_message.h"
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "base/log.h"
@@ -545,7 +546,7 @@ static int run_node(void (*first)(void *), void *argument, const es_options *opt
     atomic_store_explicit(&run.stops_itself, stops_itself, memory_order_relaxed);
     es_err error = bring_up(options, seed, true);
     if (error != ES_OK) {
-        fprintf(stderr, "engset: the node cannot start: %s\n", why_not_up(error));
+        esi_last_printf("engset: the node cannot start: %s\n", why_not_up(error));
         return MISUSED;
     }
     node_wait_for_the_end();
@@ -563,18 +564,18 @@ static int run_node(void (*first)(void *), void *argument, const es_options *opt
 static bool may_run(const es_options *options)
 {
     if (options && options->is_driven) {
-        fprintf(stderr, "engset: es_run() drives the node itself; is_driven is for es_node_start()\n");
+        esi_last_printf("engset: es_run() drives the node itself; is_driven is for es_node_start()\n");
         return false;
     }
     struct esi_process *self = esi_enter();
     if (self) {
         esi_leave();
-        fprintf(stderr, "engset: run: %s\n", why_not(ESI_NODE_UP));
+        esi_last_printf("engset: run: %s\n", why_not(ESI_NODE_UP));
         return false;
     }
     if (claim("run") == ES_OK)
         return true;
-    fprintf(stderr, "engset: %s\n", es_last_detail());
+    esi_last_printf("engset: %s\n", es_last_detail());
     return false;
 }
 

@@ -11,9 +11,9 @@
  *      held up */
 #include "proc/process/end.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include "base/last_message.h"
 #include "backtrace/module.h"
 #include "base/assert.h"
 #include "base/log.h"
@@ -50,7 +50,7 @@ void esi_branches_end(struct esi_process *self)
 static ES_NORETURN void end_leave_frames(struct esi_process *self)
 {
     esi_assert(self->is_doomed || self->is_ending);
-    if (!self->frame_refs) /* else branches may use what these functions free */
+    if (self->extra && !self->frame_refs) /* branches may use what these functions free */
         esi_defers_run(self);
     while (__builtin_expect(self->frame_refs != 0, 0)) /* the worker thread ends it when they have ended */
         esi_switch_out(self, ESI_REQUEST_YIELD);
@@ -99,7 +99,8 @@ static bool end_terminate_hook(struct esi_process *self, es_term reason)
 static __attribute__((noinline)) void speak(struct esi_process *self, es_term reason)
 {
     self->has_terminate_hook = false;
-    esi_defers_run(self);
+    if (self->extra)
+        esi_defers_run(self);
     if (!end_terminate_hook(self, reason))
         return;
     end_go_on(self);
@@ -175,7 +176,7 @@ ES_NORETURN void esi_exit(es_term reason)
 {
     struct esi_process *self = esi_enter();
     if (!self) {
-        fprintf(stderr, "engset: es_exit() was called in a thread that is no process\n");
+        esi_last_printf("engset: es_exit() was called in a thread that is no process\n");
         abort();
     }
     size_t words;

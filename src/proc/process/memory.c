@@ -7,9 +7,9 @@
  * the block is allocated again. */
 #include "proc/process/memory.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include "base/last_message.h"
 #include "base/alloc.h"
 #include "proc/process/misuse.h"
 #include "proc/schedule/enter.h"
@@ -58,9 +58,9 @@ static UNCHECKED struct seen memory_look_at(const struct esi_message *block)
 
 void esi_needs_process(const char *function)
 {
-    fprintf(stderr,
-            "engset: %s() was called in a thread that is no process; start one with es_run() or es_spawn()\n",
-            function);
+    esi_last_printf(
+        "engset: %s() was called in a thread that is no process; start one with es_run() or es_spawn()\n",
+        function);
     abort();
 }
 
@@ -195,8 +195,8 @@ void esi_no_term(struct esi_process *self, const char *function, es_err error)
         esi_badarg(self, function);
     if (self)
         esi_end_with(self, es_from_atom(es_am_system_limit));
-    fprintf(stderr, "engset: es_%s() failed in a thread that is not a process: %s\n", function,
-            es_strerror(error));
+    esi_last_printf("engset: es_%s() failed in a thread that is not a process: %s\n", function,
+                    es_strerror(error));
     abort();
 }
 
@@ -452,8 +452,8 @@ static void drop_own(struct esi_process *self, struct esi_message *block)
 static void drop_outside(struct esi_message *block, struct seen seen, es_term term)
 {
     if (seen.term != term.w || seen.owner != OUTSIDE || seen.state != ESI_BLOCK_OWNED) {
-        fprintf(stderr, "engset: es_drop() in a thread that is no process: %p is no term that it keeps%s\n",
-                (void *)block, seen.state == ESI_BLOCK_FREED ? " (dropped before)" : "");
+        esi_last_printf("engset: es_drop() in a thread that is no process: %p is no term that it keeps%s\n",
+                        (void *)block, seen.state == ESI_BLOCK_FREED ? " (dropped before)" : "");
         abort();
     }
     esi_offheap_release(block->offheap);

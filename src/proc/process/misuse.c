@@ -1,8 +1,8 @@
 /* misuse.c - see misuse.h. */
 #include "proc/process/misuse.h"
 
-#include <stdio.h>
 #include <stdlib.h>
+#include "base/last_message.h"
 #include "proc/fault/error_trace.h"
 #include "proc/process/process.h"
 #include "proc/schedule/schedule.h"
@@ -24,7 +24,7 @@ void esi_misuse(const char *function, const char *cause)
     struct esi_process *self = esi_enter();
     if (self)
         esi_misuse_badarg(self, function, cause);
-    fprintf(stderr, "engset: badarg in a thread outside the runtime: %s: %s\n", function, cause);
+    esi_last_printf("engset: badarg in a thread outside the runtime: %s: %s\n", function, cause);
     abort();
 }
 

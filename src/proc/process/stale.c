@@ -3,8 +3,8 @@
 #include "proc/process/stale.h"
 
 #include <pthread.h>
-#include <stdio.h>
 #include <stdlib.h>
+#include "base/last_message.h"
 #include "proc/fault/error_trace.h"
 #include "proc/process/process.h"
 #include "proc/schedule/schedule.h"
@@ -16,7 +16,7 @@ static ES_NORETURN void end_user(es_atom what, const char *why)
 {
     struct esi_process *self = esi_enter();
     if (!self) {
-        fprintf(stderr, "engset: %s in a thread outside the runtime: %s\n", es_atom_text(what), why);
+        esi_last_printf("engset: %s in a thread outside the runtime: %s\n", es_atom_text(what), why);
         abort();
     }
     self->is_faulted = true;

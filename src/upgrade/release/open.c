@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
+#include "base/last_message.h"
 #include "behaviour/part.h"
 #include "behaviour/retry.h"
 #include "cluster/epmd/registration.h"
@@ -264,7 +265,7 @@ static void run_main(void *argument)
 {
     struct run *run = argument;
     if (es_release_open(run->options) != ES_OK) {
-        fprintf(stderr, "engset: %s\n", es_last_detail());
+        esi_last_printf("engset: %s\n", es_last_detail());
         es_exit(es_am_error);
     }
     run->program.application = esi_version_current->application;

@@ -1,0 +1,18 @@
+/* base/last_message.h - writes to stderr why the program ends, without the risk of waiting for ever.
+ *
+ * stderr may be a pipe, a socket or a terminal that nobody reads. All last messages of an OS process together
+ * wait at most ESI_LAST_MESSAGE_MS for it. What does not fit by then is lost. */
+#ifndef BASE_LAST_MESSAGE_H
+#define BASE_LAST_MESSAGE_H
+
+#include <stddef.h>
+
+enum { ESI_LAST_MESSAGE_MS = 700 };
+
+/* Writes the bytes. Async-signal-safe. Any thread. */
+void esi_last_write(const char *bytes, size_t length);
+
+/* Writes at most 2 KiB, formatted as by printf(). Takes no lock of stdio. Any thread. */
+void esi_last_printf(const char *format, ...) __attribute__((format(printf, 1, 2)));
+
+#endif
