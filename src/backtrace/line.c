@@ -177,8 +177,9 @@ static int compare_sequences(const void *a, const void *b)
     return x->low < y->low ? -1 : x->low > y->low;
 }
 
-static bool add_sequence(struct esi_line_index *index, struct esi_line_sequence sequence)
+static bool add_sequence(void *context, struct esi_line_sequence sequence)
 {
+    struct esi_line_index *index = context;
     if ((index->count & (index->count - 1)) == 0) { /* the room is a power of two, and used up */
         size_t room = index->count ? 2 * index->count : 1;
         void *larger = esi_realloc(index->sequences, room * sizeof sequence);
@@ -197,10 +198,11 @@ static struct esi_dwarf section_from(const struct esi_bytes *section, size_t off
     return (struct esi_dwarf){section->data + offset, section->data + section->size, false};
 }
 
-bool esi_line_index_build(const struct esi_line_tables *tables, struct esi_line_index *index)
+/* Passes each sequence to `visit`. False: `visit` has returned false, and the others were left out. */
+static bool sequences_visit(const struct esi_line_tables *tables,
+                            bool (*visit)(void *context, struct esi_line_sequence sequence), void *context)
 {
     struct esi_dwarf r = section_from(&tables->lines, 0);
-    *index = (struct esi_line_index){0};
     while (r.at < r.end) {
         const uint8_t *unit_at = r.at, *program_at;
         struct unit u = {.tables = tables};
@@ -215,16 +217,41 @@ bool esi_line_index_build(const struct esi_line_tables *tables, struct esi_line_
                                                  (uint32_t)(unit_at - tables->lines.data),
                                                  (uint32_t)(program_at - tables->lines.data)};
             /* Address 0 marks code that the linker removed. */
-            if (found.low != 0 && found.low < found.high && !add_sequence(index, sequence)) {
-                esi_free(index->sequences);
-                *index = (struct esi_line_index){0};
+            if (found.low != 0 && found.low < found.high && !visit(context, sequence))
                 return false;
-            }
         }
+    }
+    return true;
+}
+
+bool esi_line_index_build(const struct esi_line_tables *tables, struct esi_line_index *index)
+{
+    *index = (struct esi_line_index){0};
+    if (!sequences_visit(tables, add_sequence, index)) {
+        esi_free(index->sequences);
+        *index = (struct esi_line_index){0};
+        return false;
     }
     if (index->count)
         qsort(index->sequences, index->count, sizeof *index->sequences, compare_sequences);
     return true;
+}
+
+/* `context` is a sequence whose `low` is the wanted address, until it becomes the one that holds it. */
+static bool sequence_is_another(void *context, struct esi_line_sequence sequence)
+{
+    struct esi_line_sequence *wanted = context;
+    if (wanted->low < sequence.low || wanted->low >= sequence.high)
+        return true;
+    *wanted = sequence;
+    return false;
+}
+
+bool esi_line_sequence_find(const struct esi_line_tables *tables, uint64_t address,
+                            struct esi_line_sequence *out)
+{
+    out->low = address;
+    return !sequences_visit(tables, sequence_is_another, out);
 }
 
 /* Returns the sequence that holds `address`; NULL: none. */

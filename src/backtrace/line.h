@@ -33,6 +33,11 @@ struct esi_line_index {
  * esi_free(). */
 bool esi_line_index_build(const struct esi_line_tables *tables, struct esi_line_index *index);
 
+/* Runs the programs until it finds the sequence of `address`, which can serve as an index. False: there is none.
+ * Async-signal-safe, as are the next two. */
+bool esi_line_sequence_find(const struct esi_line_tables *tables, uint64_t address,
+                            struct esi_line_sequence *out);
+
 /* Writes the end of the path (at most two parts) to `file[size]`, and the line to `*line`. False: not found,
  * and nothing is written. */
 bool esi_line_find(const struct esi_line_tables *tables, const struct esi_line_index *index, uint64_t address,

@@ -141,7 +141,7 @@ static struct file *file_of(const struct esi_module *module)
 
 /* ES_MAIN generates functions around the body (engset/proc.h), and compilers derive others from these.
  * Reports show all of them under the name ES_MAIN, which the user wrote. */
-static void name_main(char function[])
+void esi_symbol_name_main(char function[])
 {
     static const char made[] = "esi_main_";
     if (strncmp(function, made, sizeof made - 1) == 0)
@@ -169,7 +169,7 @@ static void symbol_find_function(const struct file *file, uint64_t address, stru
     out->function[length] = '\0';
     if (strncmp(name, "_Z", 2) == 0)
         esi_demangle(name, out->function, sizeof out->function);
-    name_main(out->function);
+    esi_symbol_name_main(out->function);
     out->offset = address - entry->address;
     out->is_global = entry->is_global;
     out->is_unmarked = entry->is_unmarked;
@@ -305,6 +305,21 @@ void esi_symbol_find(uintptr_t pc, bool wants_line, struct esi_symbol *out)
 void esi_symbol_find_outer(uintptr_t pc, struct esi_symbol *out)
 {
     symbol_find(pc, true, true, out);
+}
+
+bool esi_symbol_needs_outer_line(const struct esi_symbol *symbol)
+{
+    static const char *const starts[] = {"bits/", "engset/", "include/stdlib.h", "include/ctype.h"};
+    const char *suffix = strrchr(symbol->file, '.');
+    if (symbol->line == 0)
+        return true;
+    if (!suffix || strcmp(suffix, ".h") != 0)
+        return false;
+    for (size_t i = 0; i < sizeof starts / sizeof *starts; i++) {
+        if (strncmp(symbol->file, starts[i], strlen(starts[i])) == 0)
+            return true;
+    }
+    return false;
 }
 
 void esi_symbol_text(const struct esi_symbol *symbol, uintptr_t pc, struct esi_text *text)

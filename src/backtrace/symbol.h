@@ -32,6 +32,17 @@ void esi_symbol_find(uintptr_t pc, bool wants_line, struct esi_symbol *out);
  * header. */
 void esi_symbol_find_outer(uintptr_t pc, struct esi_symbol *out);
 
+/* As esi_symbol_find() with a line, for an OS process that ends: it needs no lock and no heap, is slow, and does
+ * not demangle. A file that shrinks meanwhile raises SIGBUS. Async-signal-safe. */
+void esi_symbol_find_mapped(uintptr_t pc, struct esi_symbol *out);
+
+/* Does the reader want the line of esi_symbol_find_outer()? True in an inline function of glibc or of this
+ * library, and for code to which the compiler has given no line. */
+bool esi_symbol_needs_outer_line(const struct esi_symbol *symbol);
+
+/* Changes the name of a function that ES_MAIN has generated to ESI_SYMBOL_MAIN. */
+void esi_symbol_name_main(char function[]);
+
 /* Appends "function+0x1c in module", "module+0x1234", or "0x7f..." */
 void esi_symbol_text(const struct esi_symbol *symbol, uintptr_t pc, struct esi_text *text);
 

@@ -18,9 +18,9 @@
 #endif
 
 #if defined(__x86_64__)
-enum { REGISTER_FP = 6, REGISTER_SP = 7, REGISTER_RETURN = 16 };
+enum { REGISTER_BX = 3, REGISTER_FP = 6, REGISTER_SP = 7, REGISTER_RETURN = 16 };
 #elif defined(__aarch64__)
-enum { REGISTER_FP = 29, REGISTER_SP = 31, REGISTER_RETURN = 30 };
+enum { REGISTER_X15 = 15, REGISTER_FP = 29, REGISTER_SP = 31, REGISTER_RETURN = 30 };
 #else
 enum { REGISTER_FP = -1, REGISTER_SP = -2, REGISTER_RETURN = -3 };
 #endif
@@ -40,8 +40,12 @@ struct esi_frame esi_frame_of_context(const void *context)
     const greg_t *r = u->uc_mcontext.gregs;
     return (struct esi_frame){(uintptr_t)r[REG_RIP], (uintptr_t)r[REG_RSP], (uintptr_t)r[REG_RBP], 0, false};
 #elif defined(__aarch64__)
-    return (struct esi_frame){u->uc_mcontext.pc, u->uc_mcontext.sp, u->uc_mcontext.regs[29],
-                              u->uc_mcontext.regs[30], false};
+    return (struct esi_frame){u->uc_mcontext.pc,
+                              u->uc_mcontext.sp,
+                              u->uc_mcontext.regs[29],
+                              u->uc_mcontext.regs[30],
+                              false,
+                              u->uc_mcontext.regs[REGISTER_X15]};
 #else
     (void)u;
     return (struct esi_frame){0};
@@ -88,6 +92,7 @@ struct function {
     uint64_t code_align;
     int64_t data_align;
     uint64_t return_register;
+    bool has_key_b;
     struct esi_dwarf common, own; /* instructions */
 };
 
@@ -104,6 +109,7 @@ static bool read_common(const uint8_t *entry, struct function *f, uint8_t *encod
     f->data_align = esi_dwarf_sleb(&r);
     f->return_register = version == 1 ? esi_dwarf_fixed(&r, 1) : esi_dwarf_uleb(&r);
     *encoding = ENCODING_PCREL_SDATA4;
+    f->has_key_b = false;
     if (r.failed || letters[0] != 'z')
         return false;
     uint64_t length = esi_dwarf_uleb(&r);
@@ -117,7 +123,9 @@ static bool read_common(const uint8_t *entry, struct function *f, uint8_t *encod
         else if (*l == 'P') {
             uint8_t how = (uint8_t)esi_dwarf_fixed(&data, 1);
             esi_dwarf_skip(&data, (how & 0x0f) == 0x0b || (how & 0x0f) == 0x03 ? 4 : 8);
-        } else if (*l != 'B')
+        } else if (*l == 'B')
+            f->has_key_b = true;
+        else
             return false; /* 'S', a signal's frame, or unknown */
     }
     f->common = r;
@@ -198,6 +206,7 @@ struct rules {
     uint64_t cfa_register;
     int64_t cfa_offset;
     bool cfa_is_lost;
+    bool is_signed;        /* the return address */
     struct saved fp, back; /* the frame pointer, the return address */
 };
 
@@ -316,7 +325,9 @@ static bool run_other(struct machine *m, const struct function *f, struct esi_dw
 {
     switch (op) {
     case 0x00: /* nop */
-    case 0x2d: /* aarch64: switches the signing of the return address; the signature is removed anyway */
+        return true;
+    case 0x2d: /* aarch64: negate_ra_state */
+        m->rules.is_signed = !m->rules.is_signed;
         return true;
     case 0x02: /* advance_loc1, 2, 4 */
     case 0x03:
@@ -368,30 +379,80 @@ static bool find_saved(const struct saved *saved, struct esi_stack_span stack, u
     return !saved->is_on_stack || esi_stack_read(stack, cfa + (uintptr_t)saved->offset, value);
 }
 
+/* Finds the function of `frame`, and the rules for that place in it. */
+static bool unwind_find_rules(const struct esi_frame *frame, struct function *f, struct rules *out)
+{
+    uintptr_t pc = frame->pc - (frame->is_call ? 1 : 0);
+    if (!unwind_find_function(pc, f))
+        return false;
+    struct machine m = {.at = f->start};
+    if (!unwind_run(&m, f, f->common, UINTPTR_MAX))
+        return false;
+    m.initial = m.rules;
+    if (!unwind_run(&m, f, f->own, pc) || m.rules.cfa_is_lost)
+        return false;
+    *out = m.rules;
+    return true;
+}
+
+/* Returns 0 if it depends on a register that a frame does not have. */
+static uintptr_t unwind_cfa(const struct esi_frame *frame, const struct rules *rules)
+{
+    if (rules->cfa_register == REGISTER_SP)
+        return frame->sp + (uintptr_t)rules->cfa_offset;
+    return rules->cfa_register == REGISTER_FP ? frame->fp + (uintptr_t)rules->cfa_offset : 0;
+}
+
+/* Returns the value of the register in which `f` has its return address unless it has saved that; 0: unknown. */
+static uintptr_t unwind_link(const struct esi_frame *frame, const struct function *f)
+{
+#if defined(__aarch64__)
+    if (f->return_register == REGISTER_X15 && frame->is_call)
+        return frame->x15;
+    if (f->return_register == REGISTER_X15)
+        return frame->link;
+#endif
+    return f->return_register == REGISTER_RETURN ? frame->link : 0;
+}
+
 bool esi_unwind_step(struct esi_frame *frame, struct esi_stack_span stack)
 {
     struct function f;
-    uintptr_t pc = frame->pc - (frame->is_call ? 1 : 0);
-    if (!unwind_find_function(pc, &f) || f.return_register != REGISTER_RETURN)
+    struct rules rules;
+    if (!unwind_find_rules(frame, &f, &rules))
         return false;
-    struct machine m = {.at = f.start};
-    if (!unwind_run(&m, &f, f.common, UINTPTR_MAX))
-        return false;
-    m.initial = m.rules;
-    if (!unwind_run(&m, &f, f.own, pc) || m.rules.cfa_is_lost)
-        return false;
-    uintptr_t cfa = (uintptr_t)m.rules.cfa_offset;
-    if (m.rules.cfa_register == REGISTER_SP)
-        cfa += frame->sp;
-    else if (m.rules.cfa_register == REGISTER_FP)
-        cfa += frame->fp;
-    else
-        return false;
-    uintptr_t back = frame->link, fp = frame->fp;
-    if (!find_saved(&m.rules.back, stack, cfa, &back) || !find_saved(&m.rules.fp, stack, cfa, &fp) ||
+    uintptr_t cfa = unwind_cfa(frame, &rules), back = unwind_link(frame, &f), fp = frame->fp;
+    if (!cfa || !find_saved(&rules.back, stack, cfa, &back) || !find_saved(&rules.fp, stack, cfa, &fp) ||
         back == 0)
         return false;
-    *frame = (struct esi_frame){esi_without_signature(back), cfa, fp, 0, true};
+    frame->pc = esi_without_signature(back);
+    frame->sp = cfa;
+    frame->fp = fp;
+    frame->link = 0;
+    frame->is_call = true;
+    return true;
+}
+
+bool esi_return_find(const void *context, bool is_call, struct esi_stack_span stack, struct esi_return *out)
+{
+    struct esi_frame frame = esi_frame_of_context(context);
+    struct function f;
+    struct rules rules;
+    frame.is_call = is_call;
+    if (!unwind_find_rules(&frame, &f, &rules) || f.return_register != REGISTER_RETURN)
+        return false;
+    uintptr_t cfa = unwind_cfa(&frame, &rules), back = is_call ? 0 : frame.link;
+#if defined(__x86_64__)
+    if (rules.cfa_register == REGISTER_BX) /* the loader, while it binds a function at its first call */
+        cfa = (uintptr_t)(((const ucontext_t *)context)->uc_mcontext.gregs[REG_RBX] + rules.cfa_offset);
+#endif
+    if (!cfa || !find_saved(&rules.back, stack, cfa, &back) || back == 0)
+        return false;
+    *out = (struct esi_return){.address = esi_without_signature(back), .cfa = cfa};
+    if (rules.back.is_on_stack)
+        out->slot = cfa + (uintptr_t)rules.back.offset;
+    if (rules.is_signed)
+        out->key = f.has_key_b ? ESI_KEY_B : ESI_KEY_A;
     return true;
 }
 

@@ -15,6 +15,9 @@ struct esi_frame {
     uintptr_t pc, sp, fp;
     uintptr_t link; /* aarch64: the link register while it holds the return address; otherwise 0 */
     bool is_call;   /* pc is a return address: the call is before it */
+#if defined(__aarch64__)
+    uintptr_t x15; /* as the signal found it: rawmemchr() of glibc keeps its return address there */
+#endif
 };
 
 /* Removes the signature that a return address on a stack may have (aarch64). */
@@ -53,7 +56,9 @@ static inline __attribute__((always_inline)) struct esi_frame esi_frame_here(voi
 {
     struct esi_frame here = {0};
 #if defined(__aarch64__)
-    __asm__ volatile("mov %2, x29\n\tmov %1, sp\n\tadr %0, ." : "=r"(here.pc), "=r"(here.sp), "=r"(here.fp));
+    /* The compiler may put this before the function has saved the link register. */
+    __asm__ volatile("mov %3, x30\n\tmov %2, x29\n\tmov %1, sp\n\tadr %0, ."
+                     : "=r"(here.pc), "=r"(here.sp), "=r"(here.fp), "=r"(here.link));
 #endif
     return here;
 }
@@ -65,6 +70,18 @@ struct esi_frame esi_frame_behind(struct esi_frame frame);
 /* Moves `*frame` to its caller. False: the caller cannot be found (there is no table, or the stack does not
  * hold the address), and `*frame` is unchanged. */
 bool esi_unwind_step(struct esi_frame *frame, struct esi_stack_span stack);
+
+/* Where a running function keeps its return address. */
+struct esi_return {
+    uintptr_t address; /* without a signature */
+    uintptr_t slot;    /* its place on the stack; 0: the link register */
+    uintptr_t cfa;     /* the stack pointer before the call, which is a part of the signature */
+    enum { ESI_KEY_NONE, ESI_KEY_A, ESI_KEY_B } key; /* aarch64: with which the address is signed */
+};
+
+/* Finds it for the function that a signal has interrupted. `context` is the handler's third argument.
+ * `is_call`: its pc is a return address. False: it is not found. */
+bool esi_return_find(const void *context, bool is_call, struct esi_stack_span stack, struct esi_return *out);
 
 /* Reads a word of the stack. False: the address is misaligned or outside `stack`. */
 bool esi_stack_read(struct esi_stack_span stack, uintptr_t address, uintptr_t *out);
