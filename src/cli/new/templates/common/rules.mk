@@ -7,15 +7,16 @@ RELEASE = build/release
 VERSION := $(shell ls "$(RELEASE)" 2>/dev/null | awk '$$0 + 0 > n { n = int($$0) } END { print n + 1 }')
 START = engset run build/release --name $(NAME) $(ARGS)
 
-COMPILE = $(CC) $(CPPFLAGS) $(CFLAGS) $(LDFLAGS) -Isrc -DVERSION='"$(VERSION)"'
-flags = $(or $(shell pkg-config --cflags --libs $1),$(error pkg-config cannot find Engset: set PKG_CONFIG_PATH))
+flags = $(or $(shell pkg-config $1),$(error pkg-config cannot find Engset: set PKG_CONFIG_PATH))
+# Of two flags that contradict each other the later one wins, so yours stand behind Engset's.
+compile = $(CC) $(call flags,--cflags $1) $(CPPFLAGS) $(CFLAGS) $(LDFLAGS) -Isrc -DVERSION='"$(VERSION)"'
 RPATH = $(patsubst -L%,-Xlinker -rpath=%,$(shell pkg-config --libs-only-L engset))
 
 .PHONY: run test release clean
 
 build/test: test/test.c $(SOURCES) $(wildcard src/*.h) Makefile
 	@mkdir -p build
-	$(COMPILE) -o $@ test/test.c $(SOURCES) $(call flags,engset) $(RPATH) $(LDLIBS)
+	$(call compile,engset) -o $@ test/test.c $(SOURCES) $(call flags,--libs engset) $(RPATH) $(LDLIBS)
 
 # Runs the test in simulated worlds, one for each seed.
 test: build/test
@@ -32,7 +33,7 @@ run:
 release:
 	@test ! -e "$(RELEASE)/$(VERSION)" || { echo "version $(VERSION) exists: give another VERSION"; exit 1; }
 	@mkdir -p build
-	$(COMPILE) -o build/$(NAME).so $(SOURCES) $(call flags,engset-module) $(LDLIBS)
+	$(call compile,engset-module) -o build/$(NAME).so $(SOURCES) $(call flags,--libs engset-module) $(LDLIBS)
 	cd build && sha256sum $(NAME).so >SHA256SUMS
 	install -D -m 644 -t "$(RELEASE)/$(VERSION)" build/$(NAME).so build/SHA256SUMS
 	@echo "version $(VERSION) is in $(RELEASE)"
