@@ -123,6 +123,7 @@ endif
 if not get_option('tests').disabled() and get_option('b_sanitize') == 'none'
   subdir('oracle')
   subdir('cxx')
+  subdir('faults')
   subdir('gdb')
 endif
 if thread_test_programs.length() > 0

@@ -89,6 +89,7 @@ void esi_fiber_restart(struct esi_fiber *fiber, esi_fiber_entry *entry, void *ar
 {
     struct esi_stack *stack = fiber->stack;
     esi_fiber_abandon(fiber);
+    esi_stack_reserve_close(stack);
     /* An endless recursion has touched the whole stack. Its pages would stay in memory for all later users of
      * the stack, and in time for all stacks: memory would grow with each such crash. */
     esi_stack_release_below(stack, stack->high);

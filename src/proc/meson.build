@@ -1,5 +1,5 @@
 module_sources = files(
-  'call/alive.c', 'call/answer.c', 'process/doom.c', 'node/ends.c', 'process/extra.c', 'process/external.c', 'process/memory_list.c', 'process/reference.c', 'call/reply.c', 'call/try_call.c', 'process/resource.c', 'call/ask.c', 'schedule/big_stack.c', 'process/attachment.c', 'process/build.c', 'call/call.c', 'process/end.c', 'schedule/enter.c', 'process/error.c', 'schedule/foreign.c', 'node/fork.c', 'call/held.c', 'schedule/hibernate.c', 'node/hooks.c', 'process/info.c',
+  'call/alive.c', 'call/answer.c', 'process/doom.c', 'node/ends.c', 'process/extra.c', 'process/external.c', 'process/memory_list.c', 'process/reference.c', 'call/reply.c', 'call/try_call.c', 'process/resource.c', 'call/ask.c', 'schedule/big_stack.c', 'process/attachment.c', 'process/build.c', 'call/call.c', 'process/end.c', 'schedule/enter.c', 'process/error.c', 'process/last_error.c', 'schedule/foreign.c', 'node/fork.c', 'call/held.c', 'schedule/hibernate.c', 'node/hooks.c', 'process/info.c',
   'process/become.c', 'process/tentative.c', 'process/label.c', 'process/leader.c', 'process/memory.c', 'process/mutex.c', 'node/node.c', 'node/outside.c', 'process/own.c', 'schedule/quiet.c', 'process/react.c',
   'process/spawn.c', 'process/stale.c', 'node/stop_signal.c', 'process/suspend.c', 'schedule/sweep.c', 'process/table.c', 'schedule/thread_exit.c', 'schedule/trim.c', 'node/waiter.c',
   'process/misuse.c', 'process/queue.c',
@@ -16,7 +16,8 @@ module_sources = files(
   'fault/decide.c', 'fault/report_text.c', 'fault/dump.c', 'fault/fault.c', 'fault/fault_rules.c', 'fault/leaf.c', 'fault/loader.c', 'fault/module_kind.c', 'fault/wrong_free.c',
   'fault/crash_history.c', 'fault/fortify.c', 'fault/libc_code.c', 'fault/cxx_runtime.c', 'fault/uncaught.c',
   'fault/panic.c', 'fault/place.c', 'fault/sampler.c', 'fault/report.c', 'fault/error_trace.c', 'fault/where.c', 'fault/mark.c',
+  'fault/exit_call.c', 'fault/facts.c', 'fault/overflow.c', 'fault/unlocked.c',
   # what a module calls in place of functions of libc
-  'libc/aborts.c',
+  'libc/aborts.c', 'libc/format_checks.c', 'libc/free_checks.c', 'libc/sort.c', 'libc/stdio_checks.c',
   'libc/lookups.c', 'libc/results.c', 'libc/texts.c', 'libc/times.c', 'libc/tokens.c',
 )

@@ -104,11 +104,13 @@ static void test_a_leaf_functions_caller_is_found_from_its_first_instruction(voi
 #if defined(__x86_64__)
     uintptr_t stack[4] = {0, (uintptr_t)&caller_of_strlen + 1, 0, 0};
     struct esi_stack_span span = {(uintptr_t)stack, (uintptr_t)(stack + 4)};
-    struct esi_frame at = {.pc = libc_function("strlen"), .sp = (uintptr_t)&stack[1]}, caller;
-    assert_true(esi_leaf_caller(at, span, &caller));
-    assert_int_equal(caller.pc, (uintptr_t)&caller_of_strlen + 1);
+    struct esi_frame at = {.pc = libc_function("strlen"), .sp = (uintptr_t)&stack[1]};
+    struct esi_libc_call call;
+    assert_true(esi_libc_call_find(at, span, &call));
+    assert_true(esi_leaf_is(&call));
+    assert_int_equal(call.caller.pc, (uintptr_t)&caller_of_strlen + 1);
     at.sp = (uintptr_t)(stack + 4); /* beyond the stack */
-    assert_false(esi_leaf_caller(at, span, &caller));
+    assert_false(esi_libc_call_find(at, span, &call));
 #endif
 }
 

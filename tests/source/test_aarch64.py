@@ -1,5 +1,5 @@
 """test_aarch64.py - the runtime compiled for aarch64: its machine code is read as in test_thread_pointer.py, and the context switch runs in
-an emulator, in assembly and with ucontext.
+an emulator, in assembly and with ucontext. So do the bugs of tests/faults.
 
 Most files of the upper modules use no thread-local, so no compiler can keep the address of one there. A short run only checks them for
 warnings, and takes each of their functions for one that waits. The long run reads their machine code, too.
@@ -15,11 +15,15 @@ import source_tree
 from machine_code import Aarch64
 from test_thread_pointer import flags_of_ours, look_at_runtime
 
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / 'faults'))
+import faults as fault_tests  # noqa: E402
+
 TOOLS = 'aarch64-linux-gnu-'
 COMPILER = TOOLS + 'gcc'
 EMULATORS = ('qemu-aarch64', 'qemu-aarch64-static')
 FLAGS = ('-DESI_RUNTIME', '-Wall', '-Wextra', '-Werror', '-fstack-clash-protection', '-mbranch-protection=bti', '-funwind-tables')
 SMOKE_MODULES = ('base', 'platform')
+FAULT_MODULES = (*SMOKE_MODULES, 'term', 'backtrace', 'proc', 'link', 'log', 'port', 'chan')
 IN_ASSEMBLY, PORTABLE = ('context.c', 'context_aarch64.S'), ('context_ucontext.c',)
 UPPER_MODULES = ('behaviour', 'supervise', 'cluster', 'isolate', 'upgrade')
 THREAD_LOCAL = re.compile(r'TPOFF|TPREL|TLS[GLD]|errno|pthread_self')
@@ -75,6 +79,19 @@ def smoke(root: pathlib.Path, folder: pathlib.Path, objects: list[pathlib.Path],
     return str(said) if status else ''
 
 
+def bugs(folder: pathlib.Path, objects: list[pathlib.Path], emulator: str) -> list[str]:
+    """What is wrong with the tests of tests/faults. Their library signs its return addresses, as those of Debian 13 do."""
+    library = folder / 'libengset-lower.so'
+    status, said = source_tree.run(COMPILER, '-shared', '-pthread', '-Wl,-Bsymbolic-functions,-z,now,--defsym=esi_observe_is_wanted=0',
+                                   *objects, '-o', library)
+    if status:
+        return [str(said)]
+    build = fault_tests.Build(COMPILER, ['-mbranch-protection=pac-ret'], [str(library)], folder / 'faults',
+                              [emulator, '-cpu', 'max,pauth-impdef=on', '-L', '/usr/aarch64-linux-gnu'])
+    return (fault_tests.check_bugs(build) + fault_tests.check_correct(build) + fault_tests.check_variants(build, ['none']) +
+            fault_tests.check_storm(build, 5000))
+
+
 def main() -> None:
     root, build = source_tree.arguments()
     source_tree.have(COMPILER, TOOLS + 'objdump', TOOLS + 'readelf', TOOLS + 'nm', 'readelf')
@@ -91,6 +108,9 @@ def main() -> None:
             fault = smoke(root, folder, chosen, str(emulator))
             faults += [f'the context switch without {" and ".join(other_kind)}:\n{fault}'] if fault else []
             looked_at += 1
+        if emulator:
+            lower = [o for s, o in objects.items() if s.relative_to(root / 'src').parts[0] in FAULT_MODULES and s.name not in PORTABLE]
+            faults += bugs(folder, lower, str(emulator))
     source_tree.verdict(faults, looked_at)
 
 

@@ -8,12 +8,11 @@
 
 /* ---- faults in libc ---- */
 
+/* The check before the call reads no argument behind a conversion that ISO C does not have. */
 static void print_a_bad_string(void)
 {
-    char line[100];
     const char *volatile bad = (const char *)(uintptr_t)1;
-    printf("%s\n", bad);
-    snprintf(line, sizeof line, "%s", bad);
+    printf("%C %s\n", L'a', bad);
 }
 
 static UNCHECKED void damage_a_size(void)

@@ -84,7 +84,6 @@ void *checked_fgets(char *, size_t, int, FILE *) __asm__("__fgets_chk");
 void *checked_wcscpy(wchar_t *, const wchar_t *, size_t) __asm__("__wcscpy_chk");
 void *checked_open(const char *, int) __asm__("__open_2");
 void *checked_printf(int, const char *, ...) __asm__("__printf_chk");
-void __stack_chk_fail(void);
 
 static FILE *zeros;
 
@@ -159,7 +158,6 @@ static void test_a_check_that_fails_with_no_lock_held_ends_the_process(void **st
 
 CALL(fgets_overrun, checked_fgets(bytes, sizeof bytes, (int)too_many, zeros))
 CALL(printf_with_a_writable_count, checked_printf(1, strcpy(bytes, "%n"), wide))
-CALL(smashed_stack, (__stack_chk_fail(), 0))
 
 static void grow_owned_memory_with_a_stream_locked(void)
 {
@@ -169,9 +167,9 @@ static void grow_owned_memory_with_a_stream_locked(void)
         es_exit(es_am_error);
 }
 
-static void test_an_abort_with_a_lock_held_or_after_damage_ends_the_node(void **state)
+static void test_an_abort_with_a_lock_held_ends_the_node(void **state)
 {
-    static void (*const misdeeds[])(void) = {fgets_overrun, printf_with_a_writable_count, smashed_stack,
+    static void (*const misdeeds[])(void) = {fgets_overrun, printf_with_a_writable_count,
                                              grow_owned_memory_with_a_stream_locked};
     (void)state;
     need_checks();
@@ -240,7 +238,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_bad_pointer_in_a_function_without_locks_ends_the_process),
         cmocka_unit_test(test_a_check_that_fails_with_no_lock_held_ends_the_process),
-        cmocka_unit_test(test_an_abort_with_a_lock_held_or_after_damage_ends_the_node),
+        cmocka_unit_test(test_an_abort_with_a_lock_held_ends_the_node),
         cmocka_unit_test(test_free_of_memory_of_a_process_leaves_no_arena_locked),
         cmocka_unit_test(test_a_fault_is_contained_after_a_process_has_left_pthread_once),
     };

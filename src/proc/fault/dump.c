@@ -16,10 +16,14 @@
 #include <time.h>
 #include <unistd.h>
 #include "backtrace/module.h"
+#include "backtrace/search.h"
+#include "backtrace/symbol.h"
+#include "base/last_message.h"
 #include "base/text.h"
 #include "platform/fiber.h"
 #include "platform/thread.h"
 #include "proc/fault/dump.h"
+#include "proc/libc/check.h"
 #include "proc/node/hooks.h"
 #include "proc/process/label.h"
 #include "term/print.h"
@@ -36,7 +40,9 @@ static struct {
     char folder[PATH_MAX];
     char path[PATH_MAX + 64];
     bool is_off;
-    bool is_cut; /* a write failed, and the dump is incomplete */
+    bool is_cut;          /* a write failed, and the dump is incomplete */
+    uintptr_t program_pc; /* the innermost place in the program; 0: not found */
+    struct esi_symbol program_symbol;
     char bytes[LINE_BYTES];
     struct esi_text line;
 } dump = {.descriptor = -1};
@@ -213,18 +219,22 @@ static void put_process(const struct esi_dump_cause *cause)
     }
 }
 
+/* The end of a thread's own stack is not known: there the span has `thread_bytes` at least. */
+static struct esi_stack_span dump_span(const struct esi_dump_cause *cause, uintptr_t thread_bytes)
+{
+    const struct esi_process *p = current_process();
+    const struct esi_stack *stack = p ? p->fiber.stack : NULL;
+    const uintptr_t sp = cause->at.sp;
+    if (stack && (esi_stack_holds(stack, sp) || esi_stack_guard_holds(stack, sp)))
+        return (struct esi_stack_span){(uintptr_t)stack->low, (uintptr_t)stack->high};
+    return (struct esi_stack_span){sp & ~(uintptr_t)7, (sp | 4095) + 1 + thread_bytes};
+}
+
 /* Unwinds by the compiler's tables. Where these end, it follows frame pointers, if the code there keeps
  * them. */
 static void put_stack(const struct esi_dump_cause *cause)
 {
-    struct esi_process *p = current_process();
-    struct esi_stack_span span = {0, 0};
-    if (p && p->fiber.stack)
-        span = (struct esi_stack_span){(uintptr_t)p->fiber.stack->low, (uintptr_t)p->fiber.stack->high};
-    /* on a thread's own stack: read only up to the end of the page */
-    if (cause->at.sp < span.low || cause->at.sp >= span.high)
-        span =
-            (struct esi_stack_span){cause->at.sp & ~(uintptr_t)7, (cause->at.sp & ~(uintptr_t)4095) + 4096};
+    const struct esi_stack_span span = dump_span(cause, 0);
     uintptr_t pcs[64], fp = cause->at.fp, back, outer;
     int count = esi_unwind(cause->at, span, pcs, 64);
     for (int i = 0; i < count; i++)
@@ -357,6 +367,51 @@ static void put_parts(const struct esi_dump_cause *cause)
     }
 }
 
+/* ---- the message ---- */
+
+/* Is `pc` in the module that holds the program's code? In a static link that holds the runtime, too, and libc. */
+static bool dump_may_be_program(uintptr_t pc)
+{
+    const enum esi_module_kind kind = esi_module_kind_of(pc);
+    return !esi_checks_hold(pc) &&
+           (kind == ESI_MODULE_MARKED || (kind == ESI_MODULE_FOREIGN && esi_libc_is_static()));
+}
+
+static bool is_runtime_function(const char *name)
+{
+    return strncmp(name, "es_", strlen("es_")) == 0 || strncmp(name, "esi_", strlen("esi_")) == 0;
+}
+
+/* Finds the innermost frame of the program with a line, or else its innermost one. Of the runtime's functions in
+ * a static link only some have its prefix; the others are called by those. */
+static void dump_find_program(const struct esi_dump_cause *cause)
+{
+    enum { SYMBOLS_TRIED = 24, THREAD_STACK_BYTES = 8 << 20 };
+    const struct esi_stack_span span = dump_span(cause, THREAD_STACK_BYTES);
+    const struct esi_worker *w = esi_worker_self();
+    const bool is_linked_in = dump_may_be_program((uintptr_t)dump_find_program);
+    bool is_in_runtime = is_linked_in && w && atomic_load_explicit(&w->in_runtime, memory_order_relaxed);
+    struct esi_frame frame = esi_frame_first(cause->at, span);
+    for (int tried = 0; tried < SYMBOLS_TRIED && !dump.program_symbol.line;) {
+        const uintptr_t pc = frame.pc - (frame.is_call ? 1 : 0), sp = frame.sp;
+        if (dump_may_be_program(pc)) {
+            struct esi_symbol symbol;
+            esi_symbol_find_mapped(pc, &symbol);
+            tried++;
+            if (is_runtime_function(symbol.function)) {
+                is_in_runtime = false;
+            } else if (!is_in_runtime && (!dump.program_pc || symbol.line)) {
+                dump.program_pc = pc;
+                dump.program_symbol = symbol;
+            }
+        }
+        const bool has_caller =
+            esi_unwind_step(&frame, span) || (!tried && esi_frame_search_caller(&frame, span));
+        if (!has_caller || frame.sp < sp || (frame.sp == sp && frame.pc - 1 == pc))
+            break;
+    }
+}
+
 static void dump_say(const struct esi_dump_cause *cause)
 {
     struct esi_text *line = dump_begin("engset: the node ends: ");
@@ -368,15 +423,17 @@ static void dump_say(const struct esi_dump_cause *cause)
         esi_text_str(line, esi_fault_rule_text(cause->rule));
         esi_text_char(line, ')');
     }
+    if (dump.program_pc) {
+        esi_text_str(line, "; the program was at ");
+        esi_symbol_text_and_line(&dump.program_symbol, dump.program_pc, line);
+    }
     esi_text_str(line, dump.descriptor < 0 ? "; no crash dump"
                        : dump.is_cut       ? "; crash dump, which the disk or a limit cut short: "
                                            : "; crash dump: ");
     if (dump.descriptor >= 0)
         esi_text_str(line, dump.path);
     dump.bytes[line->length] = '\n';
-    if (write(STDERR_FILENO, dump.bytes, line->length + 1) < 0) {
-        /* There is no other place to report the error. */
-    }
+    esi_last_write(dump.bytes, line->length + 1);
 }
 
 bool esi_dump_write(const struct esi_dump_cause *cause)
@@ -391,6 +448,10 @@ bool esi_dump_write(const struct esi_dump_cause *cause)
     dump_open_file();
     if (dump.descriptor >= 0)
         put_parts(cause);
+    if (!sigsetjmp(dump.next_part, 1)) {
+        dump.can_skip = 1;
+        dump_find_program(cause);
+    }
     if (!sigsetjmp(dump.next_part, 1)) {
         dump.can_skip = 1;
         dump_say(cause);

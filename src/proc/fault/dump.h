@@ -26,7 +26,8 @@ struct esi_dump_cause {
  * processes run. */
 void esi_dump_start(void);
 
-/* Writes the dump, and one line on stderr: why the node ends and where the dump is. Only the first thread
+/* Writes the dump, and one line on stderr: why the node ends, where the program was, and where the
+ * dump is. Only the first thread
  * that calls it writes. False: another thread is still writing. Async-signal-safe. Any thread. */
 bool esi_dump_write(const struct esi_dump_cause *cause);
 

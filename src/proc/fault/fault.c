@@ -1,4 +1,4 @@
-/* proc/fault/fault.c - gathers the facts about a signal, asks fault_rules.c, and carries out the decision.
+/* proc/fault/fault.c - handles the signals: asks facts.c and fault_rules.c, and carries out the decision.
  *
  * Code that runs in a handler is async-signal-safe and preserves errno. Of user memory it reads only words
  * within the process's own stack. `in_runtime` is 1 from the moment when a handler decides to leave, because
@@ -17,6 +17,7 @@
 #include "backtrace/module.h"
 #include "backtrace/symbol.h"
 #include "base/assert.h"
+#include "base/last_message.h"
 #include "base/log.h"
 #include "base/probe.h"
 #include "base/text.h"
@@ -26,7 +27,10 @@
 #include "proc/process/end.h"
 #include "proc/node/attach.h"
 #include "proc/node/hooks.h"
+#include "proc/node/fork.h"
 #include "proc/fault/dump.h"
+#include "proc/fault/exit_call.h"
+#include "proc/fault/facts.h"
 #include "proc/fault/fault.h"
 #include "proc/fault/fortify.h"
 #include "proc/fault/leaf.h"
@@ -39,7 +43,9 @@
 #include "proc/fault/report.h"
 #include "proc/fault/sampler.h"
 #include "proc/fault/error_trace.h"
+#include "proc/fault/overflow.h"
 #include "proc/fault/uncaught.h"
+#include "proc/fault/unlocked.h"
 #include "proc/fault/wrong_free.h"
 #include "proc/process/memory.h"
 #include "proc/schedule/schedule.h"
@@ -62,121 +68,6 @@ static uint32_t note_in_runtime(uint32_t now)
     return w ? atomic_exchange_explicit(&w->in_runtime, now, memory_order_release) : 1;
 }
 
-/* ---- facts ---- */
-
-static struct esi_process *fault_process_of(struct esi_worker *w)
-{
-    return w && w->jump_is_set ? atomic_load_explicit(&w->current, memory_order_relaxed) : NULL;
-}
-
-/* Finds where a jump to an address without code came from: the return address that the call has just
- * stored. */
-static bool jumped_from(const struct esi_frame *frame, struct esi_stack_span span, struct esi_frame *out)
-{
-    *out = *frame;
-    out->is_call = true;
-    out->link = 0;
-#if defined(__x86_64__)
-    out->sp += sizeof(uintptr_t);
-    return esi_stack_read(span, frame->sp, &out->pc);
-#else
-    (void)span;
-    out->pc = frame->link;
-    return frame->link != 0;
-#endif
-}
-
-/* The innermost frame outside libc's leaf functions. The rules judge the fault by it. Its pc is 0 if it is
- * not found. */
-static struct esi_frame fault_find_caller(const struct esi_frame *at, struct esi_stack_span span,
-                                          bool is_jump, bool at_leaf)
-{
-    struct esi_frame caller = {0};
-    if (at_leaf) {
-        if (!esi_leaf_caller(*at, span, &caller))
-            caller.pc = 0;
-    } else if (is_jump) {
-        if (!jumped_from(at, span, &caller))
-            caller.pc = 0;
-    }
-    return caller;
-}
-
-struct found {
-    struct esi_fault_facts facts;
-    struct esi_frame at, caller;
-    struct esi_stack_span span;
-    uintptr_t address;
-};
-
-/* How far below its stack pointer a function may access the stack: a red zone of 128 bytes, or what an
- * instruction pushes. */
-enum { BELOW_SP = 1024 };
-
-/* An address in the guard area is not enough: a wild pointer may point there, too. */
-static bool is_overflow(const struct esi_stack *stack, const struct found *found)
-{
-    return esi_stack_guard_holds(stack, found->address) && found->address + BELOW_SP >= found->at.sp;
-}
-
-static void fault_find_place(struct found *found, struct esi_process *p, const siginfo_t *info)
-{
-    struct esi_fault_facts *f = &found->facts;
-    found->span = esi_span_of(p);
-    bool knows_address = esi_fault_touch(info->si_signo, info->si_code) == ESI_TOUCH_ADDRESS;
-    f->is_overflow = knows_address && p && p->fiber.stack && is_overflow(p->fiber.stack, found);
-    f->is_jump = knows_address && found->address == found->at.pc;
-    f->at = esi_module_kind_of(found->at.pc);
-    f->at_leaf = esi_leaf_holds(found->at.pc);
-    found->caller =
-        fault_find_caller(&found->at, found->span, f->is_jump && f->at == ESI_MODULE_NONE, f->at_leaf);
-    f->caller = found->caller.pc ? esi_module_kind_of(found->caller.pc) : ESI_MODULE_NONE;
-}
-
-/* Has libc aborted because it refuses the arguments of a call, with no lock held and nothing damaged? */
-static void fault_find_refusal(struct found *found, struct esi_process *p)
-{
-    struct esi_fault_facts *f = &found->facts;
-    struct esi_libc_call call;
-    found->span = esi_span_of(p);
-    if (!esi_libc_call_find(found->at, found->span, &call))
-        return;
-    f->is_fortify = esi_fortify_has_refused(&call);
-    f->is_wrong_free = !f->is_fortify && esi_wrong_free_find(p, &call);
-    if (!f->is_fortify && !f->is_wrong_free)
-        return;
-    found->caller = call.caller;
-    f->at_leaf = true;
-    f->at = ESI_MODULE_LIBC;
-    f->caller = esi_module_kind_of(found->caller.pc - 1);
-}
-
-static struct found fault_gather(const siginfo_t *info, const void *context, struct esi_worker *w,
-                                 struct esi_process *p, bool is_nested)
-{
-    struct found found = {.at = esi_frame_of_context(context)};
-    struct esi_fault_facts *f = &found.facts;
-    f->signo = info->si_signo;
-    f->code = info->si_code;
-    f->is_ours = info->si_code <= 0 && info->si_pid == getpid();
-    f->has_process = p != NULL;
-    f->in_runtime = !w || atomic_load_explicit(&w->in_runtime, memory_order_relaxed) != 0;
-    f->is_nested = is_nested;
-    f->is_static = esi_libc_is_static();
-    found.address = info->si_code > 0 ? (uintptr_t)info->si_addr : 0;
-    /* A rule that does not need the place must not depend on it: the tables that give the place may be
-     * damaged. */
-    if (!f->has_process || f->in_runtime || is_nested)
-        return found;
-    if (info->si_code > 0)
-        fault_find_place(&found, p, info);
-    else if (info->si_signo == SIGABRT && f->is_ours)
-        fault_find_refusal(&found, p);
-    if (info->si_code > 0 || (info->si_signo == SIGABRT && f->is_ours))
-        f->is_for_loader = esi_loader_calls(found.caller.pc ? found.caller : found.at, esi_span_of(p));
-    return found;
-}
-
 /* ---- the way out ---- */
 
 /* Jumps to the worker thread's loop. Nothing on the process's stack is needed any more. */
@@ -189,17 +80,20 @@ static ES_NORETURN void fault_leave(struct esi_worker *w)
     siglongjmp(w->jump, 1);
 }
 
-static void note_frames(struct esi_fault *fault, const struct found *found)
+static void note_frames(struct esi_fault *fault, const struct esi_fault_found *found,
+                        struct esi_stack_span span)
 {
-    struct esi_frame from = found->at;
+    struct esi_frame from = found->first;
+    fault->pc = from.pc - (from.is_call ? 1 : 0);
     fault->frame_count = 0;
     /* a jump to an address without code: unwinding starts at the caller */
     if (found->facts.at == ESI_MODULE_NONE && found->caller.pc) {
-        fault->frames[fault->frame_count++] = found->at.pc;
+        fault->frame_count++;
         from = found->caller;
     }
-    fault->frame_count += esi_unwind(from, found->span, fault->frames + fault->frame_count,
-                                     ESI_FAULT_FRAMES - fault->frame_count);
+    fault->frame_count +=
+        esi_unwind(from, span, fault->frames + fault->frame_count, ESI_FAULT_FRAMES - fault->frame_count);
+    fault->frames[0] = fault->pc;
 }
 
 static const char *signal_name(int signo)
@@ -245,11 +139,12 @@ static void end_as_before(int signo, int code)
         _exit(128 + signo);
 }
 
-static void fault_end_node(const siginfo_t *info, const void *context, const struct found *found,
+static void fault_end_node(const siginfo_t *info, const void *context, const struct esi_fault_found *found,
                            const struct esi_verdict *verdict)
 {
+    const bool is_overflow_in_runtime = found->facts.is_overflow && verdict->rule == ESI_RULE_RUNTIME;
     struct esi_dump_cause cause = {.text = signal_name(info->si_signo),
-                                   .rule = verdict->rule,
+                                   .rule = is_overflow_in_runtime ? ESI_RULE_OVERFLOW : verdict->rule,
                                    .signo = info->si_signo,
                                    .code = info->si_code,
                                    .address = found->address,
@@ -266,55 +161,58 @@ static void fault_end_node(const siginfo_t *info, const void *context, const str
     end_as_before(info->si_signo, info->si_code);
 }
 
+/* The stack has run out where the process cannot end. True: its code goes on, on the reserve. */
+static bool fault_let_finish(const struct esi_fault_found *found, void *context)
+{
+    if (!found->is_return)
+        return esi_overflow_lend_reserve(found->stack, context);
+    esi_overflow_go_on(found->stack, context);
+    return true;
+}
+
+static ES_NORETURN void fault_contain(struct esi_worker *w, const struct esi_fault_found *found,
+                                      const struct esi_verdict *verdict)
+{
+    struct esi_fault *fault = w->fault;
+    fault->signo = found->facts.signo;
+    fault->code = found->facts.code;
+    fault->kind = verdict->kind;
+    fault->rule = verdict->rule;
+    fault->address = found->address;
+    fault->text[0] = '\0';
+    const struct esi_stack_span span = esi_span_of(esi_fault_process_of(w));
+    fault->library = esi_library_frame_find(found->caller.pc ? &found->caller : &found->at, span);
+    note_frames(fault, found, span);
+    fault_leave(w);
+}
+
 static void on_fault(int signo, siginfo_t *info, void *context)
 {
     int saved_errno = errno;
-    (void)signo;
+    if (esi_fork_is_copy()) { /* a child of fork() is no node */
+        end_as_before(signo, info->si_code);
+        errno = saved_errno;
+        return;
+    }
     struct esi_worker *w = esi_worker_self();
-    struct esi_process *p = fault_process_of(w);
     struct esi_fault *fault = w ? w->fault : NULL;
     bool is_nested = fault && fault->is_handling;
     if (fault)
         fault->is_handling = 1;
     if (esi_fault_test_hook && !is_nested)
         esi_fault_test_hook();
-    struct found found = fault_gather(info, context, w, p, is_nested);
+    struct esi_fault_found found = esi_fault_gather(info, context, w, is_nested);
     struct esi_verdict verdict = esi_fault_decide(&found.facts);
-    if (!verdict.contains || !fault) {
+    if (fault && verdict.contains)
+        fault_contain(w, &found, &verdict);
+    if (fault && verdict.may_finish && fault_let_finish(&found, context))
+        fault->is_handling = 0;
+    else
         fault_end_node(info, context, &found, &verdict);
-        errno = saved_errno;
-        return;
-    }
-    fault->signo = info->si_signo;
-    fault->code = info->si_code;
-    fault->kind = verdict.kind;
-    fault->rule = verdict.rule;
-    fault->address = found.address;
-    fault->pc = found.at.pc;
-    fault->text[0] = '\0';
-    fault->library = esi_library_frame_find(found.caller.pc ? &found.caller : &found.at, found.span);
-    note_frames(fault, &found);
-    if (found.facts.is_wrong_free ||
-        found.facts.is_fortify) { /* the report begins at the call, not in abort() */
-        fault->frame_count = esi_unwind(found.caller, found.span, fault->frames, ESI_FAULT_FRAMES);
-        fault->pc = fault->frames[0] = found.caller.pc - 1;
-    }
-    fault_leave(w);
+    errno = saved_errno;
 }
 
 /* ---- a kill ---- */
-
-/* May the process be killed at the place where the signal interrupted it? */
-static bool may_leave(const struct esi_process *p, const void *context)
-{
-    struct esi_frame at = esi_frame_of_context(context), caller = {0};
-    bool at_leaf = esi_leaf_holds(at.pc);
-    if (at_leaf && !esi_leaf_caller(at, esi_span_of(p), &caller))
-        caller.pc = 0;
-    return esi_kill_decide(esi_module_kind_of(at.pc), at_leaf,
-                           caller.pc ? esi_module_kind_of(caller.pc) : ESI_MODULE_NONE) &&
-           !esi_loader_calls(at, esi_span_of(p));
-}
 
 /* Must the process end now, and may it end at this place? Call it in the runtime, after reading `lost`. */
 static bool must_leave(struct esi_process *p, const void *context)
@@ -322,7 +220,7 @@ static bool must_leave(struct esi_process *p, const void *context)
     if (p->is_ending)
         return false;
     if (p->is_doomed)
-        return may_leave(p, context);
+        return esi_kill_may_leave(p, context);
     if (!esi_signals_must_end(p)) {
         /* The flag is cleared before the last check, so a signal pushed after that check sets it again. While
          * a signal is pending the flag stays set, since the watchdog measures by it how long the signal has
@@ -332,7 +230,7 @@ static bool must_leave(struct esi_process *p, const void *context)
             return false;
         atomic_fetch_or_explicit(&p->flags, ESI_FLAG_EXIT_SENT, memory_order_seq_cst);
     }
-    return may_leave(p, context); /* if false, the watchdog tries again */
+    return esi_kill_may_leave(p, context); /* if false, the watchdog tries again */
 }
 
 static void try_to_leave(struct esi_worker *w, struct esi_process *p, const void *context)
@@ -370,7 +268,7 @@ static void on_kill(int signo, siginfo_t *info, void *context)
     int saved_errno = errno;
     (void)signo, (void)info;
     struct esi_worker *w = esi_worker_self();
-    struct esi_process *p = fault_process_of(w);
+    struct esi_process *p = esi_fault_process_of(w);
     if (p && w->fault && !w->fault->is_handling &&
         atomic_load_explicit(&w->in_runtime, memory_order_relaxed) == 0)
         try_to_leave(w, p, context);
@@ -395,6 +293,9 @@ static es_atom fault_atom_of(enum esi_fault_kind kind)
     case ESI_FAULT_ABORT:
     case ESI_FAULT_WRONG_FREE:
     case ESI_FAULT_FORTIFY:
+    case ESI_FAULT_PROTECTOR:
+    case ESI_FAULT_FREE_OF_STACK:
+    case ESI_FAULT_NO_STREAM:
         return es_am_sigabrt;
     case ESI_FAULT_TRAP:
         return es_am_sigtrap;
@@ -448,7 +349,7 @@ void esi_fault_landed(struct esi_worker *w, struct esi_process *p)
         return;
     }
     esi_abrupt_end_by_signal(p, fault_place_of(fault), fault->library);
-    if (fault->kind != ESI_FAULT_ABORT)
+    if (fault->rule != ESI_RULE_ABORT) /* else note_callers() has asked */
         fault->is_admitted = esi_report_admits(&fault->suppressed);
     /* relaxed: statistics */
     atomic_fetch_add_explicit(&esi_node.crashes, 1, memory_order_relaxed);
@@ -493,26 +394,26 @@ static void note_callers(struct esi_fault *fault, const struct esi_frame *at, co
 {
     fault->frame_count = 1;
     fault->is_admitted = esi_report_admits(&fault->suppressed);
-    if (fault->is_admitted)
+    if (fault->is_admitted && fault->kind != ESI_FAULT_PROTECTOR) /* there the callers are overwritten */
         fault->frame_count = esi_unwind(*at, esi_span_of(p), fault->frames, ESI_FAULT_FRAMES);
     fault->frames[0] = fault->pc; /* as for a fault: the first frame is not a return address */
 }
 
 /* Ends the calling process, from `at`. Returns if the thread does not run a process's code. */
-static __attribute__((noinline)) void leave_for_abort(const struct esi_frame *at, const char *text)
+static __attribute__((noinline)) void leave_for_abort(const struct esi_frame *at, enum esi_fault_kind kind,
+                                                      const char *text)
 {
     struct esi_worker *w = esi_worker_self();
-    if (!fault_process_of(w) || atomic_load_explicit(&w->in_runtime, memory_order_relaxed) != 0 ||
-        esi_loader_calls(*at, esi_span_of(fault_process_of(w))))
+    if (!esi_fault_process_of(w) || atomic_load_explicit(&w->in_runtime, memory_order_relaxed) != 0 ||
+        esi_fork_is_copy() || esi_loader_calls(*at, esi_span_of(esi_fault_process_of(w))))
         return;
     /* a stranded process ends here; the process may continue in another thread */
     struct esi_process *p = esi_enter();
     w = esi_worker_self();
     struct esi_fault *fault = w->fault;
-    fault->is_handling = 1;
     fault->signo = SIGABRT;
     fault->code = 0;
-    fault->kind = ESI_FAULT_ABORT;
+    fault->kind = kind;
     fault->rule = ESI_RULE_ABORT;
     fault->address = 0;
     fault->pc = at->pc - 1; /* the call instruction, not the one after it */
@@ -521,15 +422,20 @@ static __attribute__((noinline)) void leave_for_abort(const struct esi_frame *at
     size_t length = strnlen(text, sizeof fault->text - 1);
     memcpy(fault->text, text, length);
     fault->text[length] = '\0';
-    if (is_near_the_top(at, esi_span_of(p)) && !p->frame_refs)
+    if (is_near_the_top(at, esi_span_of(p)) && !p->frame_refs && kind != ESI_FAULT_STACK_OVERFLOW)
         esi_fiber_again(&p->fiber, ends_by_abort, p);
     fault_leave(w);
+}
+
+void esi_fault_raise(const struct esi_frame *at, enum esi_fault_kind kind)
+{
+    leave_for_abort(at, kind, "");
 }
 
 __attribute__((noinline)) ES_NORETURN void es_abort(void)
 {
     struct esi_frame at = ESI_FRAME_OF_CALLER();
-    leave_for_abort(&at, "");
+    leave_for_abort(&at, ESI_FAULT_ABORT, "");
     abort();
 }
 
@@ -549,11 +455,9 @@ __attribute__((noinline)) ES_NORETURN void esi_assert_failed(const char *conditi
     esi_text_str(&text, ": assertion `");
     esi_text_str(&text, condition);
     esi_text_str(&text, "' failed");
-    leave_for_abort(&at, text.bytes);
+    leave_for_abort(&at, ESI_FAULT_ABORT, text.bytes);
     bytes[text.length] = '\n';
-    if (write(STDERR_FILENO, bytes, text.length + 1) < 0) {
-        /* There is no other place to report the error. */
-    }
+    esi_last_write(bytes, text.length + 1);
     abort();
 }
 
@@ -562,8 +466,7 @@ __attribute__((noinline)) ES_NORETURN void esi_assert_failed(const char *conditi
 static void on_panic(const char *file, int line, const char *text)
 {
     struct esi_dump_cause cause = {.text = text, .file = file, .line = line, .signo = SIGABRT};
-    cause.at = (struct esi_frame){(uintptr_t)__builtin_return_address(0),
-                                  (uintptr_t)__builtin_frame_address(0), 0, 0, true};
+    cause.at = ESI_FRAME_OF_CALLER();
     esi_panic_write(&cause);
 }
 
@@ -574,7 +477,7 @@ static void on_panic(const char *file, int line, const char *text)
  * ends. */
 static void on_loss(void)
 {
-    if (!fault_process_of(esi_worker_self()))
+    if (!esi_fault_process_of(esi_worker_self()))
         return;
     note_in_runtime(1); /* the process's code no longer runs */
     struct esi_dump_cause cause = {
@@ -596,12 +499,14 @@ es_err esi_fault_start(void)
         return err;
     }
     esi_leaves_start();
+    esi_unlocked_start();
     esi_loader_start();
     esi_library_frames_start();
     esi_lock_waits_start();
     esi_wrong_free_start();
     esi_fortify_start();
     esi_dump_start();
+    esi_exit_call_start();
     esi_cxx_set_terminate_hook(esi_uncaught_end);
     esi_panic_hook = on_panic;
     esi_fiber_on_abandon = esi_panic_on_abandon;

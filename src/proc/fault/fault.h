@@ -65,6 +65,10 @@ static inline int esi_fault_kill_signal(void)
  * Afterwards `p` is doomed or ending, and its stack holds nothing that is needed. */
 void esi_fault_landed(struct esi_worker *worker, struct esi_process *p);
 
+/* Ends the calling process for a fault of `kind` that a check has found, in the call before `at`. Returns
+ * where abort() would end the node: in the runtime, in a thread that is no process, below the loader. */
+void esi_fault_raise(const struct esi_frame *at, enum esi_fault_kind kind);
+
 /* Called in the handler of a fault, before the rules are applied. For tests; otherwise NULL. */
 extern void (*esi_fault_test_hook)(void);
 

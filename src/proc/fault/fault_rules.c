@@ -52,6 +52,8 @@ static enum esi_fault_rule rule_of(const struct esi_fault_facts *f)
         return ESI_RULE_LOADER;
     if (f->signo == SIGABRT && !f->is_wrong_free && !f->is_fortify)
         return ESI_RULE_ABORT;
+    if (f->is_overrun && f->is_stack_shared)
+        return ESI_RULE_OVERRUN;
     enum esi_fault_rule rule = rule_of_place(f);
     if (rule != ESI_RULE_OTHER)
         return rule;
@@ -64,6 +66,7 @@ struct esi_verdict esi_fault_decide(const struct esi_fault_facts *facts)
     verdict.contains = verdict.kind != ESI_FAULT_OTHER &&
                        (verdict.rule == ESI_RULE_OWN_CODE || verdict.rule == ESI_RULE_LEAF ||
                         verdict.rule == ESI_RULE_PROMISED);
+    verdict.may_finish = !verdict.contains && facts->is_overflow && !facts->is_static;
     return verdict;
 }
 
@@ -102,10 +105,12 @@ const char *esi_fault_rule_text(enum esi_fault_rule rule)
         return "rule 2: while a module is loaded or unloaded, or the program exits";
     case ESI_RULE_ABORT:
         return "rule 3: SIGABRT that is not from es_abort()";
+    case ESI_RULE_OVERRUN:
+        return "rule 3: a local array was overrun on a stack that other processes use";
     case ESI_RULE_OWN_CODE:
         return "rule 4: in code that bears the mark";
     case ESI_RULE_LEAF:
-        return "rule 5: in a leaf function of libc called by marked code";
+        return "rule 5: in a function of libc that holds no lock";
     case ESI_RULE_PROMISED:
         return "rule 6: in a library named by es_contain()";
     case ESI_RULE_OTHER:

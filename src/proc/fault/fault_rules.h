@@ -11,20 +11,22 @@
 
 /* What is known about a signal when it is handled. */
 struct esi_fault_facts {
-    int signo, code;    /* si_signo, si_code */
-    bool is_ours;       /* sent by this OS process itself */
-    bool has_process;   /* a worker thread that runs a process, and can leave it by its jump buffer */
-    bool in_runtime;    /* the runtime runs, not the process's code */
-    bool is_nested;     /* this thread was already handling a fault */
-    bool is_for_loader; /* the dynamic loader called the function, or one of its callers: loader.h */
-    bool is_overflow;   /* the process's stack is used up, and the process accessed the guard area */
+    int signo, code;      /* si_signo, si_code */
+    bool is_ours;         /* sent by this OS process itself */
+    bool has_process;     /* a worker thread that runs a process, and can leave it by its jump buffer */
+    bool in_runtime;      /* the runtime runs, not the process's code */
+    bool is_nested;       /* this thread was already handling a fault */
+    bool is_for_loader;   /* the dynamic loader called the function, or one of its callers: loader.h */
+    bool is_overflow;     /* the process's stack is used up, and the process accessed the guard area */
+    bool is_overrun;      /* the process accessed the guard above its stack */
+    bool is_stack_shared; /* other processes use its stack: the branches of es_par */
     bool is_jump;       /* the address accessed is the pc itself: a call or jump to an address without code */
     bool is_wrong_free; /* free() has refused memory of the process; `at_leaf` is set: wrong_free.h */
     bool is_fortify;    /* a check of _FORTIFY_SOURCE has refused a call; `at_leaf` is set: fortify.h */
     bool is_static;     /* libc is part of the executable */
     enum esi_module_kind at;     /* the kind of the code that was interrupted */
-    bool at_leaf;                /* ... in one of libc's leaf functions */
-    enum esi_module_kind caller; /* the kind of its caller (leaf functions and jumps only) */
+    bool at_leaf;                /* ... in a function of libc that holds no lock: leaf.h, unlocked.h */
+    enum esi_module_kind caller; /* the kind of its caller (such functions and jumps only) */
 };
 
 /* What a signal says about the memory that was accessed. */
@@ -42,8 +44,9 @@ enum esi_fault_rule {
     ESI_RULE_RUNTIME,  /* 2: no process's code was running, or a fault was being handled */
     ESI_RULE_LOADER,   /* 2: the dynamic loader called the code and holds its lock */
     ESI_RULE_ABORT,    /* 3: SIGABRT; es_abort() does not raise it */
+    ESI_RULE_OVERRUN,  /* 3: an array was overrun on a stack that other processes use */
     ESI_RULE_OWN_CODE, /* 4: marked code, or a jump from there to an address without code */
-    ESI_RULE_LEAF,     /* 5: a leaf function of libc, called by marked code */
+    ESI_RULE_LEAF,     /* 5: a function of libc that holds no lock, called by marked code */
     ESI_RULE_PROMISED, /* 6: a library named by es_contain() */
     ESI_RULE_OTHER,    /* 7: everything else */
     ESI_RULE_STATIC,   /* 7: any place may be in libc */
@@ -61,10 +64,15 @@ enum esi_fault_kind {
     ESI_FAULT_FORTIFY,
     ESI_FAULT_TRAP,
     ESI_FAULT_STACK_OVERFLOW,
+    /* No signal shows these: proc/libc finds them. */
+    ESI_FAULT_PROTECTOR,
+    ESI_FAULT_FREE_OF_STACK,
+    ESI_FAULT_NO_STREAM,
 };
 
 struct esi_verdict {
-    bool contains; /* the process ends; otherwise the node does */
+    bool contains;   /* the process ends; otherwise the node does */
+    bool may_finish; /* ... unless the call can finish on the stack's reserve: overflow.h */
     enum esi_fault_rule rule;
     enum esi_fault_kind kind; /* the fault, for the exit reason */
 };
@@ -78,7 +86,7 @@ enum esi_touch esi_fault_touch(int signo, int code);
 /* May a process that does not return to the runtime be killed at a place of this kind? Pure. */
 bool esi_kill_decide(enum esi_module_kind at, bool at_leaf, enum esi_module_kind caller);
 
-/* The rule in words: "rule 5: in a leaf function of libc called by marked code". Static text.
+/* The rule in words: "rule 5: in a function of libc that holds no lock". Static text.
  * Async-signal-safe. */
 const char *esi_fault_rule_text(enum esi_fault_rule rule);
 

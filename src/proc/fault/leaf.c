@@ -1,6 +1,8 @@
 /* proc/fault/leaf.c - lists the leaf functions of libc.
  *
- * Some leaf functions call each other (strncat calls strnlen), so finding the caller may take a few steps. */
+ * A variant in assembly may jump into the code of another variant. So a call is recognised by the function that
+ * the caller has named, wherever that has gone since. After a tail call or a call through a pointer there is no
+ * such name. Then the frames decide, and the innermost may be in code into which a leaf function branches. */
 #include <stddef.h>
 #include "proc/fault/leaf.h"
 #include "proc/fault/libc_code.h"
@@ -12,7 +14,8 @@ static const char *const names[] = {
     "memcpy", "memmove", "mempcpy", "memset", "memcmp", "memchr", "memrchr", "rawmemchr", "memccpy", "memmem",
     "bcmp", "bcopy", "bzero", "explicit_bzero", "memset_explicit", "__memcmpeq", "strlen", "strnlen",
     "strcpy", "strncpy", "stpcpy", "stpncpy", "strcat", "strncat", "strlcpy", "strlcat", "strcmp", "strncmp",
-    "strcasecmp", "strncasecmp", "strchr", "strchrnul", "strrchr", "strstr", "strspn", "strcspn", "strpbrk",
+    "strcasecmp", "strncasecmp", "strcasecmp_l", "strncasecmp_l",
+    "strchr", "strchrnul", "strrchr", "strstr", "strspn", "strcspn", "strpbrk",
     "strsep", "strcasestr", "strtok_r", "wcslen", "wcsnlen", "wcscpy", "wcsncpy", "wcpcpy", "wcpncpy",
     "wcscat", "wcsncat", "wcslcpy", "wcslcat", "wcscmp", "wcsncmp", "wcschr", "wcsrchr", "wmemcpy",
     "wmemmove", "wmempcpy", "wmemset", "wmemcmp", "wmemchr", NULL};
@@ -29,18 +32,21 @@ static const char *const fortified_names[] = {
 static const char *const number_names[] = {
     "atoi", "atol", "atoll", "atof", "strtol", "strtoul", "strtoll", "strtoull", "strtod", "strtof",
     "__isoc23_strtol", "__isoc23_strtoul", "__isoc23_strtoll", "__isoc23_strtoull", NULL};
+
+/* These only call their caller's function. */
+static const char *const search_names[] = {"bsearch", "lfind", "tfind", "twalk", "twalk_r", NULL};
 /* clang-format on */
 
-enum { STEPS_MAX = 4 };
-
-static struct esi_libc_set leaves;
+static struct esi_libc_set leaves, shared;
 
 void esi_leaves_start(void)
 {
     if (leaves.count > 0)
         return;
     esi_libc_set_add(&leaves, names, false);
+    esi_libc_set_add_branches(&shared, &leaves);
     esi_libc_set_add(&leaves, fortified_names, false);
+    esi_libc_set_add(&leaves, search_names, true);
     esi_libc_set_add(&leaves, number_names, true);
 }
 
@@ -49,15 +55,15 @@ bool esi_leaf_holds(uintptr_t pc)
     return esi_libc_set_holds(&leaves, pc);
 }
 
-bool esi_leaf_caller(struct esi_frame frame, struct esi_stack_span stack, struct esi_frame *out)
+bool esi_leaf_is(const struct esi_libc_call *call)
 {
-    for (int step = 0; step <= STEPS_MAX; step++) {
-        if (!esi_leaf_holds(frame.pc)) {
-            *out = frame;
-            return true;
-        }
-        if (!esi_unwind_step(&frame, stack))
+    if (esi_leaf_holds(call->imported))
+        return true;
+    /* The variants call nothing. A neighbour that `shared` holds by mistake needs a frame to hold a lock. */
+    const bool is_in_variant = call->is_frameless && esi_libc_set_holds(&shared, call->places[0]);
+    for (int i = is_in_variant ? 1 : 0; i < call->count; i++) {
+        if (!esi_leaf_holds(call->places[i]))
             return false;
     }
-    return false;
+    return true;
 }

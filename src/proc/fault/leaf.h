@@ -9,7 +9,7 @@
 
 #include <stdbool.h>
 #include <stdint.h>
-#include "backtrace/unwind.h"
+#include "proc/fault/libc_code.h"
 
 /* Finds the leaf functions. Call it after esi_module_kinds_start(), while no process runs. */
 void esi_leaves_start(void);
@@ -17,8 +17,7 @@ void esi_leaves_start(void);
 /* Is `pc` in a leaf function? Async-signal-safe. */
 bool esi_leaf_holds(uintptr_t pc);
 
-/* Finds the nearest frame, from `frame` outwards, that is not in a leaf function. False: not found in a few
- * steps. Async-signal-safe. */
-bool esi_leaf_caller(struct esi_frame frame, struct esi_stack_span stack, struct esi_frame *out);
+/* Is `call` one of a leaf function? Async-signal-safe. */
+bool esi_leaf_is(const struct esi_libc_call *call);
 
 #endif

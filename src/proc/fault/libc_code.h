@@ -9,7 +9,7 @@
 #include <stdint.h>
 #include "backtrace/unwind.h"
 
-enum { ESI_LIBC_SET_MAX = 128 };
+enum { ESI_LIBC_SET_MAX = 192 };
 
 /* Some functions of libc. All zero: none. Written while no process runs; read by signal handlers. libc is
  * never unloaded, so a set stays valid for all later nodes. */
@@ -25,16 +25,24 @@ struct esi_libc_set {
  * place on the stack. Call it after esi_module_kinds_start(). */
 void esi_libc_set_add(struct esi_libc_set *set, const char *const names[], bool with_tail_calls);
 
+/* Adds the functions into which one of `from` may branch, conditionally too, and not only to their beginning.
+ * On x86-64 that includes some neighbours which are not reached. `from` may be `set`: one step is followed. */
+void esi_libc_set_add_branches(struct esi_libc_set *set, const struct esi_libc_set *from);
+
 /* Is `pc` in one of the functions? Async-signal-safe. */
 bool esi_libc_set_holds(const struct esi_libc_set *set, uintptr_t pc);
 
 /* The frames of libc at the inner end of a stack. */
-enum { ESI_LIBC_CALL_FRAMES = 20 };
+enum { ESI_LIBC_CALL_FRAMES = 40 };
 struct esi_libc_call {
     int count;                              /* at least 1 */
     uintptr_t places[ESI_LIBC_CALL_FRAMES]; /* innermost first; the last is in the function that was called */
     struct esi_stack_span words;            /* the part of the stack that these frames use */
+    bool is_frameless;                      /* the innermost function has put nothing on the stack */
+    struct esi_frame outermost;             /* the last frame in libc */
     struct esi_frame caller;                /* the first frame outside libc */
+    /* The function that the caller's instruction names; 0: it names none, or has led to a tail call. */
+    uintptr_t imported;
 };
 
 /* Follows the frames from `at` out of libc. False: `at` is not in libc, or the caller is not found.

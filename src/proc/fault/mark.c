@@ -12,14 +12,18 @@
 #include "proc/fault/cxx_runtime.h"
 #include "proc/fault/module_kind.h"
 #include "proc/libc/aborts.h"
+#include "proc/libc/free_checks.h"
 #include "proc/libc/lookups.h"
+#include "proc/libc/sort.h"
+#include "proc/libc/stdio_checks.h"
 #include "proc/libc/texts.h"
 #include "proc/libc/times.h"
 #include "proc/libc/tokens.h"
 
 /* For all code in which a fault ends only its process. */
-static const struct esi_import *const tables[] = {esi_assert_imports, esi_lookup_imports, esi_text_imports,
-                                                  esi_time_imports, esi_token_imports};
+static const struct esi_import *const tables[] = {esi_assert_imports, esi_free_imports,  esi_lookup_imports,
+                                                  esi_sort_imports,   esi_stdio_imports, esi_text_imports,
+                                                  esi_time_imports,   esi_token_imports};
 
 /* NULL in a static program. */
 static const struct link_map *mark_map_of(const void *address)

@@ -12,6 +12,7 @@
 #include "proc/fault/module_kind.h"
 #include "proc/fault/report_text.h"
 #include "proc/fault/error_trace.h"
+#include "proc/libc/check.h"
 #include "proc/node/hooks.h"
 #include "proc/process/label.h"
 #include "proc/schedule/retire.h"
@@ -63,6 +64,8 @@ static bool report_append_place(struct esi_text *text, uintptr_t pc)
 {
     struct esi_symbol symbol;
     esi_symbol_find(pc, true, &symbol);
+    if (esi_symbol_needs_outer_line(&symbol))
+        esi_symbol_find_outer(pc, &symbol);
     esi_symbol_text_and_line(&symbol, pc, text);
     return symbol.function[0] != '\0';
 }
@@ -72,7 +75,8 @@ static bool is_of_the_runtime(uintptr_t pc)
 {
     struct esi_symbol symbol;
     esi_symbol_find(pc, false, &symbol);
-    return strncmp(symbol.function, "esi_", 4) == 0 || esi_module_kind_of(pc) == ESI_MODULE_RUNTIME;
+    return strncmp(symbol.function, "esi_", 4) == 0 || esi_checks_hold(pc) ||
+           esi_module_kind_of(pc) == ESI_MODULE_RUNTIME;
 }
 
 /* Is `pc` in the function of ES_MAIN? Its only caller is a function that ES_MAIN also generates. */
@@ -312,14 +316,16 @@ static void add_relatives(struct esi_report_text *r, struct esi_process *p)
     add_ancestors(r, p);
 }
 
+static size_t stack_bytes_of(const struct esi_process *p)
+{
+    return p->fiber.stack ? (size_t)ESI_STACK_MIN << p->fiber.stack->size_class : ESI_STACK_DEFAULT;
+}
+
 static void add_overflow(struct esi_report_text *r, struct esi_process *p)
 {
-    size_t bytes =
-        p->fiber.stack ? (size_t)(p->fiber.stack->high - p->fiber.stack->guard_low) - ESI_STACK_GUARD : 0;
-    size_t kib = (bytes + 4095) / 4096 * 4;
     append_process(&r->heading, p);
     esi_text_str(&r->heading, " overflowed its ");
-    esi_text_u64(&r->heading, kib);
+    esi_text_u64(&r->heading, stack_bytes_of(p) / 1024);
     esi_text_str(&r->heading, " KiB stack");
 }
 
@@ -334,6 +340,9 @@ static const char *hint_for_address(const struct esi_process *p, const struct es
         return "a NULL pointer was used";
     if (touch == ESI_TOUCH_ADDRESS && p->fiber.stack && esi_stack_guard_holds(p->fiber.stack, fault->address))
         return "the address lies below the process's stack, which is not used up";
+    if (touch == ESI_TOUCH_ADDRESS && p->fiber.stack &&
+        esi_stack_upper_guard_holds(p->fiber.stack, fault->address))
+        return "the address lies above the process's stack: a local array may have been overrun";
     if (touch != ESI_TOUCH_UNKNOWN || fault->code != SI_KERNEL)
         return NULL;
     return is_bus ? "the address cannot exist"
@@ -372,28 +381,37 @@ static bool add_gift(struct esi_report_text *r, const struct esi_fault *fault)
     return true;
 }
 
+static const char *hint_for_kind(enum esi_fault_kind kind)
+{
+    switch (kind) {
+    case ESI_FAULT_WRONG_FREE:
+        return "free() got memory of es_new() or es_alloc(): use es_free()";
+    case ESI_FAULT_FORTIFY:
+        return "_FORTIFY_SOURCE refused the call: a buffer is too small, or an argument is invalid";
+    case ESI_FAULT_PROTECTOR:
+        return "the stack protector found that a local array of this function was overrun";
+    case ESI_FAULT_FREE_OF_STACK:
+        return "free() or realloc() got the address of a local variable, and not one of malloc()";
+    case ESI_FAULT_NO_STREAM:
+        return "the FILE * is no open stream: it was closed before, or never opened";
+    default:
+        return NULL;
+    }
+}
+
 static void add_fault_hint(struct esi_report_text *r, struct esi_process *p, const struct esi_fault *fault)
 {
     if (fault->kind == ESI_FAULT_STACK_OVERFLOW) {
         struct esi_text *text = esi_report_text_field(r);
-        size_t bytes =
-            p->fiber.stack ? (size_t)(p->fiber.stack->high - p->fiber.stack->low) : ESI_STACK_DEFAULT;
         esi_text_str(text, "spawn it with ES_WITH(.stack_size_bytes = ");
-        esi_text_u64(text, (bytes / 4096 + 1) * 4096 * 4);
+        esi_text_u64(text, 4 * stack_bytes_of(p));
         esi_text_str(text, "), keep large arrays off the stack, or use es_on_big_stack()");
         esi_report_text_finish(r, "hint");
         return;
     }
-    if (fault->kind == ESI_FAULT_WRONG_FREE) {
-        esi_report_text_say(r, "hint", "free() got memory of es_new() or es_alloc(): use es_free()");
-        return;
-    }
-    if (fault->kind == ESI_FAULT_FORTIFY) {
-        esi_report_text_say(
-            r, "hint", "_FORTIFY_SOURCE refused the call: a buffer is too small, or an argument is invalid");
-        return;
-    }
-    const char *hint = add_gift(r, fault) ? NULL : hint_for_address(p, fault);
+    const char *hint = hint_for_kind(fault->kind);
+    if (!hint && !add_gift(r, fault))
+        hint = hint_for_address(p, fault);
     if (hint)
         esi_report_text_say(r, "hint", hint);
 }
@@ -564,6 +582,21 @@ void esi_report_below_library(struct esi_process *p, uintptr_t library, es_term 
     esi_print_short(&r->heading, reason);
     add_library(r, library);
     esi_report_text_say(r, "hint", "let the callback return, and end the process after the library's call");
+    esi_report_text_publish(r);
+}
+
+void esi_report_exit_call(struct esi_process *p, int status, const uintptr_t *frames, int count)
+{
+    struct esi_report_text *r = esi_report_text_begin(ESI_LOG_ERROR, "E0102", p->id);
+    if (!r)
+        return;
+    append_process(&r->heading, p);
+    esi_text_str(&r->heading, " called exit(");
+    esi_text_i64(&r->heading, status);
+    esi_text_str(&r->heading, "), which ends the program");
+    add_frames(r, p, frames, count);
+    esi_report_text_say(r, "hint",
+                        "es_exit() ends only the process; an isolated child contains a library's exit()");
     esi_report_text_publish(r);
 }
 

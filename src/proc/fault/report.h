@@ -45,6 +45,10 @@ bool esi_report_wants_exit(es_term reason);
  * that `p` stored (error_trace.h). In the runtime, on behalf of `p`. */
 void esi_report_held(struct esi_process *p, int64_t count);
 
+/* Reports E0102, whatever the limit and ES_REPORTS say: `p` has called exit(), at `frames[0]`; return addresses
+ * follow. In the thread that runs `p`, which cannot be killed meanwhile. */
+void esi_report_exit_call(struct esi_process *p, int status, const uintptr_t *frames, int count);
+
 /* What the watchdog knows about a process that ran for a long time without a call of the runtime. */
 struct esi_long_run {
     uint64_t id;

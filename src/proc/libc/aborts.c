@@ -1,11 +1,33 @@
 /* proc/libc/aborts.c - see aborts.h. */
 #include "proc/libc/aborts.h"
 
-#include <stddef.h>
-#include <engset/libc.h>
+#include <stdlib.h>
+#include "proc/fault/facts.h"
+#include "proc/fault/fault.h"
+#include "proc/fault/panic.h"
+
+static esi_function *original_stack_chk_fail;
+
+/* The guard above the stack has kept the damage within it. Only the branches of es_par have data there. */
+static __attribute__((noinline)) void aborts_stack_chk_fail(void)
+{
+    const struct esi_frame at = ESI_FRAME_OF_CALLER();
+    const struct esi_process *self = esi_fault_process_of(esi_worker_self());
+    const bool is_on_own_stack = self && self->fiber.stack && esi_stack_holds(self->fiber.stack, at.sp);
+    if (is_on_own_stack && self->frame_refs) {
+        const struct esi_dump_cause cause = {
+            .text = "stack smashing", .rule = ESI_RULE_OVERRUN, .signo = SIGABRT, .at = at};
+        esi_panic_write(&cause);
+        abort();
+    }
+    if (is_on_own_stack)
+        esi_fault_raise(&at, ESI_FAULT_PROTECTOR);
+    original_stack_chk_fail();
+}
 
 const struct esi_import esi_assert_imports[] = {
     {.name = "__assert_fail", .replacement = (esi_function *)esi_assert_failed},
+    {.name = "__stack_chk_fail", .replacement = aborts_stack_chk_fail, .original = &original_stack_chk_fail},
     {.name = NULL},
 };
 

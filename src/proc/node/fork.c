@@ -6,20 +6,21 @@
 #include <pthread.h>
 #include <signal.h>
 #include <unistd.h>
+#include "base/last_message.h"
 #include "proc/schedule/worker.h"
 
 enum { MISUSED = 70 };
 
 static pthread_once_t once = PTHREAD_ONCE_INIT;
 static sigset_t mask;
-static bool is_copy;
+bool esi_is_forked_copy;
 
 static void in_the_copy(void)
 {
     struct esi_worker *w = esi_worker_self();
     if (!w)
         return;
-    is_copy = true;
+    esi_is_forked_copy = true;
     /* relaxed: there is no other thread. */
     atomic_store_explicit(&w->lost, ESI_LOST_STRANDED, memory_order_relaxed);
     pthread_sigmask(SIG_SETMASK, &mask, NULL);
@@ -42,9 +43,8 @@ void esi_fork_check(void)
     static const char message[] = "engset: a process's code called fork() and then the runtime, in the copy, "
                                   "which has no schedulers. Between fork() and "
                                   "exec only system calls may be made; es_child_start() starts a program.\n";
-    if (!is_copy)
+    if (!esi_fork_is_copy())
         return;
-    if (write(STDERR_FILENO, message, sizeof message - 1) < 0)
-        _exit(MISUSED);
+    esi_last_write(message, sizeof message - 1);
     _exit(MISUSED);
 }

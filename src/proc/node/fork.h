@@ -6,6 +6,15 @@
 #ifndef PROC_NODE_FORK_H
 #define PROC_NODE_FORK_H
 
+#include <stdbool.h>
+
+/* Is this OS process a copy that a process's code has made by fork()? Async-signal-safe. */
+extern bool esi_is_forked_copy __attribute__((visibility("hidden")));
+static inline bool esi_fork_is_copy(void)
+{
+    return esi_is_forked_copy;
+}
+
 /* The node starts: saves the signal mask of the calling thread for such a copy. The thread of es_run(). */
 void esi_fork_start(void);
 

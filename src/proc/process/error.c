@@ -3,18 +3,14 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
-#include "proc/process/process.h"
-#include "proc/schedule/schedule.h"
+#include "proc/process/error.h"
 
-static __thread struct {
-    es_err last_error;
-    char detail[ESI_DETAIL_BYTES];
-} outside __attribute__((tls_model("initial-exec")));
+__thread struct esi_thread_error esi_outside_error;
 
 es_err esi_fail(struct esi_process *self, es_err error, const char *format, ...)
 {
     va_list arguments;
-    char *detail = outside.detail;
+    char *detail = esi_outside_error.detail;
     if (self) {
         struct esi_process_extra *extra = esi_process_extra(self);
         self->forgot_error = !extra;
@@ -27,7 +23,7 @@ es_err esi_fail(struct esi_process *self, es_err error, const char *format, ...)
             return error;
         detail = extra->detail;
     } else {
-        outside.last_error = error;
+        esi_outside_error.last_error = error;
     }
     va_start(arguments, format);
     vsnprintf(detail, ESI_DETAIL_BYTES, format, arguments);
@@ -51,39 +47,4 @@ void esi_explanation_free(struct esi_process *p)
         return;
     esi_block_free(p->extra->explanation, ESI_DETAIL_BYTES);
     p->extra->explanation = NULL;
-}
-
-/* Formatted before the runtime is entered: a bad pointer among the arguments ends only the caller. */
-es_err es_fail(es_err error, const char *format, ...)
-{
-    char detail[ESI_DETAIL_BYTES];
-    va_list arguments;
-    va_start(arguments, format);
-    vsnprintf(detail, sizeof detail, format, arguments);
-    va_end(arguments);
-    struct esi_process *self = esi_enter();
-    esi_fail(self, error, "%s", detail);
-    if (self)
-        esi_leave();
-    return error;
-}
-
-es_err es_last_error(void)
-{
-    struct esi_process *self = esi_enter();
-    if (!self)
-        return outside.last_error;
-    es_err error = self->forgot_error ? ES_ENOMEM : self->extra ? self->extra->last_error : ES_OK;
-    esi_leave();
-    return error;
-}
-
-const char *es_last_detail(void)
-{
-    struct esi_process *self = esi_enter();
-    if (!self)
-        return outside.detail;
-    const char *detail = self->extra && self->extra->detail ? self->extra->detail : "";
-    esi_leave();
-    return detail;
 }

@@ -1,0 +1,12 @@
+/* proc/libc/sort.h - replaces qsort() by a function that ends its process in the comparison, if the stack has
+ * run out in qsort().
+ *
+ * A comparison that sorts again would use up the reserve, too, before qsort() returns (fault/overflow.h). */
+#ifndef PROC_LIBC_SORT_H
+#define PROC_LIBC_SORT_H
+
+#include "platform/imports.h"
+
+extern const struct esi_import esi_sort_imports[];
+
+#endif

@@ -1,0 +1,10 @@
+/* proc/libc/stdio_checks.h - replaces the functions of stdio that lock a stream by ones that check their
+ * arguments first (check.h). */
+#ifndef PROC_LIBC_STDIO_CHECKS_H
+#define PROC_LIBC_STDIO_CHECKS_H
+
+#include "platform/imports.h"
+
+extern const struct esi_import esi_stdio_imports[];
+
+#endif

@@ -1,0 +1,47 @@
+/* library.c - a shared library that knows nothing of Engset. */
+#include <assert.h>
+#include <pthread.h>
+#include <stdlib.h>
+
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+static volatile int sink;
+
+int library_read(const int *address)
+{
+    return *address;
+}
+
+void library_assert(int condition)
+{
+    assert(condition);
+}
+
+void library_abort(void)
+{
+    abort();
+}
+
+void library_exit(int status)
+{
+    exit(status);
+}
+
+/* Holds its lock at the bottom. */
+__attribute__((noinline)) int library_recurse(int depth)
+{
+    volatile char frame[300];
+    frame[0] = 1;
+    if (depth > 0)
+        return library_recurse(depth - 1) + frame[0];
+    pthread_mutex_lock(&lock);
+    sink = atoi("1");
+    pthread_mutex_unlock(&lock);
+    return 0;
+}
+
+void library_call_locked(void (*callback)(void))
+{
+    pthread_mutex_lock(&lock);
+    callback();
+    pthread_mutex_unlock(&lock);
+}

@@ -1,0 +1,12 @@
+# Ordinary bugs of C, in programs that are built as a user builds them. A sanitizer would find the bugs first.
+faults_python = import('python').find_installation()
+faults_compiler = cc.get_id()
+foreach way : ['plain', 'fortified', 'unoptimised', 'static_runtime']
+  test('faults/table_' + way, faults_python,
+    args: [files('test_table.py'), libengset.get_shared_lib(), libengset.get_static_lib(), faults_compiler, way],
+    suite: ['faults', 'compiler'], env: test_env, timeout: 600)
+endforeach
+foreach name, suites : {'storm': ['compiler'], 'variants': [], 'system_calls': [], 'full_stderr': [], 'costs': ['all']}
+  test('faults/' + name, faults_python, args: [files('test_many.py'), libengset.get_shared_lib(), faults_compiler, name],
+    suite: ['faults'] + suites, env: test_env, timeout: 600)
+endforeach
