@@ -3,6 +3,7 @@
 
 #include <string.h>
 #include "backtrace/module.h"
+#include "backtrace/unwind.h"
 
 /* Copies code of `module`. False: the bytes are not all its code. */
 static __attribute__((unused)) bool code_read(const struct esi_module *module, uintptr_t at, void *out,
@@ -24,18 +25,26 @@ static uintptr_t operand_before(uintptr_t end)
     return end + (uintptr_t)(intptr_t)distance;
 }
 
-/* Returns the address of the table's entry that the call before `back` uses, or 0. */
-static uintptr_t call_slot(const struct esi_module *module, uintptr_t back)
+enum { DIRECT_BYTES = 5, INDIRECT_BYTES = 6, ENDBR_BYTES = 4, STUB_BYTES = 8, STEP_BYTES = 1 };
+
+/* Returns where the direct call, or jump, that ends at `end` leads; 0: there is none. */
+static uintptr_t branch_target(const struct esi_module *module, uintptr_t end, bool is_call)
 {
-    enum { INDIRECT_BYTES = 6, ENDBR_BYTES = 4, STUB_BYTES = 8 };
+    uint8_t code[DIRECT_BYTES];
+    if (!code_read(module, end - DIRECT_BYTES, code, sizeof code) || code[0] != (is_call ? 0xe8 : 0xe9))
+        return 0;
+    return operand_before(end);
+}
+
+/* Returns the address of the table's entry that the call, or jump, before `end` uses; 0: none. */
+static uintptr_t branch_slot(const struct esi_module *module, uintptr_t end, bool is_call)
+{
     uint8_t code[STUB_BYTES];
-    if (!code_read(module, back - INDIRECT_BYTES, code, INDIRECT_BYTES))
+    if (!code_read(module, end - INDIRECT_BYTES, code, INDIRECT_BYTES))
         return 0;
-    if (code[0] == 0xff && code[1] == 0x15) /* call *offset(%rip) */
-        return operand_before(back);
-    if (code[1] != 0xe8) /* call offset */
-        return 0;
-    uintptr_t stub = operand_before(back);
+    if (code[0] == 0xff && code[1] == (is_call ? 0x15 : 0x25)) /* *offset(%rip) */
+        return operand_before(end);
+    uintptr_t stub = branch_target(module, end, is_call);
     if (code_read(module, stub, code, ENDBR_BYTES) && memcmp(code, "\xf3\x0f\x1e\xfa", ENDBR_BYTES) == 0)
         stub += ENDBR_BYTES;
     if (!code_read(module, stub, code, STUB_BYTES))
@@ -52,14 +61,25 @@ static intptr_t sign_extended(uint32_t value, unsigned bits)
     return (int32_t)(value << (32 - bits)) >> (32 - bits);
 }
 
-/* As above. A stub begins with `adrp x16, page` and `ldr x17, [x16, offset]`. */
-static uintptr_t call_slot(const struct esi_module *module, uintptr_t back)
+enum { STEP_BYTES = 4 };
+
+/* As above. */
+static uintptr_t branch_target(const struct esi_module *module, uintptr_t end, bool is_call)
 {
-    const uint32_t bl = 0x94000000, bti = 0xd503245f, adrp = 0x90000010, ldr = 0xf9400211;
-    uint32_t code[2];
-    if (!code_read(module, back - sizeof *code, code, sizeof *code) || (code[0] & 0xfc000000) != bl)
+    const uint32_t bl = 0x94000000, b = 0x14000000;
+    uint32_t code;
+    if (!code_read(module, end - sizeof code, &code, sizeof code) ||
+        (code & 0xfc000000) != (is_call ? bl : b))
         return 0;
-    uintptr_t stub = back - sizeof *code + (uintptr_t)(sign_extended(code[0], 26) * 4);
+    return end - sizeof code + (uintptr_t)(sign_extended(code, 26) * 4);
+}
+
+/* As above. A stub begins with `adrp x16, page` and `ldr x17, [x16, offset]`. */
+static uintptr_t branch_slot(const struct esi_module *module, uintptr_t end, bool is_call)
+{
+    const uint32_t bti = 0xd503245f, adrp = 0x90000010, ldr = 0xf9400211;
+    uint32_t code[2];
+    uintptr_t stub = branch_target(module, end, is_call);
     if (code_read(module, stub, code, sizeof *code) && code[0] == bti)
         stub += sizeof *code;
     if (!code_read(module, stub, code, sizeof code) || (code[0] & 0x9f00001f) != adrp ||
@@ -72,19 +92,53 @@ static uintptr_t call_slot(const struct esi_module *module, uintptr_t back)
 
 #else
 
-static uintptr_t call_slot(const struct esi_module *module, uintptr_t back)
+enum { STEP_BYTES = 1 };
+
+static uintptr_t branch_target(const struct esi_module *module, uintptr_t end, bool is_call)
 {
-    (void)module, (void)back;
+    (void)module, (void)end, (void)is_call;
     return 0;
+}
+
+static uintptr_t branch_slot(const struct esi_module *module, uintptr_t end, bool is_call)
+{
+    return branch_target(module, end, is_call);
 }
 
 #endif
 
-__attribute__((no_sanitize("address", "thread"))) uintptr_t esi_import_called(uintptr_t return_address)
+static __attribute__((no_sanitize("address", "thread"))) uintptr_t branch_import(uintptr_t end, bool is_call)
 {
-    const struct esi_module *module = esi_module_of(return_address - 1);
-    const uintptr_t slot = module && module->is_lasting ? call_slot(module, return_address) : 0;
+    const struct esi_module *module = esi_module_of(end - 1);
+    const uintptr_t slot = module && module->is_lasting ? branch_slot(module, end, is_call) : 0;
     if (!slot || slot % sizeof slot != 0 || !esi_module_holds(module, slot))
         return 0;
     return *(const volatile uintptr_t *)slot;
+}
+
+uintptr_t esi_import_called(uintptr_t return_address)
+{
+    return branch_import(return_address, true);
+}
+
+uintptr_t esi_function_called(uintptr_t return_address)
+{
+    const struct esi_module *module = esi_module_of(return_address - 1);
+    if (!module || !module->is_lasting || branch_slot(module, return_address, true))
+        return 0;
+    return branch_target(module, return_address, true);
+}
+
+/* The bytes are not decoded in order. Those that only look like a jump do not lead to that import. */
+uintptr_t esi_tail_call_find(uintptr_t function, uintptr_t callee)
+{
+    uintptr_t start, end, callee_start, callee_end, found = 0;
+    if (!esi_function_bounds(function, &start, &end) || start != function ||
+        !esi_function_bounds(callee, &callee_start, &callee_end))
+        return 0;
+    for (uintptr_t at = start + STEP_BYTES; at <= end; at += STEP_BYTES) {
+        if (branch_import(at, false) == callee_start)
+            found = found ? start + 1 : at;
+    }
+    return found;
 }

@@ -9,4 +9,12 @@
  * Async-signal-safe. */
 uintptr_t esi_import_called(uintptr_t return_address);
 
+/* The same for a direct call of a function in the caller's own module. */
+uintptr_t esi_function_called(uintptr_t return_address);
+
+/* Finds the jump with which `function` ends in the imported function that holds `callee`. Such a tail call leaves
+ * no frame. Returns the address behind the jump, or behind the function's first byte if there are several;
+ * 0: there is none. Async-signal-safe. */
+uintptr_t esi_tail_call_find(uintptr_t function, uintptr_t callee);
+
 #endif

@@ -53,21 +53,56 @@ static bool frame_is_stale(struct esi_frame frame, struct esi_stack_span span)
     return false;
 }
 
+/* Takes the words at `at` for a saved frame pointer and a return address. */
+static bool frame_at(uintptr_t at, struct esi_stack_span span, struct esi_frame *out)
+{
+    *out = (struct esi_frame){.is_call = true};
+    if (!esi_stack_read(span, at, &out->fp) || !esi_stack_read(span, at + sizeof at, &out->pc))
+        return false;
+    out->pc = esi_without_signature(out->pc);
+#if defined(__aarch64__)
+    out->sp = out->fp;
+#else
+    out->sp = at + 2 * sizeof at;
+#endif
+    return true;
+}
+
 bool esi_frame_search_caller(struct esi_frame *frame, struct esi_stack_span span)
 {
-    struct esi_frame caller = {.is_call = true};
-    for (uintptr_t at = frame->sp; at - frame->sp < SEARCH_BYTES && esi_stack_read(span, at, &caller.fp) &&
-                                   esi_stack_read(span, at + sizeof at, &caller.pc);
+    struct esi_frame caller;
+    for (uintptr_t at = frame->sp; at - frame->sp < SEARCH_BYTES && frame_at(at, span, &caller);
          at += sizeof at) {
-        caller.pc = esi_without_signature(caller.pc);
-#if defined(__aarch64__)
-        caller.sp = caller.fp;
-#else
-        caller.sp = at + 2 * sizeof at;
-#endif
         if (caller.sp > at && esi_module_of(caller.pc) && call_may_lead_to(caller.pc, frame->pc - 1) &&
             frame_leads_to_top(caller, span) && !frame_is_stale(caller, span)) {
             *frame = caller;
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A pointer to a function would pass for a return address of the function before it. */
+static bool is_function_pointer(uintptr_t word)
+{
+    uintptr_t start, end;
+    return esi_function_bounds(word, &start, &end) && start == word;
+}
+
+bool esi_frame_step_or_search(struct esi_frame *frame, struct esi_stack_span span)
+{
+    const struct esi_frame before = *frame;
+    if (esi_unwind_step(frame, span) && (frame->sp > before.sp || !before.is_call))
+        return true;
+    *frame = before;
+    if (span.high - before.sp <= OUTERMOST_FRAME_BYTES && esi_module_of(before.pc))
+        return false;
+    struct esi_frame found;
+    const uintptr_t first = (before.sp & ~(uintptr_t)7) - sizeof first;
+    for (uintptr_t at = first; at - first < SEARCH_BYTES && frame_at(at, span, &found); at += sizeof at) {
+        if (found.sp > at + sizeof at && esi_module_of(found.pc) && !is_function_pointer(found.pc) &&
+            frame_leads_to_top(found, span)) {
+            *frame = found;
             return true;
         }
     }

@@ -12,6 +12,7 @@
 #include "proc/fault/module_kind.h"
 #include "proc/fault/place.h"
 #include "backtrace/search.h"
+#include "proc/libc/check.h"
 #include "proc/schedule/hibernate.h"
 
 enum { SAMPLE_PERIOD_NS = 100000, WAIT_MS = 2000, WAIT_IN_PROCESS_MS = 200 };
@@ -152,7 +153,7 @@ static void frame_resolve(uintptr_t pc, struct esi_source_frame *out)
     const char *name = out->symbol.function;
     esi_symbol_find(pc, true, &out->symbol);
     out->is_program = esi_module_kind_of(pc) == ESI_MODULE_MARKED && strncmp(name, "es_", 3) != 0 &&
-                      strncmp(name, "esi_", 4) != 0;
+                      strncmp(name, "esi_", 4) != 0 && !esi_checks_hold(pc);
     if (out->is_program && strstr(out->symbol.file, ".h"))
         esi_symbol_find_outer(pc, &out->symbol);
     /* In a static link the runtime is in the program's module. None of its files has the mark. */

@@ -157,7 +157,9 @@ static bool import_redirect(const struct module *module, const struct esi_import
                             bool is_for_calls)
 {
     void *definition = definition_of(import->name);
-    if (!definition || !slot_leads_to(module, slot, is_for_calls, import->name, definition))
+    const bool is_replaced =
+        import->instead_of && __atomic_load_n(slot, __ATOMIC_RELAXED) == import->instead_of;
+    if (!definition || !(is_replaced || slot_leads_to(module, slot, is_for_calls, import->name, definition)))
         return true;
     if (import->va_list_name) {
         const bool is_of_libc = definition == definition_below("libc.so.6", import->name);

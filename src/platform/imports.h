@@ -23,6 +23,7 @@ struct esi_import {
     /* For a variadic function of libc: `*original` gets the function of this name, which takes a va_list. The
      * row is left out if another library replaces `name`. */
     const char *va_list_name;
+    esi_function *instead_of; /* the replacement of another table, whose place this one takes; or NULL */
 };
 
 /* Makes `module` call the replacements in place of the functions that it imports. Pointers to such a function

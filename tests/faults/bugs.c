@@ -125,7 +125,32 @@ static APART FILE *closed_stream(void)
     return copy;
 }
 
+/* glibc's cache takes seven blocks. The others merge, and keep their first word. */
+static APART FILE *tenth_closed_stream(void)
+{
+    FILE *files[12], *copy = NULL;
+    for (int i = 0; i < 12; i++)
+        files[i] = fopen("/dev/null", "w");
+    copy = hide(files[9]);
+    for (int i = 0; i < 12; i++)
+        fclose(files[i]);
+    return copy;
+}
+
+static APART void print_last(void)
+{
+    printf("<%s>\n", (char *)wild); /* here: printf_in_a_tail_call */
+}
+
+static APART void fill_last(void)
+{
+    memset(null, 1, (size_t)hundred); /* here: memset_in_a_tail_call */
+}
+
 BUG(fclose_twice, 0, fclose(closed_stream()))
+BUG(fputs_after_fclose, 0, fputs("text", tenth_closed_stream()))
+BUG(printf_in_a_tail_call, REPEATS, (print_last(), 0))
+BUG(memset_in_a_tail_call, REPEATS, (fill_last(), 0))
 
 /* ---- local arrays ---- */
 
@@ -141,6 +166,14 @@ static APART int overrun_by_sprintf_in(void)
 {
     char array[16];
     return sprintf(hide(array), "%40d", hundred) + array[0];
+}
+
+static APART int overrun_by_fgets_in(void)
+{
+    static char line[100000];
+    char array[16];
+    FILE *file = fmemopen(memset(line, 'A', sizeof line), sizeof line, "r");
+    return !fgets(hide(array), hundred * 1000, file) + array[0];
 }
 
 static void branch_waits(void)
@@ -160,6 +193,7 @@ static APART int overrun_beside_a_branch(int count)
 BUG(fortify_refuses, 0, checked_strcpy(text, "a text that is too long", 8))
 BUG(overrun_by_a_loop, REPEATS, overrun(16 + hundred / 2))
 BUG(overrun_by_sprintf, REPEATS, overrun_by_sprintf_in())
+BUG(overrun_by_fgets, 0, overrun_by_fgets_in())
 BUG(overrun_to_the_guard, REPEATS, overrun(hundred * 100000))
 BUG(overrun_in_par, 0, overrun_beside_a_branch(16 + hundred / 2))
 BUG(overrun_to_the_guard_in_par, 0, overrun_beside_a_branch(hundred * 100000))
@@ -259,6 +293,18 @@ static int loader_calls_back(struct dl_phdr_info *info, size_t size, void *unuse
     return 1;
 }
 
+static APART void callback_overruns(void)
+{
+    sink = (uintptr_t)overrun(hundred - 36); /* whole words: a part of an address would pass for another one */
+}
+
+static int loader_calls_back_to_overrun(struct dl_phdr_info *info, size_t size, void *unused)
+{
+    (void)info, (void)size, (void)unused;
+    callback_overruns();
+    return 1;
+}
+
 static void *thread_exits(void *unused)
 {
     es_exit(es_am_normal); /* here: misuse_in_thread */
@@ -287,6 +333,9 @@ BUG(library_faults, 0, library_read(null))
 BUG(library_asserts, 0, (library_assert(zero), 0))
 BUG(setenv_wild, 0, setenv("NAME", wild, 1))
 BUG(fault_in_callback, 0, (library_call_locked(callback_faults), 0))
+BUG(overrun_in_callback, 0, (library_call_locked(callback_overruns), 0))
+BUG(overrun_below_the_loader, 0, dl_iterate_phdr(loader_calls_back_to_overrun, NULL))
+BUG(strptime_null, 0, strptime("12345", "%s", null))
 BUG(fault_with_mutex, 0, pthread_mutex_lock(&mutex) + *(volatile int *)null)
 BUG(fault_below_the_loader, 0, dl_iterate_phdr(loader_calls_back, NULL))
 BUG(fault_in_thread, 0, run_in_thread(thread_faults))

@@ -39,9 +39,18 @@ __attribute__((noinline)) int library_recurse(int depth)
     return 0;
 }
 
+/* An overrun in the callback destroys this frame, and not the next. */
+static __attribute__((noinline)) void library_call(void (*callback)(void))
+{
+    volatile char frame[200];
+    frame[0] = 1;
+    callback();
+    sink = frame[0];
+}
+
 void library_call_locked(void (*callback)(void))
 {
     pthread_mutex_lock(&lock);
-    callback();
+    library_call(callback);
     pthread_mutex_unlock(&lock);
 }

@@ -41,7 +41,7 @@ ES_MAIN(args)
         dprintf(STDOUT_FILENO, "damage\n");
         _exit(0);
     }
-    if (strcmp(args.values[1], "fault_in_callback") != 0) /* which leaves the library's lock held */
+    if (!strstr(args.values[1], "_in_callback")) /* which leaves the library's lock held */
         locks_take();
     puts(fate);
 }

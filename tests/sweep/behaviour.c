@@ -346,10 +346,11 @@ SWEEP(esi_interface_call, MAY_END)
 SWEEP(esi_interface_read, TAKES_NOTHING)
 {
     const struct es_interface_request request = {&parcel_name, &term_field, 1, false};
+    const es_term term = es_lend(ES_TUPLE(parcel_name, LETTER)); /* `read` points into it */
     es_term read;
-    EXPECT(TRY(esi_interface_read(&request, 1, false, es_lend(ES_TUPLE(parcel_name, LETTER)), &read)) == 0);
+    EXPECT(TRY(esi_interface_read(&request, 1, false, term, &read)) == 0);
     EXPECT(es_match(read, LETTER));
-    EXPECT(esi_interface_read(&request, 1, true, es_lend(ES_TUPLE(parcel_name, LETTER)), &read) == -1);
+    EXPECT(esi_interface_read(&request, 1, true, term, &read) == -1);
 }
 
 SWEEP(esi_interface_give, TAKES_NOTHING)

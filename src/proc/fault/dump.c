@@ -391,6 +391,7 @@ static void dump_find_program(const struct esi_dump_cause *cause)
     const struct esi_worker *w = esi_worker_self();
     const bool is_linked_in = dump_may_be_program((uintptr_t)dump_find_program);
     bool is_in_runtime = is_linked_in && w && atomic_load_explicit(&w->in_runtime, memory_order_relaxed);
+    const bool is_bounded = span.high == dump_span(cause, 0).high; /* it is a process's stack */
     struct esi_frame frame = esi_frame_first(cause->at, span);
     for (int tried = 0; tried < SYMBOLS_TRIED && !dump.program_symbol.line;) {
         const uintptr_t pc = frame.pc - (frame.is_call ? 1 : 0), sp = frame.sp;
@@ -406,7 +407,7 @@ static void dump_find_program(const struct esi_dump_cause *cause)
             }
         }
         const bool has_caller =
-            esi_unwind_step(&frame, span) || (!tried && esi_frame_search_caller(&frame, span));
+            esi_unwind_step(&frame, span) || (!tried && is_bounded && esi_frame_search_caller(&frame, span));
         if (!has_caller || frame.sp < sp || (frame.sp == sp && frame.pc - 1 == pc))
             break;
     }

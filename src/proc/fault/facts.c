@@ -2,6 +2,8 @@
 #include "proc/fault/facts.h"
 
 #include <unistd.h>
+#include "backtrace/import_call.h"
+#include "proc/fault/error_trace.h"
 #include "proc/fault/fortify.h"
 #include "proc/fault/leaf.h"
 #include "proc/fault/loader.h"
@@ -83,6 +85,7 @@ static void facts_find_place(struct esi_fault_found *found, struct esi_stack_spa
         if (f->at_leaf) {
             found->caller = call.caller;
             found->first = call.outermost;
+            found->callee = frame_place(call.outermost);
         }
     }
 }
@@ -99,16 +102,37 @@ static void facts_find_refusal(struct esi_fault_found *found, struct esi_process
     if (!f->is_fortify && !f->is_wrong_free)
         return;
     found->first = found->caller = call.caller; /* the report begins at the call, not in abort() */
+    found->callee = frame_place(call.outermost);
     f->at_leaf = true;
     f->at = ESI_MODULE_LIBC;
 }
 
-/* A fault in a check of arguments belongs to the code that has passed them. */
+uintptr_t esi_frame_leave_checks(struct esi_frame *frame, struct esi_stack_span span)
+{
+    uintptr_t check = 0;
+    for (uintptr_t place = frame_place(*frame); esi_checks_hold(place) && esi_unwind_step(frame, span);
+         place = frame_place(*frame))
+        check = place;
+    return check;
+}
+
 static void facts_leave_checks(struct esi_fault_found *found, struct esi_stack_span span)
 {
     struct esi_frame frame = found->caller.pc ? found->caller : found->at;
-    while (esi_checks_hold(frame_place(frame)) && esi_unwind_step(&frame, span))
+    const uintptr_t check = esi_frame_leave_checks(&frame, span);
+    if (check) {
         found->first = frame;
+        found->callee = check;
+    }
+}
+
+uintptr_t esi_tail_call_of(const struct esi_process *p, const struct esi_frame *caller, uintptr_t callee)
+{
+    if (!callee)
+        return 0;
+    const bool is_first_call = esi_place_is_below_all(caller->pc - 1);
+    return esi_tail_call_find(is_first_call ? (uintptr_t)p->function : esi_function_called(caller->pc),
+                              callee);
 }
 
 struct esi_fault_found esi_fault_gather(const siginfo_t *info, void *context, struct esi_worker *w,

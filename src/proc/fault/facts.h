@@ -14,6 +14,7 @@ struct esi_fault_found {
     struct esi_frame at;     /* where the signal came */
     struct esi_frame caller; /* of libc, or of an address without code; its pc is 0 if it is not needed */
     struct esi_frame first;  /* where the report begins */
+    uintptr_t callee;        /* in the function of libc, or the check, that the program has called; or 0 */
     struct esi_stack *stack; /* on which the thread was; NULL: none of a process */
     uintptr_t address;
     bool is_return; /* a function has returned into the trap of overflow.h */
@@ -30,6 +31,14 @@ static inline struct esi_process *esi_fault_process_of(struct esi_worker *worker
  * thread, or NULL. `is_nested`: it was handling a fault already. */
 struct esi_fault_found esi_fault_gather(const siginfo_t *info, void *context, struct esi_worker *worker,
                                         bool is_nested);
+
+/* Moves `*frame` out of the checks of arguments: a fault there belongs to the code that has passed them. Returns
+ * a place in the outermost check; 0: `*frame` is in none. */
+uintptr_t esi_frame_leave_checks(struct esi_frame *frame, struct esi_stack_span span);
+
+/* Returns the return address that the function of `p` would have left if it had called `callee`, and not jumped
+ * there. `caller` is the first frame outside `callee`. 0: it was no tail call, or it is not found. */
+uintptr_t esi_tail_call_of(const struct esi_process *p, const struct esi_frame *caller, uintptr_t callee);
 
 /* May `p` be killed at the place where a signal has interrupted it? */
 bool esi_kill_may_leave(const struct esi_process *p, const void *context);

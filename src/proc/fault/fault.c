@@ -80,20 +80,35 @@ static ES_NORETURN void fault_leave(struct esi_worker *w)
     siglongjmp(w->jump, 1);
 }
 
+/* Adds a return address, unless it is 0. */
+static void note_frame(struct esi_fault *fault, uintptr_t return_address)
+{
+    if (return_address)
+        fault->frames[fault->frame_count++] = return_address;
+}
+
+/* Adds `from` and its callers. The first of all frames is a place, not a return address. */
+static void note_frames_from(struct esi_fault *fault, struct esi_frame from, struct esi_stack_span span)
+{
+    const bool is_place = fault->frame_count == 0 && !from.is_call;
+    const int left = ESI_FAULT_FRAMES - fault->frame_count;
+    fault->frame_count += esi_unwind(from, span, fault->frames + fault->frame_count, left);
+    fault->frames[0] -= !is_place;
+    fault->pc = fault->frames[0];
+}
+
 static void note_frames(struct esi_fault *fault, const struct esi_fault_found *found,
-                        struct esi_stack_span span)
+                        const struct esi_process *p)
 {
     struct esi_frame from = found->first;
-    fault->pc = from.pc - (from.is_call ? 1 : 0);
     fault->frame_count = 0;
-    /* a jump to an address without code: unwinding starts at the caller */
-    if (found->facts.at == ESI_MODULE_NONE && found->caller.pc) {
-        fault->frame_count++;
+    if (found->caller.pc && from.sp <= found->caller.sp && from.pc != found->caller.pc) {
+        /* in libc, or at an address without code */
+        fault->frames[fault->frame_count++] = from.pc + (from.is_call ? 0 : 1);
         from = found->caller;
     }
-    fault->frame_count +=
-        esi_unwind(from, span, fault->frames + fault->frame_count, ESI_FAULT_FRAMES - fault->frame_count);
-    fault->frames[0] = fault->pc;
+    note_frame(fault, esi_tail_call_of(p, &from, found->callee));
+    note_frames_from(fault, from, esi_span_of(p));
 }
 
 static const char *signal_name(int signo)
@@ -180,9 +195,9 @@ static ES_NORETURN void fault_contain(struct esi_worker *w, const struct esi_fau
     fault->rule = verdict->rule;
     fault->address = found->address;
     fault->text[0] = '\0';
-    const struct esi_stack_span span = esi_span_of(esi_fault_process_of(w));
-    fault->library = esi_library_frame_find(found->caller.pc ? &found->caller : &found->at, span);
-    note_frames(fault, found, span);
+    const struct esi_process *p = esi_fault_process_of(w);
+    fault->library = esi_library_frame_find(found->caller.pc ? &found->caller : &found->at, esi_span_of(p));
+    note_frames(fault, found, p);
     fault_leave(w);
 }
 
@@ -390,18 +405,23 @@ static bool is_near_the_top(const struct esi_frame *at, struct esi_stack_span st
 
 /* Stores the callers for the report. Unwinding is slow, and when many processes crash most crashes are not
  * reported, so it is done only for a report. */
-static void note_callers(struct esi_fault *fault, const struct esi_frame *at, const struct esi_process *p)
+static void note_callers(struct esi_fault *fault, const struct esi_frame *at, uintptr_t callee,
+                         const struct esi_process *p)
 {
-    fault->frame_count = 1;
+    fault->frame_count = 0;
     fault->is_admitted = esi_report_admits(&fault->suppressed);
-    if (fault->is_admitted && fault->kind != ESI_FAULT_PROTECTOR) /* there the callers are overwritten */
-        fault->frame_count = esi_unwind(*at, esi_span_of(p), fault->frames, ESI_FAULT_FRAMES);
-    fault->frames[0] = fault->pc; /* as for a fault: the first frame is not a return address */
+    note_frame(fault, esi_tail_call_of(p, at, callee));
+    if (fault->is_admitted && fault->kind != ESI_FAULT_PROTECTOR) { /* there the callers are overwritten */
+        note_frames_from(fault, *at, esi_span_of(p));
+        return;
+    }
+    note_frame(fault, at->pc);
+    fault->pc = --fault->frames[0];
 }
 
-/* Ends the calling process, from `at`. Returns if the thread does not run a process's code. */
-static __attribute__((noinline)) void leave_for_abort(const struct esi_frame *at, enum esi_fault_kind kind,
-                                                      const char *text)
+/* Ends the calling process, from `at`. `callee`: as in facts.h. Returns if the thread does not run a process's code. */
+static __attribute__((noinline)) void leave_for_abort(const struct esi_frame *at, uintptr_t callee,
+                                                      enum esi_fault_kind kind, const char *text)
 {
     struct esi_worker *w = esi_worker_self();
     if (!esi_fault_process_of(w) || atomic_load_explicit(&w->in_runtime, memory_order_relaxed) != 0 ||
@@ -416,9 +436,8 @@ static __attribute__((noinline)) void leave_for_abort(const struct esi_frame *at
     fault->kind = kind;
     fault->rule = ESI_RULE_ABORT;
     fault->address = 0;
-    fault->pc = at->pc - 1; /* the call instruction, not the one after it */
     fault->library = esi_library_frame_find(at, esi_span_of(p));
-    note_callers(fault, at, p);
+    note_callers(fault, at, callee, p);
     size_t length = strnlen(text, sizeof fault->text - 1);
     memcpy(fault->text, text, length);
     fault->text[length] = '\0';
@@ -429,13 +448,20 @@ static __attribute__((noinline)) void leave_for_abort(const struct esi_frame *at
 
 void esi_fault_raise(const struct esi_frame *at, enum esi_fault_kind kind)
 {
-    leave_for_abort(at, kind, "");
+    leave_for_abort(at, 0, kind, "");
+}
+
+__attribute__((noinline)) void esi_fault_refuse(enum esi_fault_kind kind)
+{
+    struct esi_frame at = ESI_FRAME_OF_CALLER();
+    const uintptr_t check = esi_frame_leave_checks(&at, esi_span_of(esi_fault_process_of(esi_worker_self())));
+    leave_for_abort(&at, check, kind, "");
 }
 
 __attribute__((noinline)) ES_NORETURN void es_abort(void)
 {
     struct esi_frame at = ESI_FRAME_OF_CALLER();
-    leave_for_abort(&at, ESI_FAULT_ABORT, "");
+    leave_for_abort(&at, 0, ESI_FAULT_ABORT, "");
     abort();
 }
 
@@ -455,7 +481,7 @@ __attribute__((noinline)) ES_NORETURN void esi_assert_failed(const char *conditi
     esi_text_str(&text, ": assertion `");
     esi_text_str(&text, condition);
     esi_text_str(&text, "' failed");
-    leave_for_abort(&at, ESI_FAULT_ABORT, text.bytes);
+    leave_for_abort(&at, 0, ESI_FAULT_ABORT, text.bytes);
     bytes[text.length] = '\n';
     esi_last_write(bytes, text.length + 1);
     abort();

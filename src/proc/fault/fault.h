@@ -69,6 +69,9 @@ void esi_fault_landed(struct esi_worker *worker, struct esi_process *p);
  * where abort() would end the node: in the runtime, in a thread that is no process, below the loader. */
 void esi_fault_raise(const struct esi_frame *at, enum esi_fault_kind kind);
 
+/* The same in a check of arguments (proc/libc/check.h), for the call of that check. */
+void esi_fault_refuse(enum esi_fault_kind kind);
+
 /* Called in the handler of a fault, before the rules are applied. For tests; otherwise NULL. */
 extern void (*esi_fault_test_hook)(void);
 

@@ -11,6 +11,7 @@
 #include <stdatomic.h>
 #include <string.h>
 #include "backtrace/module.h"
+#include "backtrace/search.h"
 #include "backtrace/symbol.h"
 #include "proc/fault/libc_code.h"
 #include "proc/fault/module_kind.h"
@@ -124,7 +125,7 @@ static uintptr_t frame_search(struct esi_frame frame, struct esi_stack_span stac
         } else if (frame_is_of_library(pc, kind)) {
             library = pc;
         }
-    } while (frame_step(&frame, stack));
+    } while (esi_frame_step_or_search(&frame, stack));
     return library; /* the outermost frame may be libc's, of makecontext() */
 }
 

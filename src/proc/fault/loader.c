@@ -8,6 +8,7 @@
 #include <dlfcn.h>
 #include <stddef.h>
 #include "backtrace/module.h"
+#include "backtrace/search.h"
 
 /* Functions of libc that call back while they hold a lock of the loader or of libc. The loader itself is the
  * first entry of `places`. */
@@ -75,8 +76,7 @@ bool esi_loader_calls(struct esi_frame frame, struct esi_stack_span stack)
     if (!may_be_called(frame.sp, stack))
         return false;
     for (int steps = 0; steps < STEPS_MAX; steps++) {
-        uintptr_t sp = frame.sp;
-        if (!esi_unwind_step(&frame, stack) || frame.sp < sp)
+        if (!esi_frame_step_or_search(&frame, stack))
             return false;
         if (is_called_from(frame.pc))
             return true;

@@ -14,8 +14,8 @@
 /* Finds the functions. Call it after esi_module_kinds_start(), while no process runs. */
 void esi_loader_start(void);
 
-/* Was the function at `frame`, or one of its callers, called by the loader? False also if the tables do not
- * lead to the callers. Async-signal-safe. */
+/* Was the function at `frame`, or one of its callers, called by the loader? False also if an overrun has
+ * destroyed all frames of the loader. Async-signal-safe. */
 bool esi_loader_calls(struct esi_frame frame, struct esi_stack_span stack);
 
 #endif

@@ -8,6 +8,7 @@
 #include "backtrace/search.h"
 #include "backtrace/symbol.h"
 #include "proc/fault/module_kind.h"
+#include "proc/libc/check.h"
 #include "proc/fault/place.h"
 #include "proc/fault/error_trace.h"
 
@@ -72,6 +73,12 @@ const char *esi_system_call_name(long number)
     return NULL;
 }
 
+/* With the static library, the checks of libc's arguments are in a marked module too. */
+static bool place_is_marked(uintptr_t pc)
+{
+    return esi_module_kind_of(pc) == ESI_MODULE_MARKED && !esi_checks_hold(pc);
+}
+
 /* Finds the innermost call in marked code whose return address is on the stack. A word that only looks like a
  * return address may be stale, so the result is a hint for the reader of the report. The thread is blocked
  * while its stack is read. If it wakes in the meantime, the hint is out of date. */
@@ -81,7 +88,7 @@ place_find_caller(struct esi_stack_span stack, uintptr_t sp)
     uintptr_t word;
     for (uintptr_t at = sp & ~(uintptr_t)7; at < sp + 4096 && esi_stack_read(stack, at, &word);
          at += sizeof word) {
-        if (esi_module_kind_of(word) == ESI_MODULE_MARKED || esi_place_is_below_all(word - 1))
+        if (place_is_marked(word) || esi_place_is_below_all(word - 1))
             return word - 1;
     }
     return 0;
@@ -94,7 +101,7 @@ static uintptr_t place_unwind(struct esi_frame frame, struct esi_stack_span stac
     enum { FRAMES_MAX = 256 };
     for (int i = 0; i < FRAMES_MAX; i++) {
         const uintptr_t pc = frame.pc - frame.is_call;
-        if (esi_module_kind_of(pc) == ESI_MODULE_MARKED || esi_place_is_below_all(pc))
+        if (place_is_marked(pc) || esi_place_is_below_all(pc))
             return pc;
         if (!esi_unwind_step(&frame, stack) && !(is_blocked && esi_frame_search_caller(&frame, stack)))
             break;

@@ -23,26 +23,28 @@ static const char *const names[] = {
     "pthread_mutex_lock", "pthread_mutex_trylock", "pthread_mutex_unlock", "readdir", "readdir64",
     "qsort", "qsort_r", NULL};
 
-/* A fault in these shows a damaged heap, and an arena may be locked. */
-static const char *const allocator_names[] = {
+/* The others call these. A fault in the allocator shows a damaged heap, and an arena may be locked. strptime()
+ * passes its caller's pointer to localtime_r(), which holds the lock of the time zone. */
+static const char *const locking_names[] = {
+    "localtime_r", "gmtime_r",
     "malloc", "calloc", "realloc", "reallocarray", "free", "memalign", "aligned_alloc", "posix_memalign", NULL};
 /* clang-format on */
 
-static struct esi_libc_set unlocked, allocator;
+static struct esi_libc_set unlocked, locking;
 
 void esi_unlocked_start(void)
 {
     if (unlocked.count > 0)
         return;
-    esi_libc_set_add(&allocator, allocator_names, true);
-    esi_libc_set_add_branches(&allocator, &allocator);
+    esi_libc_set_add(&locking, locking_names, true);
+    esi_libc_set_add_branches(&locking, &locking);
     esi_libc_set_add(&unlocked, names, true);
 }
 
 bool esi_unlocked_is(const struct esi_libc_call *call)
 {
     for (int i = 0; i < call->count; i++) {
-        if (esi_libc_set_holds(&allocator, call->places[i]))
+        if (esi_libc_set_holds(&locking, call->places[i]))
             return false;
     }
     return esi_libc_set_holds(&unlocked, call->places[call->count - 1]) ||

@@ -11,7 +11,7 @@
 /* Finds the functions. Call it after esi_module_kinds_start(), while no process runs. */
 void esi_unlocked_start(void);
 
-/* Is `call` one of such a function, and outside the allocator? Async-signal-safe. */
+/* Is `call` one of such a function, and outside what it calls with a lock? Async-signal-safe. */
 bool esi_unlocked_is(const struct esi_libc_call *call);
 
 #endif

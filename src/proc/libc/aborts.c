@@ -8,8 +8,9 @@
 
 static esi_function *original_stack_chk_fail;
 
-/* The guard above the stack has kept the damage within it. Only the branches of es_par have data there. */
-static __attribute__((noinline)) void aborts_stack_chk_fail(void)
+/* The guard above the stack has kept the damage within it. Only the branches of es_par have data there.
+ * The prefix of the name keeps the function out of reports. */
+static __attribute__((noinline)) void esi_stack_smashed(void)
 {
     const struct esi_frame at = ESI_FRAME_OF_CALLER();
     const struct esi_process *self = esi_fault_process_of(esi_worker_self());
@@ -27,7 +28,7 @@ static __attribute__((noinline)) void aborts_stack_chk_fail(void)
 
 const struct esi_import esi_assert_imports[] = {
     {.name = "__assert_fail", .replacement = (esi_function *)esi_assert_failed},
-    {.name = "__stack_chk_fail", .replacement = aborts_stack_chk_fail, .original = &original_stack_chk_fail},
+    {.name = "__stack_chk_fail", .replacement = esi_stack_smashed, .original = &original_stack_chk_fail},
     {.name = NULL},
 };
 

@@ -3,51 +3,37 @@
 
 #include "proc/fault/facts.h"
 #include "proc/fault/fault.h"
-#include "proc/libc/check.h"
 
 static esi_function *original_free, *original_realloc, *original_reallocarray;
 
-/* Does not return if `block` is on the stack of the calling process. */
-static ESI_CHECK_CODE __attribute__((noinline)) void block_check_stack(const void *block)
+ESI_CHECK_CODE __attribute__((noinline)) void esi_check_not_on_stack(const void *block)
 {
     const struct esi_process *self = esi_fault_process_of(esi_worker_here());
-    if (!self || !self->fiber.stack || !esi_stack_holds(self->fiber.stack, (uintptr_t)block))
-        return;
-    const struct esi_frame check = ESI_FRAME_OF_CALLER();
-    const struct esi_frame caller = esi_frame_behind(check);
-    esi_fault_raise(&caller, ESI_FAULT_FREE_OF_STACK);
+    if (self && self->fiber.stack && esi_stack_holds(self->fiber.stack, (uintptr_t)block))
+        esi_fault_refuse(ESI_FAULT_FREE_OF_STACK);
 }
 
-/* Most blocks are farther from the stack pointer than any stack is large. */
-ESI_CHECK_INLINE void block_check(const void *block)
+ESI_CHECK_CODE void esi_checked_free(void *block)
 {
-    const uintptr_t sp = (uintptr_t)__builtin_dwarf_cfa();
-    const size_t reach = atomic_load_explicit(&esi_stack_largest_bytes, memory_order_relaxed);
-    if (__builtin_expect((uintptr_t)block - sp + reach < 2 * reach, 0))
-        block_check_stack(block);
-}
-
-static ESI_CHECK_CODE void checked_free(void *block)
-{
-    block_check(block);
+    esi_check_block(block);
     ((void (*)(void *))original_free)(block);
 }
 
-static ESI_CHECK_CODE void *checked_realloc(void *block, size_t size)
+ESI_CHECK_CODE void *esi_checked_realloc(void *block, size_t size)
 {
-    block_check(block);
+    esi_check_block(block);
     return ((void *(*)(void *, size_t))original_realloc)(block, size);
 }
 
 static ESI_CHECK_CODE void *checked_reallocarray(void *block, size_t count, size_t size)
 {
-    block_check(block);
+    esi_check_block(block);
     return ((void *(*)(void *, size_t, size_t))original_reallocarray)(block, count, size);
 }
 
 const struct esi_import esi_free_imports[] = {
-    {.name = "free", .replacement = (esi_function *)checked_free, .original = &original_free},
-    {.name = "realloc", .replacement = (esi_function *)checked_realloc, .original = &original_realloc},
+    {.name = "free", .replacement = (esi_function *)esi_checked_free, .original = &original_free},
+    {.name = "realloc", .replacement = (esi_function *)esi_checked_realloc, .original = &original_realloc},
     {.name = "reallocarray",
      .replacement = (esi_function *)checked_reallocarray,
      .original = &original_reallocarray},

@@ -10,6 +10,7 @@
 #include <string.h>
 #include <syslog.h>
 #include <wchar.h>
+#include "proc/fault/facts.h"
 #include "proc/fault/fault.h"
 #include "proc/libc/check.h"
 #include "proc/libc/format_checks.h"
@@ -19,7 +20,7 @@
 #define PLAIN_FUNCTIONS(X) \
     X(fclose, stream(a)) X(pclose, stream(a)) X(fflush, if (a) stream(a)) X(fflush_unlocked, if (a) stream(a)) \
     X(fopen, text(b)) X(fopen64, text(b)) X(fdopen, text(b)) X(popen, text(b)) X(fmemopen, text(c)) \
-    X(freopen, text(b); stream(c)) X(freopen64, text(b); stream(c)) \
+    X(freopen, text(b); stream(c); note_reopening()) X(freopen64, text(b); stream(c); note_reopening()) \
     X(setvbuf, stream(a)) X(setbuf, stream(a)) X(setbuffer, stream(a)) X(setlinebuf, stream(a)) \
     X(fileno, stream(a)) X(fileno_unlocked, stream(a)) X(fwide, stream(a)) \
     X(feof, stream(a)) X(ferror, stream(a)) X(clearerr, stream(a)) \
@@ -31,16 +32,19 @@
     X(fsetpos, stream(a); esi_check_readable(b, 1)) X(fsetpos64, stream(a); esi_check_readable(b, 1)) \
     /* reading */ \
     X(getc, stream(a)) X(fgetc, stream(a)) X(getc_unlocked, stream(a)) X(fgetc_unlocked, stream(a)) \
+    X(getw, stream(a)) X(fgetwc_unlocked, stream(a)) \
     X(getwc, stream(a)) X(fgetwc, stream(a)) X(ungetc, stream(b)) X(ungetwc, stream(b)) \
-    X(fgets, buffer(a, (int)b > 0); stream(c)) X(__fgets_chk, buffer(a, (int)c > 0); stream(d)) \
+    X(fgets, buffer(a, (int)b > 0); stream(c); if ((int)b > 0) b = within_stack(a, 1, (unsigned)b)) \
+    X(__fgets_chk, buffer(a, (int)c > 0); stream(d)) \
     X(fgets_unlocked, buffer(a, (int)b > 0); stream(c)) X(__fgets_unlocked_chk, buffer(a, (int)c > 0); stream(d)) \
     X(fgetws, buffer(a, (int)b > 0); stream(c)) X(__fgetws_chk, buffer(a, (int)c > 0); stream(d)) \
-    X(fread, buffer(a, b && c); stream(d)) X(__fread_chk, buffer(a, b && c && d); stream(e)) \
+    X(fread, buffer(a, b && c); stream(d); c = within_stack(a, b, c)) \
+    X(__fread_chk, buffer(a, b && c && d); stream(e)) \
     X(fread_unlocked, buffer(a, b && c); stream(d)) X(__fread_unlocked_chk, buffer(a, b && c && d); stream(e)) \
     X(getline, line(a, b); stream(c)) X(getdelim, line(a, b); stream(d)) X(__getdelim, line(a, b); stream(d)) \
     /* writing */ \
     X(putc, stream(b)) X(fputc, stream(b)) X(putc_unlocked, stream(b)) X(fputc_unlocked, stream(b)) \
-    X(putwc, stream(b)) X(fputwc, stream(b)) \
+    X(putwc, stream(b)) X(fputwc, stream(b)) X(fputwc_unlocked, stream(b)) X(putw, stream(b)) \
     X(puts, text(a)) X(perror, if (a) text(a)) X(fputs, text(a); stream(b)) X(fputs_unlocked, text(a); stream(b)) \
     X(fputws, esi_check_use(wcslen((const wchar_t *)a)); stream(b)) \
     X(fwrite, items(a, b * c, d)) X(fwrite_unlocked, items(a, b * c, d)) \
@@ -59,6 +63,7 @@
     X(fwprintf, vfwprintf, 2, stream(a); prints_wide(b)) \
     X(__fwprintf_chk, __vfwprintf_chk, 3, stream(a); prints_wide(c)) \
     X(warn, vwarn, 1, prints(a)) X(warnx, vwarnx, 1, prints(a)) \
+    X(err, verr, 2, prints(b)) X(errx, verrx, 2, prints(b)) \
     X(scanf, vscanf, 1, scans(a)) X(fscanf, vfscanf, 2, stream(a); scans(b)) \
     X(__isoc99_scanf, __isoc99_vscanf, 1, scans(a)) X(__isoc99_fscanf, __isoc99_vfscanf, 2, stream(a); scans(b)) \
     X(__isoc23_scanf, __isoc23_vscanf, 1, scans(a)) X(__isoc23_fscanf, __isoc23_vfscanf, 2, stream(a); scans(b)) \
@@ -74,21 +79,44 @@ typedef uintptr_t word;
 
 /* ---- the checks ---- */
 
-/* Does not return in a process. */
-static ESI_CHECK_CODE __attribute__((noinline)) void stream_refuse(void)
+static _Atomic(bool) has_reopened; /* relaxed: the thread that uses such a stream has got it in some order */
+
+/* A freopen() that fails leaves a stream that looks closed, and programs close it once more. */
+ESI_CHECK_INLINE void note_reopening(void)
 {
-    const struct esi_frame check = ESI_FRAME_OF_CALLER();
-    const struct esi_frame caller = esi_frame_behind(check);
-    esi_fault_raise(&caller, ESI_FAULT_NO_STREAM);
+    atomic_store_explicit(&has_reopened, true, memory_order_relaxed);
 }
 
-/* The flags of each stream of glibc begin with a magic number. free() overwrites it in a closed one. */
+/* The standard streams stay valid when they are closed. */
+static ESI_CHECK_CODE __attribute__((noinline)) void stream_check_closed(const FILE *file)
+{
+    const bool is_standard = file == stdin || file == stdout || file == stderr;
+    if (!is_standard && !atomic_load_explicit(&has_reopened, memory_order_relaxed))
+        esi_fault_refuse(ESI_FAULT_NO_STREAM);
+}
+
+/* The flags of each stream of glibc begin with a magic number. fclose() leaves others that allow neither reading
+ * nor writing, unless free() overwrites them. */
 ESI_CHECK_INLINE void stream(word address)
 {
-    const unsigned magic = 0xfbad0000, magic_mask = 0xffff0000;
+    const unsigned magic = 0xfbad0000, magic_mask = 0xffff0000, closed = 0xfbad240c;
     const unsigned flags = (unsigned)((const volatile FILE *)address)->_flags;
     if (__builtin_expect((flags & magic_mask) != magic, 0))
-        stream_refuse();
+        esi_fault_refuse(ESI_FAULT_NO_STREAM);
+    else if (__builtin_expect(flags == closed, 0))
+        stream_check_closed((const FILE *)address);
+}
+
+/* Returns `count`, or as many items as fit between a local array and the top of the process's stack. The overrun
+ * then ends in the stack, where the protector finds it, and not in the guard with the stream locked. */
+ESI_CHECK_INLINE word within_stack(word address, size_t item_bytes, word count)
+{
+    const struct esi_process *self = esi_fault_process_of(esi_worker_here());
+    const struct esi_stack *stack = self ? self->fiber.stack : NULL;
+    if (!stack || !esi_stack_holds(stack, address) || item_bytes == 0)
+        return count;
+    const size_t fit = ((word)stack->high - address) / item_bytes;
+    return count < fit ? count : fit;
 }
 
 ESI_CHECK_INLINE void text(word address)
@@ -170,10 +198,10 @@ PLAIN_FUNCTIONS(PLAIN_REPLACEMENT)
     }
 FORMAT_FUNCTIONS(FORMAT_REPLACEMENTS)
 
-#define PLAIN_ROW(name, checks) {#name, (esi_function *)checked_##name, &original_##name, NULL},
-#define FORMAT_ROWS(name, list_name, count, checks)                             \
-    {#name, (esi_function *)checked_##name, &original_##list_name, #list_name}, \
-        {#list_name, (esi_function *)checked_##list_name, &original_##list_name, NULL},
+#define PLAIN_ROW(name, checks) {#name, (esi_function *)checked_##name, &original_##name, NULL, NULL},
+#define FORMAT_ROWS(name, list_name, count, checks)                                   \
+    {#name, (esi_function *)checked_##name, &original_##list_name, #list_name, NULL}, \
+        {#list_name, (esi_function *)checked_##list_name, &original_##list_name, NULL, NULL},
 
 const struct esi_import esi_stdio_imports[] = {PLAIN_FUNCTIONS(PLAIN_ROW)
                                                    FORMAT_FUNCTIONS(FORMAT_ROWS){NULL}};

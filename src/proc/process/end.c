@@ -49,7 +49,6 @@ void esi_branches_end(struct esi_process *self)
 
 static ES_NORETURN void end_leave_frames(struct esi_process *self)
 {
-    esi_assert(self->is_doomed || self->is_ending);
     if (self->extra && !self->frame_refs) /* branches may use what these functions free */
         esi_defers_run(self);
     while (__builtin_expect(self->frame_refs != 0, 0)) /* the worker thread ends it when they have ended */
@@ -69,6 +68,7 @@ static ES_NORETURN void end_leave_frames(struct esi_process *self)
 __attribute__((noinline)) ES_NORETURN void esi_end_now(struct esi_process *self)
 {
     const struct esi_frame at = ESI_FRAME_OF_CALLER();
+    esi_assert(self->is_doomed || self->is_ending);
     esi_abrupt_end_here(self, &at, self->reason);
     end_leave_frames(self);
 }
