@@ -82,11 +82,25 @@ bool esi_frame_search_caller(struct esi_frame *frame, struct esi_stack_span span
     return false;
 }
 
-/* A pointer to a function would pass for a return address of the function before it. */
-static bool is_function_pointer(uintptr_t word)
+/* Can the instruction before `word` be a call? A pointer to a function, for one, is no return address. */
+static bool may_follow_a_call(uintptr_t word)
 {
-    uintptr_t start, end;
-    return esi_function_bounds(word, &start, &end) && start == word;
+    enum { CALL_BYTES_MAX = 7 };
+    const struct esi_module *module = esi_module_of(word - CALL_BYTES_MAX);
+    if (!module || module != esi_module_of(word) || !module->is_lasting)
+        return esi_module_of(word);
+#if defined(__x86_64__)
+    const uint8_t *end = (const uint8_t *)word;
+    for (int bytes = 2; bytes <= CALL_BYTES_MAX; bytes++)
+        if (end[-bytes] == 0xff && (end[1 - bytes] & 0x38) == 0x10) /* call *operand */
+            return true;
+    return end[-5] == 0xe8;
+#elif defined(__aarch64__)
+    const uint32_t code = word % 4 ? 0 : ((const uint32_t *)word)[-1];
+    return (code & 0xfc000000) == 0x94000000 || (code & 0xfefff000) == 0xd63f0000; /* bl, blr */
+#else
+    return true;
+#endif
 }
 
 bool esi_frame_step_or_search(struct esi_frame *frame, struct esi_stack_span span)
@@ -100,8 +114,7 @@ bool esi_frame_step_or_search(struct esi_frame *frame, struct esi_stack_span spa
     struct esi_frame found;
     const uintptr_t first = (before.sp & ~(uintptr_t)7) - sizeof first;
     for (uintptr_t at = first; at - first < SEARCH_BYTES && frame_at(at, span, &found); at += sizeof at) {
-        if (found.sp > at + sizeof at && esi_module_of(found.pc) && !is_function_pointer(found.pc) &&
-            frame_leads_to_top(found, span)) {
+        if (found.sp > at + sizeof at && may_follow_a_call(found.pc) && frame_leads_to_top(found, span)) {
             *frame = found;
             return true;
         }

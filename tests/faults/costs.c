@@ -1,4 +1,4 @@
-/* costs.c WHAT COUNT - repeats snprintf(), or malloc() and free(), in a process. With -DES_NO_MARK the calls go
+/* costs.c - `costs WHAT COUNT` repeats snprintf(), or malloc() and free(), in a process. With -DES_NO_MARK the calls go
  * straight to libc. */
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* one.c [NAME] - runs one bug in a process beside the neighbour, and prints what has become of both. Without a
+/* one.c - `one NAME` runs one bug in a process beside the neighbour, and prints what has become of both. Without a
  * name it lists the bugs. */
 #include <string.h>
 #include <unistd.h>

@@ -1,4 +1,4 @@
-/* storm.c COUNT - so many bugs at random depths of their stacks, beside processes that check their data, print
+/* storm.c - `storm COUNT` runs so many bugs at random depths of their stacks, beside processes that check their data, print
  * and allocate. Fails if one does not end its process, if data is damaged, or if memory keeps growing. */
 #include <stdatomic.h>
 #include <string.h>
