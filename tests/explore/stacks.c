@@ -90,7 +90,7 @@ static void take_and_give_two(void)
     unsigned slot[2];
     for (int i = 0; i < 2; i++) {
         explore_expect(esi_slab_take(LARGEST, NULL, &slab[i], &slot[i]) == ES_OK);
-        *esi_slab_slot(slab[i], slot[i]) = 1; /* plain */
+        esi_slab_slot(slab[i], slot[i])[ESI_STACK_GUARD] = 1; /* plain */
     }
     explore_expect(slab[0] != slab[1]);
     for (int i = 0; i < 2; i++)
@@ -102,7 +102,7 @@ static void take_and_give_one(void)
     struct esi_stack_slab *slab;
     unsigned slot;
     explore_expect(esi_slab_take(LARGEST, NULL, &slab, &slot) == ES_OK);
-    *esi_slab_slot(slab, slot) = 1;
+    esi_slab_slot(slab, slot)[ESI_STACK_GUARD] = 1;
     esi_slab_give(slab, slot);
 }
 
