@@ -27,7 +27,7 @@ static time_t time_read(const time_t *seconds)
 static struct tm *time_to_local(const time_t *seconds, struct esi_results *own)
 {
     const time_t copy = time_read(seconds);
-    tzset();
+    (void)tzset(); /* it falls back to UTC */
     return localtime_r(&copy, &own->time);
 }
 
