@@ -204,4 +204,4 @@ FORMAT_FUNCTIONS(FORMAT_REPLACEMENTS)
         {#list_name, (esi_function *)checked_##list_name, &original_##list_name, NULL, NULL},
 
 const struct esi_import esi_stdio_imports[] = {PLAIN_FUNCTIONS(PLAIN_ROW)
-                                                   FORMAT_FUNCTIONS(FORMAT_ROWS){NULL}};
+                                                   FORMAT_FUNCTIONS(FORMAT_ROWS){.name = NULL}};
