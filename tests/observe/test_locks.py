@@ -54,7 +54,7 @@ class Locks(Case):
     def test_other_locks_below_a_library(self):
         with tempfile.TemporaryDirectory() as folder:
             stream, rwlock, late = self.start('stream crashes', 'rwlock crashes', shutil.copy(LIBRARY, f'{folder}/liblate.so') + ' crashes')
-        self.expect(stream, rf'{CRASHED}, below .*(libc|san)\.so.*\. {CERTAIN}')
+        self.expect(stream, rf'{CRASHED}, below .*(libc|san[-\w]*)\.so.*\. {CERTAIN}')
         self.expect(rwlock, rf'{CRASHED}, below call_back\+.*The holder of the lock is not known')
         if os.confstr('CS_GNU_LIBC_VERSION') != 'glibc 2.34':  # it cannot find a module in a signal handler
             self.expect(late, rf'{CRASHED}, below liblate\.so\+\w+\. {CERTAIN}')

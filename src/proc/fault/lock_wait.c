@@ -135,14 +135,16 @@ static bool holder_has_run(const struct esi_abrupt_end *end, const void *holder)
 enum holder_state { HOLDER_UNKNOWN, HOLDER_BUSY, HOLDER_ABSENT };
 
 /* BUSY: a thread of the program, or one whose process has not come back since the wait began. ABSENT: the thread
- * has ended, or has run other processes since. */
-static enum holder_state holder_state(const union holder *holder, const struct esi_worker *waiter)
+ * has ended, has run other processes since, or waits for the lock at `address` itself. */
+static enum holder_state holder_state(const union holder *holder, uintptr_t address,
+                                      const struct esi_worker *waiter)
 {
     for (int i = 0; i < ESI_WORKERS_MAX; i++) {
         const struct esi_worker *w = atomic_load_explicit(&esi_node.workers[i], memory_order_acquire);
         if (!w || !holder_is_thread(holder, w->tid, w->self))
             continue;
-        const bool is_busy = w != waiter && w->current && w->seen_since_ns <= waiter->seen_since_ns;
+        const bool is_busy = w != waiter && w->current && w->seen_since_ns <= waiter->seen_since_ns &&
+                             lock_of_thread(w, (struct esi_stack_span){0, 0}) != address;
         return is_busy ? HOLDER_BUSY : HOLDER_ABSENT;
     }
     if (!holder_is_tid(holder))
@@ -151,14 +153,14 @@ static enum holder_state holder_state(const union holder *holder, const struct e
 }
 
 /* A process may take a lock on one thread and end on another. */
-static enum esi_lock_evidence holder_find_end(const union holder *holder, const struct esi_worker *waiter,
-                                              struct esi_abrupt_end *out)
+static enum esi_lock_evidence holder_find_end(const union holder *holder, uintptr_t address,
+                                              const struct esi_worker *waiter, struct esi_abrupt_end *out)
 {
     if (esi_abrupt_end_find(true, holder_has_run, holder, out))
         return ESI_EVIDENCE_LIBRARY;
     if (esi_abrupt_end_find(false, holder_has_run, holder, out))
         return ESI_EVIDENCE_THREAD;
-    const enum holder_state state = holder_state(holder, waiter);
+    const enum holder_state state = holder_state(holder, address, waiter);
     if ((state == HOLDER_ABSENT && esi_abrupt_end_find(false, NULL, NULL, out)) ||
         (state != HOLDER_BUSY && esi_abrupt_end_find(true, NULL, NULL, out)))
         return ESI_EVIDENCE_EARLIER;
@@ -188,7 +190,7 @@ bool esi_lock_wait_check(struct esi_worker *w, const struct esi_runner *runner)
     const uintptr_t address = lock_of_thread(w, runner->span);
     if (address) {
         const union holder holder = holder_read(address);
-        wait.evidence = holder_find_end(&holder, w, &wait.end);
+        wait.evidence = holder_find_end(&holder, address, w, &wait.end);
     }
     struct esi_text place;
     esi_text_init(&place, wait.place, sizeof wait.place);
