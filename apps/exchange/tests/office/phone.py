@@ -172,6 +172,7 @@ class Phone:
     async def show_as(self, uri: str) -> None:
         """Its next calls have `uri` in From, and its own user and password."""
         host = self.uri.partition('@')[2]
+        await self.command('uadel', self.uri)  # baresip 1.1 would prefer the account that is registered
         await self.command('uanew', f'<{uri}>;regint=0;outbound="sip:{host}";auth_user={self.user};auth_pass={self.password}')
         await self.command('uafind', uri)
 
@@ -185,6 +186,12 @@ class Phone:
         """The value of Replaces (RFC 3891) for a call that it has made."""
         found = await self.prints(rf'SIP/2.0 200 .*\nVia: .*\nFrom: .*tag=(\w+)\nTo: .*tag=(\w+)\nCall-ID: {call_id}\n')
         return f'{call_id};from-tag={found[1]};to-tag={found[2]}'
+
+    async def select_last_call(self) -> None:
+        """baresip 1.1 has no current call after another one has ended. Version 1.0 lists no id, and needs none."""
+        found = re.search(r', id (\S+)\]', await self.command('listcalls'))
+        if found:
+            await self.command('callfind', found[1])
 
     async def direction(self) -> str:
         """What was agreed for the sound of the current call: sendrecv, sendonly, recvonly or inactive."""

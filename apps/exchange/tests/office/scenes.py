@@ -79,7 +79,9 @@ async def agree(phone: Phone, other: Phone, command: str) -> None:
     await other.hears('CALL_REMOTE_SDP', 'offer')
     await phone.hears('CALL_REMOTE_SDP', 'answer')
     directions = ('sendonly', 'recvonly') if command == 'hold' else ('sendrecv', 'sendrecv')
-    assert (await phone.direction(), await other.direction()) == directions
+    while await phone.direction() != directions[0]:  # baresip 1.1 has the event already when it sends its offer
+        await phone.hears('CALL_REMOTE_SDP', 'answer')
+    assert await other.direction() == directions[1]
 
 
 async def finish(phone: Phone, other: Phone) -> None:
@@ -183,6 +185,7 @@ async def transfer(stage: Stage) -> None:
     await carol.hears('CALL_INCOMING', bob.uri)
     await carol.command('accept')
     await asyncio.gather(talk(bob, carol), anna.hears('CALL_CLOSED'), bob.hears('CALL_CLOSED'))
+    await bob.select_last_call()
     await finish(carol, bob)
     await stage.records(bob, carol, HUNG_UP)
 
