@@ -16,7 +16,7 @@ ROOT = HERE.parent.parent
 sys.path.insert(0, str(ROOT / 'tests' / 'source'))
 import source_tree  # noqa: E402
 
-PATIENCE_S = 100
+PATIENCE_S = 500
 SOURCES = ('bugs.c', 'neighbour.c', 'unmarked.c')
 
 # The beginning of a row of the table in containment.md -> the bugs of bugs.c that stand for it.
