@@ -83,6 +83,40 @@ libengset_preempt = static_library('engset-preempt', 'preempt.c',
 engset_preempt_dep = declare_dependency(link_with: libengset_preempt, dependencies: engset_dep, compile_args: preempt_cflags_here)
 meson.override_dependency('engset-preempt', engset_preempt_dep)
 
+# The guarded build: guarded/README.md. A sanitizer has its own shadow and allocator.
+has_guarded = get_option('b_sanitize') == 'none' and host_machine.cpu_family() in ['x86_64', 'aarch64']
+if has_guarded
+  # nodlopen: a program cannot get another malloc() while it runs.
+  libengset_guarded = shared_library('engset-guarded',
+    files('guarded/access.c', 'guarded/allocator.c', 'guarded/calls.c', 'guarded/compiler.c', 'guarded/descriptors.c',
+      'guarded/globals.c', 'guarded/heap.c', 'guarded/print_calls.c', 'guarded/quarantine.c', 'guarded/runtime.c',
+      'guarded/scan_calls.c', 'guarded/shadow.c', 'guarded/stacks.c', 'guarded/start.c', 'guarded/violation.c'),
+    include_directories: [public_include, source_include],
+    c_args: ['-U_FORTIFY_SOURCE', '-fno-builtin-malloc', '-fno-builtin-realloc', '-fno-builtin-free'] + fixed_args,
+    dependencies: threads,
+    link_with: libengset.get_shared_lib(),
+    link_args: ['-Wl,-Bsymbolic-functions', '-Wl,-z,relro', '-Wl,-z,now', '-Wl,-z,nodlopen'],
+    install_rpath: '$ORIGIN',
+    version: library_version,
+    install: true)
+  guarded_specs = meson.current_source_dir() / 'guarded/guarded.specs'
+  guarded_specs_dir = get_option('datadir') / 'engset'
+  install_data(guarded_specs, install_dir: guarded_specs_dir)
+  install_data('guarded/static.ld', rename: 'libengset-guarded.a', install_dir: get_option('libdir'))
+
+  # The same flags serve gcc and clang. Behind -Wp, the sanitizer reaches the compiler proper and not the linker.
+  # _FORTIFY_SOURCE would refuse some calls first, and say less. gcc expands a short comparison without a check.
+  guarded_cflags = ['-Wp,-fsanitize=address', '-fsanitize=bounds', '-fsanitize-undefined-trap-on-error', '-U_FORTIFY_SOURCE',
+    '-fno-builtin-memcmp', '-fno-builtin-strcmp', '-fno-builtin-strncmp', '-DES_GUARDED=1']
+  guarded_specs_here = cc.get_id() == 'gcc' ? ['-specs=' + guarded_specs] : []
+  engset_guarded_dep = declare_dependency(
+    link_with: [libengset_guarded, libengset.get_shared_lib()],
+    include_directories: public_include,
+    compile_args: consumer_cflags + guarded_cflags + guarded_specs_here,
+    link_args: guarded_specs_here)
+  meson.override_dependency('engset-guarded', engset_guarded_dep)
+endif
+
 subdir('tls')
 subdir('cli')
 subdir('gdb')
@@ -106,3 +140,14 @@ pkg.generate(
   requires: 'engset',
   extra_cflags: ['-fPIC', '-g'],
   libraries: ['-shared'] + module_link_args)
+if has_guarded
+  specs_args = ['-specs=${specs}', '-Wno-unused-command-line-argument'] # clang ignores the first
+  pkg.generate(
+    name: 'engset-guarded',
+    description: 'The guarded build: a heap overflow or a use after free ends only its process',
+    requires: 'engset',
+    variables: ['specs=${prefix}/' + guarded_specs_dir / 'guarded.specs'],
+    uninstalled_variables: ['specs=' + guarded_specs],
+    extra_cflags: guarded_cflags + specs_args,
+    libraries: [libengset_guarded, specs_args]) # for link-time optimisation
+endif

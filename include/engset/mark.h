@@ -44,6 +44,10 @@ ES_API void esi_module_mark(const void *address, unsigned flags);
 /* Removes the mark, before the module is unmapped. Any thread. */
 ES_API void esi_module_unmark(const void *address);
 
+/* Only for libengset-guarded, which calls it when it is loaded. NULL: `version` is not that of this library. */
+struct esi_shadow;
+ES_API const struct esi_guarded_runtime *esi_guarded_attach(const struct esi_shadow *shadow, int version);
+
 ES_END_DECLS
 
 #ifndef ES_NO_MARK

@@ -101,6 +101,18 @@ typedef struct esi_cell {
     uint64_t w[4];
 } esi_cell;
 
+/* In a guarded build, what a literal hands to the runtime is checked here: the runtime's code has no checks. An
+ * integer may be a descriptor that is handed to another process. */
+#ifdef ES_GUARDED
+ES_BEGIN_DECLS
+ES_API void esi_guarded_access(uintptr_t address, size_t bytes, bool is_write);
+ES_API void esi_guarded_integer(uint64_t value);
+ES_END_DECLS
+#define ESI_GUARDED(statement) statement
+#else
+#define ESI_GUARDED(statement)
+#endif
+
 /* Static analysers cannot follow a binder, because it passes through an integer. For them (clang defines a
  * macro itself, gcc needs -DES_ANALYZE) the functions that make binders are only declared, so that the
  * analysers assume that each variable is written. */
@@ -109,13 +121,14 @@ typedef struct esi_cell {
     typedef type *name##_t;          \
     ES_API es_literal name(esi_cell *cell, type *variable);
 #else
-#define ESI_BINDER(name, type, kind)                                   \
-    typedef type *name##_t;                                            \
-    ESI_INLINE es_literal name(esi_cell *cell, type *variable)         \
-    {                                                                  \
-        cell->w[0] = kind;                                             \
-        cell->w[1] = (uint64_t)(uintptr_t)variable;                    \
-        return ESI_LITERAL(esi_word_of_box(cell->w) + ESI_TAG_BINDER); \
+#define ESI_BINDER(name, type, kind)                                                  \
+    typedef type *name##_t;                                                           \
+    ESI_INLINE es_literal name(esi_cell *cell, type *variable)                        \
+    {                                                                                 \
+        ESI_GUARDED(esi_guarded_access((uintptr_t)variable, sizeof *variable, true)); \
+        cell->w[0] = kind;                                                            \
+        cell->w[1] = (uint64_t)(uintptr_t)variable;                                   \
+        return ESI_LITERAL(esi_word_of_box(cell->w) + ESI_TAG_BINDER);                \
     }
 #endif
 #define ESI_LITERAL(word) ((es_literal){word})
@@ -154,6 +167,7 @@ ESI_BINDER(esi_bM, unsigned long long, ESI_BIND_U64)
 
 ESI_INLINE es_literal esi_ti(esi_cell *cell, int64_t value)
 {
+    ESI_GUARDED(esi_guarded_integer((uint64_t)value));
     if (esi_fits_small(value))
         return ESI_LITERAL(esi_word_of_small(value));
     cell->w[0] = value < 0 ? ESI_HEADER(ESI_BIG_MINUS, 1) : ESI_HEADER(ESI_BIG_PLUS, 1);
@@ -163,6 +177,7 @@ ESI_INLINE es_literal esi_ti(esi_cell *cell, int64_t value)
 
 ESI_INLINE es_literal esi_tu(esi_cell *cell, uint64_t value)
 {
+    ESI_GUARDED(esi_guarded_integer(value));
     if (value <= (uint64_t)ESI_SMALL_MAX)
         return ESI_LITERAL(esi_word_of_small((int64_t)value));
     cell->w[0] = ESI_HEADER(ESI_BIG_PLUS, 1);
@@ -249,6 +264,8 @@ ESI_INLINE void esi_check_word(uint64_t word)
 ESI_CHECKS es_literal esi_tt(esi_cell *cell, es_term value)
 {
     (void)cell;
+    ESI_GUARDED(if (esi_tag(value.w) == ESI_TAG_BOX || esi_tag(value.w) == ESI_TAG_CONS)
+                    esi_guarded_access(value.w & ~UINT64_C(7), sizeof value.w, false));
     ESI_CHECK(value.w);
     return ESI_LITERAL(value.w);
 }
@@ -289,6 +306,7 @@ ESI_INLINE es_literal esi_to(esi_cell *cell, es_port value)
 
 ESI_INLINE es_literal esi_ty(esi_cell *cell, es_bin value)
 {
+    ESI_GUARDED(esi_guarded_access((uintptr_t)value.data, value.size, false));
     cell->w[0] = ESI_HEADER(ESI_BIN_LENT, 0);
     cell->w[1] = (uint64_t)value.size * 8;
     cell->w[2] = (uint64_t)(uintptr_t)value.data;

@@ -415,6 +415,20 @@ static uintptr_t unwind_link(const struct esi_frame *frame, const struct functio
     return f->return_register == REGISTER_RETURN ? frame->link : 0;
 }
 
+bool esi_frame_layout_find(uintptr_t return_address, struct esi_frame_layout *out)
+{
+    const struct esi_frame frame = {.pc = return_address, .is_call = true};
+    struct function f;
+    struct rules rules;
+    if (!unwind_find_rules(&frame, &f, &rules) || rules.fp.is_lost || rules.back.is_lost)
+        return false;
+    out->is_from_fp = rules.cfa_register == REGISTER_FP;
+    out->cfa_offset = (uintptr_t)rules.cfa_offset;
+    out->fp_below_cfa = rules.fp.is_on_stack ? (uintptr_t)-rules.fp.offset : 0;
+    return (out->is_from_fp || rules.cfa_register == REGISTER_SP) && rules.back.is_on_stack &&
+           rules.back.offset == -(int64_t)sizeof return_address;
+}
+
 bool esi_unwind_step(struct esi_frame *frame, struct esi_stack_span stack)
 {
     struct function f;

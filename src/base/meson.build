@@ -11,6 +11,7 @@ module_sources = files(
   'pool.c',
   'pool_trim.c',
   'probe.c',
+  'shadow.c',
   'text.c',
   'uninterrupted.c',
   'utf8.c',

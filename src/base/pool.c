@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/mman.h>
 #include "base/pool_centre.h"
+#include "base/shadow.h"
 #include "base/unmap.h"
 
 #if defined(__SANITIZE_ADDRESS__)
@@ -32,7 +33,11 @@ static bool is_small(size_t bytes)
 static void *malloc_block(struct esi_pool *pool, unsigned home, size_t bytes, bool is_zeroed)
 {
     size_t size = bytes ? bytes : 1;
-    void *block = is_zeroed ? calloc(1, size) : malloc(size);
+    void *block;
+    if (esi_shadow_is_on())
+        block = esi_shadow.alloc(size, is_zeroed);
+    else
+        block = is_zeroed ? calloc(1, size) : malloc(size);
     if (block) {
         atomic_fetch_add_explicit(&pool->from_malloc[home].bytes, bytes, memory_order_relaxed);
         atomic_fetch_add_explicit(&pool->from_malloc[home].count, 1, memory_order_relaxed);
@@ -175,7 +180,7 @@ es_err esi_pool_init(struct esi_pool *pool)
 {
     memset(pool, 0, sizeof *pool);
     const char *wish = getenv("ES_POOL");
-    pool->is_malloc = IS_ASAN || (wish && strcmp(wish, "malloc") == 0);
+    pool->is_malloc = IS_ASAN || esi_shadow_is_on() || (wish && strcmp(wish, "malloc") == 0);
     pthread_mutexattr_t adaptive;
     if (pthread_mutexattr_init(&adaptive) != 0)
         return ES_EOS;

@@ -10,8 +10,8 @@
  * lines.
  *
  * The caller that frees a block gives the size that was requested. Blocks are aligned to 16 bytes. Their
- * contents are undefined. Under AddressSanitizer, and with ES_POOL=malloc in the environment when the pool is
- * opened, every block comes from malloc, so that memory checkers see each one.
+ * contents are undefined. Under AddressSanitizer, in a guarded build, and with ES_POOL=malloc in the environment
+ * when the pool is opened, every block comes from malloc, so that memory checkers see each one.
  *
  * Not for the memory that a process owns, nor for stacks. */
 #ifndef BASE_POOL_H

@@ -82,6 +82,7 @@ void esi_fiber_abandon(struct esi_fiber *fiber)
     if (esi_fiber_on_abandon && fiber->sp)
         esi_fiber_on_abandon(fiber);
     forget_tsan_fiber(fiber->stack);
+    esi_stack_announce_left(fiber->stack);
     *fiber = (struct esi_fiber){0};
 }
 
@@ -110,6 +111,7 @@ void **esi_fiber_end(struct esi_fiber *from, struct esi_fiber *to)
 
 void esi_fiber_finish(struct esi_fiber *from, struct esi_fiber *to)
 {
+    esi_stack_announce_left(from->stack);
     esi_fiber_announce_leaving(from, to, true);
     esi_context_switch(&from->sp, to->sp);
     esi_panic(__FILE__, __LINE__, "a fiber that has finished went on");
@@ -137,6 +139,7 @@ void esi_fiber_after_longjmp(struct esi_fiber *thread)
 void esi_fiber_again(struct esi_fiber *fiber, esi_fiber_entry *entry, void *argument)
 {
 #if !ESI_ASAN && !ESI_TSAN /* their record of the frames would stay */
+    esi_stack_announce_left(fiber->stack);
     esi_context_again(fiber->stack->high, entry, argument);
 #else
     (void)fiber, (void)entry, (void)argument;

@@ -156,6 +156,8 @@ static bool slot_leads_to(const struct module *module, esi_function **slot, bool
 static bool import_redirect(const struct module *module, const struct esi_import *import, esi_function **slot,
                             bool is_for_calls)
 {
+    if (__atomic_load_n(slot, __ATOMIC_RELAXED) == import->replacement)
+        return true;
     void *definition = definition_of(import->name);
     const bool is_replaced =
         import->instead_of && __atomic_load_n(slot, __ATOMIC_RELAXED) == import->instead_of;

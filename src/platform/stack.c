@@ -8,6 +8,7 @@
 #include <unistd.h>
 #include "base/assert.h"
 #include "base/fail.h"
+#include "base/shadow.h"
 #include "platform/advise.h"
 #include "platform/stack_announce.h"
 #include "platform/stack_guard.h"
@@ -62,6 +63,13 @@ static unsigned class_for(size_t size_bytes)
     while (esi_slab_stack_bytes(size_class) < size_bytes || esi_slab_stack_bytes(size_class) < page)
         size_class++;
     return size_class;
+}
+
+/* The frames of a guarded build are larger. No stack has the default size then: the scheduler would take it for
+ * one that is large enough. */
+static size_t size_with_red_zones(size_t size_bytes)
+{
+    return between(4 * size_bytes, 2 * ESI_STACK_DEFAULT, ESI_STACK_MAX);
 }
 
 /* ---- warm and cold ---- */
@@ -310,7 +318,7 @@ es_err esi_stack_open(struct esi_stack_cache *cache, size_t size_bytes, struct e
         return ES_EINVAL;
     if (esi_fail_is_armed() && esi_fail_injection())
         return ES_ENOMEM;
-    unsigned size_class = class_for(size_bytes);
+    unsigned size_class = class_for(esi_shadow_is_on() ? size_with_red_zones(size_bytes) : size_bytes);
     uint32_t got;
     struct esi_stack *stack = cache ? cache_take(cache, size_class) : pool_take(size_class, 1, &got);
     if (!stack) {

@@ -4,10 +4,12 @@
  *   valgrind              knows the bounds, from when a stack is made until its pages are given back
  *   AddressSanitizer      faults on the frames nearest the top of a closed stack
  *   LeakSanitizer         looks for pointers in open ones
+ *   a guarded build       has red zones in the frames, which must go with them
  *   ThreadSanitizer       has a fiber for each warm stack, made when first needed because it is expensive */
 #ifndef PLATFORM_STACK_ANNOUNCE_H
 #define PLATFORM_STACK_ANNOUNCE_H
 
+#include "base/shadow.h"
 #include "platform/stack.h"
 #include "platform/valgrind.h"
 
@@ -56,6 +58,13 @@ static inline void esi_stack_announce_fresh(struct esi_stack *stack)
 #endif
 }
 
+/* The frames on the stack will never return. */
+static inline void esi_stack_announce_left(const struct esi_stack *stack)
+{
+    if (esi_shadow_is_on())
+        esi_shadow.clear((uintptr_t)stack->low, (uintptr_t)stack->high);
+}
+
 /* The descriptor has just been written. */
 static inline void esi_stack_announce_cut(struct esi_stack *stack)
 {
@@ -97,6 +106,8 @@ static inline void esi_stack_announce_closed(struct esi_stack *stack)
 static inline void esi_stack_announce_cooled(struct esi_stack *stack)
 {
     esi_stack_announce_fresh(stack);
+    if (esi_shadow_is_on())
+        esi_shadow.release((uintptr_t)stack->guard_low, (uintptr_t)stack->high);
 #if ESI_TSAN
     if (stack->tsan_fiber)
         __tsan_destroy_fiber(stack->tsan_fiber);

@@ -1,13 +1,15 @@
 /* entry.c - see entry.h. */
 #include "table/entry.h"
 
+#include "base/shadow.h"
 #include "proc/mailbox/block.h"
 
 struct esi_entry *esi_entry_new(size_t prefix_bytes, es_term key, size_t key_words, es_term value,
                                 size_t value_words)
 {
     size_t bytes = prefix_bytes + sizeof(struct esi_entry) + (key_words + value_words) * sizeof(uint64_t);
-    char *block = esi_block_alloc_here(bytes);
+    /* The program sees only copies of an entry. */
+    char *block = esi_shadow_is_on() ? esi_shadow.alloc_unchecked(bytes) : esi_block_alloc_here(bytes);
     if (!block)
         return NULL;
     struct esi_entry *entry = (void *)(block + prefix_bytes);
@@ -25,5 +27,9 @@ void esi_entry_free(struct esi_entry *entry)
 {
     if (entry->offheap)
         esi_offheap_release(entry->offheap);
-    esi_block_free_here((char *)entry - entry->prefix_bytes, entry->block_bytes);
+    char *block = (char *)entry - entry->prefix_bytes;
+    if (esi_shadow_is_on())
+        esi_shadow.free_unchecked(block);
+    else
+        esi_block_free_here(block, entry->block_bytes);
 }

@@ -106,7 +106,7 @@ static void ask_drop(struct esi_message *block)
     struct esi_process *self = esi_enter_here();
     esi_held_remove(self, block);
     esi_memory_unhang(self, block);
-    esi_message_free_here(block);
+    esi_message_end_here(block);
     esi_leave_here();
 }
 

@@ -311,6 +311,7 @@ static es_atom fault_atom_of(enum esi_fault_kind kind)
     case ESI_FAULT_PROTECTOR:
     case ESI_FAULT_FREE_OF_STACK:
     case ESI_FAULT_NO_STREAM:
+    case ESI_FAULT_VIOLATION:
         return es_am_sigabrt;
     case ESI_FAULT_TRAP:
         return es_am_sigtrap;
@@ -419,9 +420,10 @@ static void note_callers(struct esi_fault *fault, const struct esi_frame *at, ui
     fault->pc = --fault->frames[0];
 }
 
-/* Ends the calling process, from `at`. `callee`: as in facts.h. Returns if the thread does not run a process's code. */
+/* Ends the calling process, from `at`. Returns if the thread does not run a process's code. `callee`: as in facts.h.
+ * `detail` is the violation of ESI_FAULT_VIOLATION, and otherwise a text. */
 static __attribute__((noinline)) void leave_for_abort(const struct esi_frame *at, uintptr_t callee,
-                                                      enum esi_fault_kind kind, const char *text)
+                                                      enum esi_fault_kind kind, const void *detail)
 {
     struct esi_worker *w = esi_worker_self();
     if (!esi_fault_process_of(w) || atomic_load_explicit(&w->in_runtime, memory_order_relaxed) != 0 ||
@@ -438,6 +440,11 @@ static __attribute__((noinline)) void leave_for_abort(const struct esi_frame *at
     fault->address = 0;
     fault->library = esi_library_frame_find(at, esi_span_of(p));
     note_callers(fault, at, callee, p);
+    const char *text = detail;
+    if (kind == ESI_FAULT_VIOLATION) {
+        fault->violation = *(const struct esi_violation *)detail;
+        text = "";
+    }
     size_t length = strnlen(text, sizeof fault->text - 1);
     memcpy(fault->text, text, length);
     fault->text[length] = '\0';
@@ -449,6 +456,12 @@ static __attribute__((noinline)) void leave_for_abort(const struct esi_frame *at
 void esi_fault_raise(const struct esi_frame *at, enum esi_fault_kind kind)
 {
     leave_for_abort(at, 0, kind, "");
+}
+
+void esi_fault_raise_violation(const struct esi_frame *at, uintptr_t callee,
+                               const struct esi_violation *violation)
+{
+    leave_for_abort(at, callee, ESI_FAULT_VIOLATION, violation);
 }
 
 __attribute__((noinline)) void esi_fault_refuse(enum esi_fault_kind kind)

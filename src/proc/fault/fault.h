@@ -17,6 +17,7 @@
 
 #include <signal.h>
 #include "backtrace/unwind.h"
+#include "base/shadow.h"
 #include "proc/fault/fault_rules.h"
 #include "proc/fault/where.h"
 #include "proc/schedule/worker.h"
@@ -36,6 +37,7 @@ struct esi_fault {
     uintptr_t frames[ESI_FAULT_FRAMES]; /* pc, then return addresses */
     char text[ESI_FAULT_TEXT];          /* of a failed assertion: the condition and its place; otherwise "" */
     uintptr_t library;                  /* by esi_library_frame_find() */
+    struct esi_violation violation;     /* of ESI_FAULT_VIOLATION */
     bool is_admitted;                   /* a report is made */
     uint64_t suppressed;                /* how many reports were suppressed before this one */
     volatile sig_atomic_t is_handling;
@@ -71,6 +73,10 @@ void esi_fault_raise(const struct esi_frame *at, enum esi_fault_kind kind);
 
 /* The same in a check of arguments (proc/libc/check.h), for the call of that check. */
 void esi_fault_refuse(enum esi_fault_kind kind);
+
+/* The same for what a guarded build has found. `callee`: as in facts.h. */
+void esi_fault_raise_violation(const struct esi_frame *at, uintptr_t callee,
+                               const struct esi_violation *violation);
 
 /* Called in the handler of a fault, before the rules are applied. For tests; otherwise NULL. */
 extern void (*esi_fault_test_hook)(void);

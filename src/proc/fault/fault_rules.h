@@ -68,6 +68,7 @@ enum esi_fault_kind {
     ESI_FAULT_PROTECTOR,
     ESI_FAULT_FREE_OF_STACK,
     ESI_FAULT_NO_STREAM,
+    ESI_FAULT_VIOLATION, /* of a guarded build */
 };
 
 struct esi_verdict {

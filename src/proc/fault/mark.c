@@ -1,5 +1,7 @@
 /* proc/fault/mark.c - takes a module's mark, or the promise of es_contain(), and redirects the module's calls
  * of libc to the replacements in proc/libc. */
+#include "proc/fault/mark.h"
+
 #include <dlfcn.h>
 #include <gnu/libc-version.h>
 #include <link.h>
@@ -7,8 +9,10 @@
 #define ES_NO_MARK /* this file must not mark its module */
 #include <engset/mark.h>
 #include "base/log.h"
+#include "base/shadow.h"
 #include "base/uninterrupted.h"
 #include "platform/imports.h"
+#include "proc/fault/call_site.h"
 #include "proc/fault/cxx_runtime.h"
 #include "proc/fault/module_kind.h"
 #include "proc/libc/aborts.h"
@@ -21,9 +25,9 @@
 #include "proc/libc/tokens.h"
 
 /* For all code in which a fault ends only its process. */
-static const struct esi_import *const tables[] = {esi_assert_imports, esi_free_imports,  esi_lookup_imports,
-                                                  esi_sort_imports,   esi_stdio_imports, esi_text_imports,
-                                                  esi_time_imports,   esi_token_imports};
+static const struct esi_import *const tables[] = {esi_assert_imports, esi_lookup_imports, esi_sort_imports,
+                                                  esi_stdio_imports,  esi_text_imports,   esi_time_imports,
+                                                  esi_token_imports};
 
 /* NULL in a static program. */
 static const struct link_map *mark_map_of(const void *address)
@@ -49,6 +53,15 @@ static void mark_redirect_all(const struct link_map *map)
 {
     for (size_t i = 0; i < sizeof tables / sizeof(const struct esi_import *); i++)
         mark_redirect(map, tables[i]);
+    if (!esi_shadow_is_on()) /* its free() checks more */
+        mark_redirect(map, esi_free_imports);
+}
+
+void esi_mark_redirect(const void *address, const struct esi_import *const *replacements)
+{
+    const struct link_map *map = mark_map_of(address);
+    for (; map && *replacements; replacements++)
+        mark_redirect(map, *replacements);
 }
 
 /* Other modules and exit() call into the runtime, so its module is never unloaded. */
@@ -64,6 +77,8 @@ void esi_module_mark(const void *address, unsigned flags)
     const struct link_map *map = mark_map_of(address);
     if (!esi_module_kinds_add_mark((uintptr_t)address, map ? map->l_addr : 0, flags))
         return;
+    if (esi_shadow_is_on())
+        esi_call_sites_forget();
     esi_cxx_find(map ? map->l_name : NULL);
     if (!map)
         return;

@@ -14,6 +14,7 @@
 #include <engset/mark.h>
 #include "backtrace/module.h"
 #include "base/log.h"
+#include "base/shadow.h"
 #include "base/uninterrupted.h"
 #include "platform/sanitize.h"
 #include "proc/fault/cxx_runtime.h"
@@ -75,7 +76,8 @@ static bool is_marked(const struct esi_module *module)
  * address over a wait. */
 static bool is_sanitizer(const char *name)
 {
-    static const char *const names[] = {"libasan.", "libubsan.", "libtsan.", "liblsan.", "libclang_rt."};
+    static const char *const names[] = {"libasan.", "libubsan.",    "libtsan.",
+                                        "liblsan.", "libclang_rt.", "libengset-guarded."};
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
         if (strncmp(name, names[i], strlen(names[i])) == 0)
             return true;
@@ -171,13 +173,18 @@ extern void *__tsan_create_fiber(unsigned flags) __attribute__((weak));
 static void warn_of_sanitizer(void)
 {
     static bool is_warned;
-    bool is_asan = !ESI_ASAN && __asan_init, is_tsan = !ESI_TSAN && __tsan_create_fiber;
+    bool is_asan = !ESI_ASAN && __asan_init && !esi_shadow_is_on(),
+         is_tsan = !ESI_TSAN && __tsan_create_fiber;
     if (!is_warned && (is_asan || is_tsan))
         esi_log(ESI_LOG_WARNING,
                 "this program was built with %s and libengset was not: it will report errors that are none, "
                 "at the latest after a crash that was contained. Build Engset with it, too: "
                 "meson setup build-checked -Db_sanitize=%s -Db_lundef=false",
                 is_asan ? "AddressSanitizer" : "ThreadSanitizer", is_asan ? "address" : "thread");
+    if (!is_warned && esi_shadow_is_on() && !esi_shadow.has_guarded_code())
+        esi_log(ESI_LOG_WARNING,
+                "this program is linked with libengset-guarded, but none of its code has the checks: "
+                "compile it with $(pkg-config --cflags engset-guarded), too");
     is_warned = true;
 }
 
@@ -296,5 +303,7 @@ bool esi_libc_is_static(void)
 enum esi_module_kind esi_module_kind_of(uintptr_t address)
 {
     const struct esi_module *module = esi_module_of(address);
+    if (address >= esi_shadow.checks_start && address < esi_shadow.checks_end)
+        return ESI_MODULE_RUNTIME;
     return module ? (enum esi_module_kind)module->kind : ESI_MODULE_NONE;
 }

@@ -18,10 +18,10 @@ enum esi_module_kind {
      * later */
     ESI_MODULE_NONE,
     ESI_MODULE_MARKED,    /* includes engset.h */
-    ESI_MODULE_RUNTIME,   /* libengset itself */
+    ESI_MODULE_RUNTIME,   /* libengset itself, and the checks of libengset-guarded */
     ESI_MODULE_CONTAINED, /* named by es_contain() */
-    /* also the vDSO, the sanitizers' runtimes and, until a module is loaded at run time, the dynamic
-     * loader */
+    /* also the vDSO, the sanitizers' runtimes, the rest of libengset-guarded and, until a module is loaded at
+     * run time, the dynamic loader */
     ESI_MODULE_LIBC,
     ESI_MODULE_FOREIGN,
 };

@@ -4,6 +4,7 @@
 #include "proc/mailbox/trap.h"
 
 #include <string.h>
+#include "backtrace/import_call.h"
 #include "backtrace/symbol.h"
 #include "platform/clock.h"
 #include "proc/process/attachment.h"
@@ -381,6 +382,60 @@ static bool add_gift(struct esi_report_text *r, const struct esi_fault *fault)
     return true;
 }
 
+/* "by process <0.7.1> (store) at put+0x1c in kv (src/store.c:41), called by ..." */
+static void add_event(struct esi_report_text *r, const struct esi_violation_event *event)
+{
+    const struct esi_call_site *site = &event->site;
+    struct esi_text *text = esi_report_text_field(r);
+    uintptr_t pcs[] = {0, site->pcs[0], site->pcs[1]};
+    if (event->callee && site->pcs[0])
+        pcs[0] = esi_tail_call_find(esi_function_called(site->pcs[0]), event->callee);
+    esi_text_str(text, site->process ? "by " : "outside a process");
+    if (site->process) {
+        char label[ESI_LABEL_BYTES];
+        esi_label_get(site->process, label);
+        append_who(text, site->process, 0, label, 0);
+    }
+    for (int i = 0, shown = 0; i < 3 && shown < 2; i++) {
+        if (!pcs[i] || is_of_the_runtime(pcs[i] - 1))
+            continue;
+        esi_text_str(text, shown++ ? ", called by " : " at ");
+        report_append_place(text, pcs[i] - 1);
+        if (is_main(pcs[i] - 1))
+            break;
+    }
+    esi_report_text_finish(r, event->name);
+}
+
+static void add_events(struct esi_report_text *r, const struct esi_violation *violation)
+{
+    for (size_t i = 0; i < sizeof violation->events / sizeof *violation->events; i++)
+        if (violation->events[i].name)
+            add_event(r, &violation->events[i]);
+}
+
+static void add_violation(struct esi_report_text *r, const struct esi_violation *violation)
+{
+    esi_report_text_say(r, "access", violation->access);
+    esi_text_printable(esi_report_text_field(r), violation->object, strlen(violation->object));
+    esi_report_text_finish(r, "object");
+    add_events(r, violation);
+}
+
+/* A guarded build knows the past of the block in {double_free, Address} and its kin. */
+static void add_misused_block(struct esi_report_text *r, es_term reason)
+{
+    const es_term head = es_tuple_get(reason, 0);
+    struct esi_violation violation;
+    int64_t address;
+    if (!es_is(head, es_am_double_free) && !es_is(head, es_am_use_after_give) &&
+        !es_is(head, es_am_not_owner))
+        return;
+    if (es_get_int64(es_tuple_get(reason, 1), &address) &&
+        esi_shadow.describe((uintptr_t)address, &violation))
+        add_events(r, &violation);
+}
+
 static const char *hint_for_kind(enum esi_fault_kind kind)
 {
     switch (kind) {
@@ -409,7 +464,10 @@ static void add_fault_hint(struct esi_report_text *r, struct esi_process *p, con
         esi_report_text_finish(r, "hint");
         return;
     }
-    const char *hint = hint_for_kind(fault->kind);
+    const char *hint =
+        fault->kind == ESI_FAULT_VIOLATION ? fault->violation.hint : hint_for_kind(fault->kind);
+    if (esi_shadow_is_on() && (fault->kind == ESI_FAULT_ILL || fault->kind == ESI_FAULT_TRAP))
+        hint = "in a guarded build by clang, an index outside its array raises this signal";
     if (!hint && !add_gift(r, fault))
         hint = hint_for_address(p, fault);
     if (hint)
@@ -433,7 +491,11 @@ void esi_report_fault(struct esi_process *p, const struct esi_fault *fault, es_t
     }
     if (fault->text[0])
         esi_report_text_say(r, "assertion", fault->text);
+    if (fault->kind == ESI_FAULT_VIOLATION)
+        esi_report_text_say(r, "error", fault->violation.error);
     add_frames(r, p, fault->frames, fault->frame_count);
+    if (fault->kind == ESI_FAULT_VIOLATION)
+        add_violation(r, &fault->violation);
     add_library(r, fault->library);
     if (!is_overflow)
         add_touched(r, fault);
@@ -529,6 +591,8 @@ void esi_report_crash(struct esi_process *p, es_term reason)
     add_frames(r, p, frames, esi_error_trace_of_user(p, frames));
     add_library(r, p->extra ? p->extra->library_pc : 0);
     add_explanation(r, p);
+    if (esi_shadow_is_on() && p->is_faulted)
+        add_misused_block(r, reason);
     if (is_over)
         add_limit(r, p);
     add_messages(r, p);

@@ -2,6 +2,8 @@
 #include "proc/fault/unlocked.h"
 
 #include <stddef.h>
+#include "backtrace/module.h"
+#include "base/shadow.h"
 
 /* clang-format off */
 /* Not in this list: the functions that lock a stream, or that would leak their buffer. proc/libc/stdio_checks.c
@@ -43,8 +45,10 @@ void esi_unlocked_start(void)
 
 bool esi_unlocked_is(const struct esi_libc_call *call)
 {
+    const struct esi_module *allocator = esi_module_of(esi_shadow.checks_start); /* of a guarded build */
     for (int i = 0; i < call->count; i++) {
-        if (esi_libc_set_holds(&locking, call->places[i]))
+        if (esi_libc_set_holds(&locking, call->places[i]) ||
+            (allocator && esi_module_holds(allocator, call->places[i])))
             return false;
     }
     return esi_libc_set_holds(&unlocked, call->places[call->count - 1]) ||

@@ -189,14 +189,16 @@ ESI_CHECK_INLINE void printf_check_text(uintptr_t text, size_t text_unit, size_t
 {
     if (!text || precision == 0) /* glibc prints "(null)" */
         return;
+    const size_t max = precision < 0 ? SIZE_MAX : (size_t)precision;
     if (precision > 0 && text_unit != format_unit)
         esi_check_readable(text, 1);
     else if (text_unit == 1)
-        esi_check_use(precision < 0 ? strlen((const char *)text)
-                                    : strnlen((const char *)text, (size_t)precision));
+        esi_check_string(text, 1,
+                         precision < 0 ? strlen((const char *)text) : strnlen((const char *)text, max), max);
     else
-        esi_check_use(precision < 0 ? wcslen((const wchar_t *)text)
-                                    : wcsnlen((const wchar_t *)text, (size_t)precision));
+        esi_check_string(text, text_unit,
+                         precision < 0 ? wcslen((const wchar_t *)text) : wcsnlen((const wchar_t *)text, max),
+                         max);
 }
 
 static ESI_CHECK_CODE void printf_check_pointers(struct reader r, const uint8_t types[ARGUMENTS_MAX],
@@ -212,7 +214,7 @@ static ESI_CHECK_CODE void printf_check_pointers(struct reader r, const uint8_t 
             continue;
         const int precision = c.precision_argument == NONE ? c.precision : (int)words[c.precision_argument];
         if (c.type == TYPE_COUNT)
-            esi_check_writable(words[c.argument]);
+            esi_check_writable(words[c.argument], 1);
         else
             printf_check_text(words[c.argument], c.type == TYPE_WIDE ? sizeof(wchar_t) : 1, r.unit,
                               precision);
@@ -233,6 +235,7 @@ ESI_CHECK_CODE void esi_check_printf(const void *format, size_t unit, va_list *a
         types_note(types, c.argument, c.type);
         has_pointers |= c.type >= TYPE_TEXT;
     }
+    esi_check_shadow((uintptr_t)format, (size_t)(r.at - start.at) + unit, false);
     if (has_pointers && !atomic_load_explicit(&has_own_conversions, memory_order_relaxed))
         printf_check_pointers(start, types, arguments);
 }
@@ -262,7 +265,7 @@ static ESI_CHECK_CODE void scanf_check_target(va_list *arguments, int argument)
     for (int i = 0; i <= argument; i++)
         target = (uintptr_t)va_arg(copy, void *);
     va_end(copy);
-    esi_check_writable(target);
+    esi_check_writable(target, 1);
 }
 
 ESI_CHECK_CODE void esi_check_scanf(const void *format, size_t unit, va_list *arguments)

@@ -46,6 +46,7 @@ static ESI_CHECK_CODE __attribute__((noinline)) void checked_qsort_r(void *items
                                                                      comparison *compare, void *argument)
 {
     struct sort sort = {.compare = compare, .argument = argument};
+    esi_check_shadow((uintptr_t)items, count * size, true);
     sort.stack = sort_stack_at_risk((uintptr_t)__builtin_frame_address(0));
     if (!sort.stack) {
         ((sort_function *)original_qsort_r)(items, count, size, compare, argument);
@@ -59,6 +60,7 @@ static ESI_CHECK_CODE __attribute__((noinline)) void checked_qsort(void *items, 
                                                                    plain_comparison *compare)
 {
     struct sort sort = {.plain = compare};
+    esi_check_shadow((uintptr_t)items, count * size, true);
     sort.stack = sort_stack_at_risk((uintptr_t)__builtin_frame_address(0));
     if (!sort.stack) {
         ((void (*)(void *, size_t, size_t, plain_comparison *))original_qsort)(items, count, size, compare);

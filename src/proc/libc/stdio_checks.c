@@ -28,25 +28,25 @@
     X(flockfile, stream(a)) X(ftrylockfile, stream(a)) X(funlockfile, stream(a)) \
     X(fseek, stream(a)) X(fseeko, stream(a)) X(fseeko64, stream(a)) X(rewind, stream(a)) \
     X(ftell, stream(a)) X(ftello, stream(a)) X(ftello64, stream(a)) \
-    X(fgetpos, stream(a); esi_check_writable(b)) X(fgetpos64, stream(a); esi_check_writable(b)) \
+    X(fgetpos, stream(a); esi_check_writable(b, sizeof(fpos_t))) X(fgetpos64, stream(a); esi_check_writable(b, sizeof(fpos_t))) \
     X(fsetpos, stream(a); esi_check_readable(b, 1)) X(fsetpos64, stream(a); esi_check_readable(b, 1)) \
     /* reading */ \
     X(getc, stream(a)) X(fgetc, stream(a)) X(getc_unlocked, stream(a)) X(fgetc_unlocked, stream(a)) \
     X(getw, stream(a)) X(fgetwc_unlocked, stream(a)) \
     X(getwc, stream(a)) X(fgetwc, stream(a)) X(ungetc, stream(b)) X(ungetwc, stream(b)) \
-    X(fgets, buffer(a, (int)b > 0); stream(c); if ((int)b > 0) b = within_stack(a, 1, (unsigned)b)) \
-    X(__fgets_chk, buffer(a, (int)c > 0); stream(d)) \
-    X(fgets_unlocked, buffer(a, (int)b > 0); stream(c)) X(__fgets_unlocked_chk, buffer(a, (int)c > 0); stream(d)) \
-    X(fgetws, buffer(a, (int)b > 0); stream(c)) X(__fgetws_chk, buffer(a, (int)c > 0); stream(d)) \
-    X(fread, buffer(a, b && c); stream(d); c = within_stack(a, b, c)) \
-    X(__fread_chk, buffer(a, b && c && d); stream(e)) \
-    X(fread_unlocked, buffer(a, b && c); stream(d)) X(__fread_unlocked_chk, buffer(a, b && c && d); stream(e)) \
+    X(fgets, buffer(a, positive(b)); stream(c); if ((int)b > 0) b = within_stack(a, 1, (unsigned)b)) \
+    X(__fgets_chk, buffer(a, positive(c)); stream(d)) \
+    X(fgets_unlocked, buffer(a, positive(b)); stream(c)) X(__fgets_unlocked_chk, buffer(a, positive(c)); stream(d)) \
+    X(fgetws, buffer(a, positive(b) * sizeof(wchar_t)); stream(c)) X(__fgetws_chk, buffer(a, positive(c) * sizeof(wchar_t)); stream(d)) \
+    X(fread, buffer(a, b * c); stream(d); c = within_stack(a, b, c)) \
+    X(__fread_chk, buffer(a, b ? c * d : 0); stream(e)) \
+    X(fread_unlocked, buffer(a, b * c); stream(d)) X(__fread_unlocked_chk, buffer(a, b ? c * d : 0); stream(e)) \
     X(getline, line(a, b); stream(c)) X(getdelim, line(a, b); stream(d)) X(__getdelim, line(a, b); stream(d)) \
     /* writing */ \
     X(putc, stream(b)) X(fputc, stream(b)) X(putc_unlocked, stream(b)) X(fputc_unlocked, stream(b)) \
     X(putwc, stream(b)) X(fputwc, stream(b)) X(fputwc_unlocked, stream(b)) X(putw, stream(b)) \
     X(puts, text(a)) X(perror, if (a) text(a)) X(fputs, text(a); stream(b)) X(fputs_unlocked, text(a); stream(b)) \
-    X(fputws, esi_check_use(wcslen((const wchar_t *)a)); stream(b)) \
+    X(fputws, esi_check_string(a, sizeof(wchar_t), wcslen((const wchar_t *)a), SIZE_MAX); stream(b)) \
     X(fwrite, items(a, b * c, d)) X(fwrite_unlocked, items(a, b * c, d)) \
     X(register_printf_function, esi_check_printf_stop()) X(register_printf_specifier, esi_check_printf_stop()) \
     X(register_printf_modifier, esi_check_printf_stop())
@@ -57,8 +57,8 @@
     X(printf, vprintf, 1, prints(a)) X(__printf_chk, __vprintf_chk, 2, prints(b)) \
     X(fprintf, vfprintf, 2, stream(a); prints(b)) X(__fprintf_chk, __vfprintf_chk, 3, stream(a); prints(c)) \
     X(dprintf, vdprintf, 2, prints(b)) X(__dprintf_chk, __vdprintf_chk, 3, prints(c)) \
-    X(asprintf, vasprintf, 2, esi_check_writable(a); prints(b)) \
-    X(__asprintf_chk, __vasprintf_chk, 3, esi_check_writable(a); prints(c)) \
+    X(asprintf, vasprintf, 2, esi_check_writable(a, sizeof a); prints(b)) \
+    X(__asprintf_chk, __vasprintf_chk, 3, esi_check_writable(a, sizeof a); prints(c)) \
     X(wprintf, vwprintf, 1, prints_wide(a)) X(__wprintf_chk, __vwprintf_chk, 2, prints_wide(b)) \
     X(fwprintf, vfwprintf, 2, stream(a); prints_wide(b)) \
     X(__fwprintf_chk, __vfwprintf_chk, 3, stream(a); prints_wide(c)) \
@@ -100,11 +100,17 @@ static ESI_CHECK_CODE __attribute__((noinline)) void stream_check_closed(const F
 ESI_CHECK_INLINE void stream(word address)
 {
     const unsigned magic = 0xfbad0000, magic_mask = 0xffff0000, closed = 0xfbad240c;
+    esi_check_shadow(address, sizeof(int), false);
     const unsigned flags = (unsigned)((const volatile FILE *)address)->_flags;
     if (__builtin_expect((flags & magic_mask) != magic, 0))
         esi_fault_refuse(ESI_FAULT_NO_STREAM);
     else if (__builtin_expect(flags == closed, 0))
         stream_check_closed((const FILE *)address);
+}
+
+ESI_CHECK_CODE void esi_check_stream(const void *file)
+{
+    stream((word)file);
 }
 
 /* Returns `count`, or as many items as fit between a local array and the top of the process's stack. The overrun
@@ -121,13 +127,19 @@ ESI_CHECK_INLINE word within_stack(word address, size_t item_bytes, word count)
 
 ESI_CHECK_INLINE void text(word address)
 {
-    esi_check_use(strlen((const char *)address));
+    esi_check_string(address, 1, strlen((const char *)address), SIZE_MAX);
 }
 
-ESI_CHECK_INLINE void buffer(word address, bool is_used)
+/* An argument of the type int. */
+ESI_CHECK_INLINE size_t positive(word argument)
 {
-    if (is_used)
-        esi_check_writable(address);
+    return (int)argument > 0 ? (unsigned)argument : 0;
+}
+
+ESI_CHECK_INLINE void buffer(word address, size_t bytes)
+{
+    if (bytes > 0)
+        esi_check_writable(address, bytes);
 }
 
 /* With nothing to write, glibc does not use the stream. */
@@ -143,9 +155,9 @@ ESI_CHECK_INLINE void line(word pointer, word size)
 {
     if (!pointer || !size)
         return;
-    esi_check_writable(pointer);
-    esi_check_writable(size);
-    buffer(*(const word *)pointer, *(const word *)pointer && *(const size_t *)size > 0);
+    esi_check_writable(pointer, sizeof(char *));
+    esi_check_writable(size, sizeof(size_t));
+    buffer(*(const word *)pointer, *(const word *)pointer ? *(const size_t *)size : 0);
 }
 
 /* syslog() reads no argument of a message that the mask leaves out. A mask of 0 changes nothing. */

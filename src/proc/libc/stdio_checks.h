@@ -7,4 +7,7 @@
 
 extern const struct esi_import esi_stdio_imports[];
 
+/* Returns only if `file` is an open stream. */
+void esi_check_stream(const void *file);
+
 #endif

@@ -5,6 +5,7 @@
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
+#include "base/shadow.h"
 #include "proc/mailbox/block.h"
 #include "proc/mailbox/trap.h"
 
@@ -37,9 +38,59 @@ static void poison(struct esi_message *block)
         block->words[i] = ESI_FREED;
 }
 
+/* ---- in a guarded build ---- */
+
+_Static_assert(sizeof(struct esi_message) == ESI_OWNED_HEADER_BYTES, "the shadow hides the header");
+
+/* Its allocator has the queue. The runtime's own reads have no checks, so terms are still overwritten. */
+static void guarded_put(struct esi_message *block)
+{
+    esi_message_release_binaries(block);
+    esi_block_become(block, ESI_BLOCK_FREED);
+    if (!block->is_typed || block->has_terms)
+        poison(block);
+    esi_block_free_here(block, block->size_bytes);
+}
+
+/* The old block stays ESI_BLOCK_SENT, so that es_free() of it is a use_after_give. */
+static struct esi_message *guarded_give(struct esi_message *block)
+{
+    struct esi_message *copy = block->has_terms ? NULL : esi_block_alloc_here(block->size_bytes);
+    if (!copy) /* terms were copied with their struct */
+        return NULL;
+    memcpy(copy, block, block->size_bytes);
+    esi_shadow.set_kind(copy, ESI_KIND_OWNED);
+    esi_shadow.set_kind(block, ESI_KIND_GIVEN);
+    esi_block_free_here(block, block->size_bytes);
+    return copy;
+}
+
+/* ---- called by other files ---- */
+
+struct esi_message *esi_quarantine_new(size_t payload_bytes, bool is_struct)
+{
+    if (!esi_shadow_is_on())
+        return is_struct ? esi_trap_new(payload_bytes) : NULL;
+    struct esi_message *block = esi_message_new_zeroed(payload_bytes);
+    if (block)
+        esi_shadow.set_kind(block, ESI_KIND_OWNED);
+    return block;
+}
+
+struct esi_message *esi_quarantine_give(struct esi_message *block, uintptr_t place)
+{
+    if (esi_shadow_is_on())
+        return guarded_give(block);
+    return block->is_trapped ? esi_trap_give(block, place) : NULL;
+}
+
 void esi_quarantine_put(struct esi_message *block)
 {
     esi_check(!esi_block_is_listed(block));
+    if (esi_shadow_is_on()) {
+        guarded_put(block);
+        return;
+    }
     if (block->is_trapped) {
         esi_trap_free(block);
         return;

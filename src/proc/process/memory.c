@@ -11,12 +11,12 @@
 #include <string.h>
 #include "base/last_message.h"
 #include "base/alloc.h"
+#include "base/shadow.h"
 #include "proc/process/misuse.h"
 #include "proc/schedule/enter.h"
 #include "proc/call/held.h"
 #include "proc/mailbox/quarantine.h"
 #include "proc/mailbox/send.h"
-#include "proc/mailbox/trap.h"
 #include "proc/mailbox/typed.h"
 #include "proc/node/hooks.h"
 #include "proc/process/stale.h"
@@ -73,8 +73,11 @@ void esi_needs_process(const char *function)
 static inline __attribute__((always_inline)) struct esi_message *
 try_block(struct esi_process *self, size_t size, const struct es_struct_descriptor *type)
 {
-    struct esi_message *block = __builtin_expect(esi_quarantine_is_on, 0) && type ? esi_trap_new(size) : NULL;
-    if (!block && size < BLOCK_MAX)
+    if (size >= BLOCK_MAX)
+        return NULL;
+    struct esi_message *block =
+        __builtin_expect(esi_quarantine_is_on, 0) ? esi_quarantine_new(size, type) : NULL;
+    if (!block)
         block = esi_message_new_zeroed(size);
     if (!block)
         return NULL;
@@ -356,6 +359,8 @@ memory_pack(struct esi_process *self, struct esi_message *block, const char *fun
     es_err error = esi_struct_copy(block->type, block->words, &copy);
     if (error != ES_OK)
         esi_no_term(self, function, error);
+    if (esi_shadow_is_on())
+        esi_shadow.set_kind(block, ESI_KIND_GIVEN);
     esi_memory_unhang(self, block);
     esi_message_free(block);
     return copy;
@@ -375,7 +380,8 @@ static struct esi_message *take_from(struct esi_process *self, struct seen seen,
         esi_memory_unhang(self, block);
         esi_block_become(block, ESI_BLOCK_SENT);
     }
-    struct esi_message *next = block->is_trapped ? esi_trap_give(block, place) : NULL;
+    struct esi_message *next =
+        __builtin_expect(esi_quarantine_is_on, 0) ? esi_quarantine_give(block, place) : NULL;
     block = next ? next : block;
     block->kind = NULL;
     block->term = es_none();

@@ -1,0 +1,4 @@
+/* base/shadow.c - see shadow.h. */
+#include "base/shadow.h"
+
+struct esi_shadow esi_shadow;

@@ -1,0 +1,158 @@
+/* guarded/allocator.c - see allocator.h. */
+#include "guarded/allocator.h"
+
+#include <dlfcn.h>
+#include <errno.h>
+#include <malloc.h>
+#include <stdlib.h>
+#include <unistd.h>
+#include "guarded/access.h"
+#include "guarded/violation.h"
+#include "guarded/heap.h"
+
+/* Inline, so that the search for the site begins at the program's call. */
+ESI_CHECK_INLINE void *malloc_as(struct esi_heap_request request)
+{
+    esi_runtime.find_site(__builtin_frame_address(0), &request.site);
+    return esi_heap_alloc(&request);
+}
+
+void *esi_malloc_for_runtime(size_t bytes, bool is_zeroed)
+{
+    return malloc_as(
+        (struct esi_heap_request){.size = bytes, .is_zeroed = is_zeroed, .kind = ESI_KIND_RUNTIME});
+}
+
+ESI_EXPORTED void *malloc(size_t size)
+{
+    return malloc_as((struct esi_heap_request){.size = size});
+}
+
+ESI_EXPORTED void *calloc(size_t count, size_t size)
+{
+    return malloc_as((struct esi_heap_request){.size = esi_access_bytes(count, size), .is_zeroed = true});
+}
+
+/* ---- aligned blocks ---- */
+
+/* As glibc's, it rounds the alignment up to a power of two. */
+ESI_EXPORTED void *memalign(size_t alignment, size_t size)
+{
+    size_t power = 1;
+    while (power < alignment && power <= SIZE_MAX / 2)
+        power *= 2;
+    return malloc_as((struct esi_heap_request){.size = size, .alignment = power});
+}
+
+ESI_EXPORTED void *aligned_alloc(size_t alignment, size_t size)
+{
+    return memalign(alignment, size);
+}
+
+ESI_EXPORTED int posix_memalign(void **out, size_t alignment, size_t size)
+{
+    if (alignment < sizeof *out || (alignment & (alignment - 1)) != 0)
+        return EINVAL;
+    void *block = memalign(alignment, size);
+    if (!block)
+        return ENOMEM;
+    *out = block;
+    return 0;
+}
+
+ESI_EXPORTED void *valloc(size_t size)
+{
+    return memalign((size_t)getpagesize(), size);
+}
+
+ESI_EXPORTED void *pvalloc(size_t size)
+{
+    const size_t page = (size_t)getpagesize();
+    return memalign(page, esi_access_bytes(size / page + (size % page != 0), page));
+}
+
+/* ---- functions that get a block ---- */
+
+static ESI_CHECK_CODE __attribute__((noinline, noreturn)) void free_fail(const char *function,
+                                                                         const void *block)
+{
+    struct esi_violation violation;
+    esi_violation_of_free(function, (uintptr_t)block, &violation);
+    esi_runtime.fail(&violation);
+}
+
+ESI_CHECK_INLINE void free_for(const char *function, void *block, const struct esi_call_site *site)
+{
+    if (!esi_heap_is_block(block) || !esi_heap_free(block, site))
+        free_fail(function, block);
+}
+
+ESI_EXPORTED ESI_CHECK_CODE void free(void *block)
+{
+    struct esi_call_site site;
+    if (!block)
+        return;
+    esi_runtime.find_site(__builtin_frame_address(0), &site);
+    free_for("free", block, &site);
+}
+
+/* A block moves whenever that is cheap, so that a use of the old address is found. */
+ESI_EXPORTED ESI_CHECK_CODE void *realloc(void *block, size_t size)
+{
+    struct esi_heap_request request = {.size = size};
+    esi_runtime.find_site(__builtin_frame_address(0), &request.site);
+    if (!block)
+        return esi_heap_alloc(&request);
+    if (!esi_heap_is_block(block) || esi_heap_is_freed(block))
+        free_fail("realloc", block);
+    if (esi_heap_resize(block, size))
+        return block;
+    void *moved = NULL;
+    if (size > 0) { /* as in glibc, 0 frees the block */
+        const size_t old_size = esi_heap_size(block);
+        moved = esi_heap_alloc(&request);
+        if (!moved)
+            return NULL;
+        memcpy(moved, block, size < old_size ? size : old_size);
+    }
+    free_for("realloc", block, &request.site);
+    return moved;
+}
+
+ESI_EXPORTED ESI_CHECK_CODE void *reallocarray(void *block, size_t count, size_t size)
+{
+    return realloc(block, esi_access_bytes(count, size));
+}
+
+ESI_EXPORTED size_t malloc_usable_size(void *block)
+{
+    return esi_heap_is_block(block) ? esi_heap_size(block) : 0;
+}
+
+/* ---- other allocators ---- */
+
+static const char *module_name_of(const void *address)
+{
+    Dl_info info;
+    return dladdr(address, &info) && info.dli_fname[0] ? info.dli_fname : "the program";
+}
+
+/* A block shows whose malloc() comes first. Its address would not: that may be a stub in the program. */
+void esi_malloc_start(void)
+{
+    void *(*first)(size_t) = (void *(*)(size_t))dlsym(RTLD_DEFAULT, "malloc");
+    const void *other = dlsym(RTLD_NEXT, "malloc");
+    void *block = first(1);
+    if (!esi_heap_is_block(block))
+        other = (const void *)first;
+    if (other && other != dlsym(RTLD_DEFAULT, "__libc_malloc"))
+        esi_guarded_refuse(
+            "a guarded build needs its own malloc(), and %s has another: leave that allocator out, or "
+            "use the plain build",
+            module_name_of(other));
+    if (!esi_heap_is_block(block))
+        esi_guarded_refuse(
+            "a guarded build needs its own malloc(), and libc's comes first: link the program itself "
+            "with $(pkg-config --libs engset-guarded), before any -lc");
+    free(block);
+}

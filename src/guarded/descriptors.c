@@ -1,0 +1,169 @@
+/* guarded/descriptors.c - see descriptors.h.
+ *
+ * All accesses are relaxed. A close is noted before its system call, and an open after its own, so the kernel orders
+ * them. A hand-over is noted before the message is sent. */
+#include "guarded/descriptors.h"
+
+#include <dirent.h>
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <unistd.h>
+
+enum { NUMBERS = 1 << 16, CLOSERS = 3, PASS_COUNTS = 1024 };
+
+#define LOAD(variable)         atomic_load_explicit(&(variable), memory_order_relaxed)
+#define STORE(variable, value) atomic_store_explicit(&(variable), (value), memory_order_relaxed)
+
+struct call {
+    _Atomic(uint64_t) process; /* 0: none */
+    _Atomic(uintptr_t) pc;
+};
+
+static struct record {
+    struct call opener; /* only while another process is among the closers */
+    _Atomic(unsigned) opener_passes;
+    _Atomic(unsigned) close_count;
+    struct call closers[CLOSERS];
+} records[NUMBERS];
+
+static _Atomic(unsigned) pass_counts[PASS_COUNTS]; /* processes may share one */
+static pid_t own_pid;                              /* a child of vfork() has another, and the same memory */
+
+static void descriptors_note_pid(void)
+{
+    own_pid = getpid();
+}
+
+void esi_descriptors_start(void)
+{
+    descriptors_note_pid();
+    (void)pthread_atfork(NULL, NULL, descriptors_note_pid); /* without it, a child finds nothing */
+}
+
+static struct record *record_of(int64_t fd)
+{
+    return fd >= 0 && fd < NUMBERS ? &records[fd] : NULL;
+}
+
+static struct call *record_find_closer(struct record *record, uint64_t process)
+{
+    for (struct call *closer = record->closers; process && closer < record->closers + CLOSERS; closer++)
+        if (LOAD(closer->process) == process)
+            return closer;
+    return NULL;
+}
+
+/* Reads first, so that unused records take no memory. */
+static void record_forget_opener(struct record *record)
+{
+    if (record && LOAD(record->opener.process))
+        STORE(record->opener.process, 0);
+}
+
+void esi_descriptor_opened(int64_t fd, uintptr_t pc)
+{
+    struct record *record = record_of(fd);
+    if (!record || LOAD(record->close_count) == 0)
+        return;
+    const uint64_t self = esi_runtime.process();
+    STORE(record->opener_passes, LOAD(pass_counts[self % PASS_COUNTS]));
+    STORE(record->opener.pc, pc);
+    STORE(record->opener.process, self);
+}
+
+void esi_descriptor_closing(int fd, uintptr_t pc)
+{
+    struct record *record = record_of(fd);
+    const uint64_t self = esi_runtime.process();
+    if (!record || !self)
+        return;
+    struct call *closer = record_find_closer(record, self);
+    if (!closer)
+        closer = &record->closers[atomic_fetch_add_explicit(&record->close_count, 1, memory_order_relaxed) %
+                                  CLOSERS];
+    STORE(closer->pc, pc);
+    STORE(closer->process, self);
+}
+
+void esi_descriptor_used(int fd)
+{
+    struct record *record = record_of(fd);
+    const uint64_t opener = record ? LOAD(record->opener.process) : 0;
+    if (opener && opener != esi_runtime.process())
+        record_forget_opener(record);
+}
+
+void esi_descriptors_may_pass(void)
+{
+    atomic_fetch_add_explicit(&pass_counts[esi_runtime.process() % PASS_COUNTS], 1, memory_order_relaxed);
+}
+
+/* For the inline functions of engset/match.h: the calling process puts this integer into a term. */
+ESI_EXPORTED void esi_guarded_integer(uint64_t value);
+ESI_CHECK_CODE void esi_guarded_integer(uint64_t value)
+{
+    const uint64_t opener = value < NUMBERS ? LOAD(records[value].opener.process) : 0;
+    if (opener && opener == esi_runtime.process())
+        STORE(records[value].opener.process, 0);
+}
+
+/* True: `*out` describes a second close. An opener that has ended may have left the descriptor to anyone. */
+static __attribute__((noinline)) bool descriptor_is_stale(int fd, struct esi_violation *out)
+{
+    struct record *record = record_of(fd);
+    const uint64_t self = esi_runtime.process(), opener = record ? LOAD(record->opener.process) : 0;
+    const struct call *closer = opener && opener != self ? record_find_closer(record, self) : NULL;
+    if (!closer || LOAD(record->opener_passes) != LOAD(pass_counts[opener % PASS_COUNTS]) ||
+        !esi_runtime.is_alive(opener) || getpid() != own_pid)
+        return false;
+    *out = (struct esi_violation){
+        .error = "second close()",
+        .object = "a descriptor of another process",
+        .hint =
+            "set the variable to -1 after close(); if the descriptor was handed over, es_own_fd() says so",
+        .events = {{"closed", {self, {LOAD(closer->pc)}}, 0},
+                   {"opened", {opener, {LOAD(record->opener.pc)}}, 0}},
+    };
+    (void)snprintf(out->access, sizeof out->access, "close() of %d", fd); /* it fits */
+    return true;
+}
+
+ESI_CHECK_CODE void esi_descriptor_check_close(int fd)
+{
+    struct esi_violation violation;
+    if (descriptor_is_stale(fd, &violation))
+        esi_runtime.fail(&violation);
+}
+
+/* ---- for the whole OS process ---- */
+
+/* No close may go unnoticed: the next open might too, and the old opener would pass for its caller. */
+
+#define NEXT(name)                                            \
+    __extension__({                                           \
+        static _Atomic(esi_function *) known;                 \
+        (__typeof__(name) *)esi_next_function(&known, #name); \
+    })
+
+int esi_libc_close(int fd) __asm__("__close"); /* dlsym() is not async-signal-safe */
+
+ESI_EXPORTED int close(int fd)
+{
+    record_forget_opener(record_of(fd));
+    return esi_libc_close(fd);
+}
+
+ESI_EXPORTED int fclose(FILE *file)
+{
+    record_forget_opener(record_of(file->_fileno));
+    return NEXT(fclose)(file);
+}
+
+ESI_EXPORTED int closedir(DIR *directory)
+{
+    DIR *const volatile maybe_null = directory; /* glibc accepts NULL, against its own declaration */
+    if (maybe_null)
+        record_forget_opener(record_of(dirfd(directory)));
+    return NEXT(closedir)(directory);
+}

@@ -1,0 +1,73 @@
+/* guarded/quarantine.c - see quarantine.h. */
+#include "guarded/quarantine.h"
+
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdlib.h>
+#include "guarded/runtime.h"
+
+enum { SHARDS = 16, LIMIT_MB_MAX = 1 << 16 };
+
+struct queue {
+    struct esi_quarantined *oldest, *newest;
+    size_t bytes;
+};
+
+static struct shard {
+    _Alignas(64) pthread_mutex_t lock; /* guards the queues; glibc's allocator takes its locks under it */
+    struct queue queues[2];
+} shards[SHARDS];
+
+static size_t limit_bytes = 1 << 20;
+static _Atomic(unsigned) thread_count; /* relaxed: it only spreads the threads */
+static __thread struct shard *own_shard __attribute__((tls_model("initial-exec")));
+
+void esi_quarantine_start(void)
+{
+    const char *text = getenv("ES_QUARANTINE_MB");
+    if (text && text[0]) {
+        char *end;
+        const long megabytes = strtol(text, &end, 10);
+        if (*end || megabytes < 1 || megabytes > LIMIT_MB_MAX)
+            esi_guarded_refuse("ES_QUARANTINE_MB must be a number from 1 to %d", LIMIT_MB_MAX);
+        limit_bytes = (size_t)megabytes << 20;
+    }
+    if (pthread_atfork(esi_quarantine_lock_all, esi_quarantine_unlock_all, esi_quarantine_unlock_all) != 0)
+        esi_guarded_refuse("there is no memory to start a guarded build");
+}
+
+void esi_quarantine_add(struct esi_quarantined *entry, size_t cost_bytes, bool is_message,
+                        esi_quarantine_release *release)
+{
+    if (!own_shard)
+        own_shard = &shards[atomic_fetch_add_explicit(&thread_count, 1, memory_order_relaxed) % SHARDS];
+    struct shard *shard = own_shard;
+    struct queue *queue = &shard->queues[is_message];
+    entry->next = NULL;
+    pthread_mutex_lock(&shard->lock);
+    if (queue->newest)
+        queue->newest->next = entry;
+    else
+        queue->oldest = entry;
+    queue->newest = entry;
+    queue->bytes += cost_bytes;
+    while (queue->bytes > limit_bytes && queue->oldest != entry) {
+        const struct esi_quarantined oldest = *queue->oldest;
+        queue->oldest = oldest.next;
+        __builtin_prefetch(oldest.next); /* it has left the cache, and the next call reads it */
+        queue->bytes -= release(oldest.block);
+    }
+    pthread_mutex_unlock(&shard->lock);
+}
+
+void esi_quarantine_lock_all(void)
+{
+    for (int i = 0; i < SHARDS; i++)
+        pthread_mutex_lock(&shards[i].lock);
+}
+
+void esi_quarantine_unlock_all(void)
+{
+    for (int i = 0; i < SHARDS; i++)
+        pthread_mutex_unlock(&shards[i].lock);
+}

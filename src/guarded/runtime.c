@@ -1,0 +1,55 @@
+/* guarded/runtime.c - see runtime.h. */
+#include "guarded/runtime.h"
+
+#include <dlfcn.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+static void early_find_site(const void *frame, struct esi_call_site *out)
+{
+    (void)frame;
+    *out = (struct esi_call_site){0};
+}
+
+static uint64_t early_process(void)
+{
+    return 0;
+}
+
+static struct esi_stack_span early_stack(void)
+{
+    return (struct esi_stack_span){0, 0};
+}
+
+static __attribute__((noreturn)) void early_fail(const struct esi_violation *violation)
+{
+    (void)fprintf(stderr, "engset: %s: %s, %s\n", violation->error, violation->access, violation->object);
+    abort();
+}
+
+struct esi_guarded_runtime esi_runtime = {
+    .find_site = early_find_site, .process = early_process, .stack = early_stack, .fail = early_fail};
+
+void esi_guarded_refuse(const char *format, ...)
+{
+    char sentence[400];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(sentence, sizeof sentence, format, arguments); /* a shortened one will do */
+    va_end(arguments);
+    (void)fprintf(stderr, "engset: %s\n", sentence); /* the status tells it, too */
+    _exit(1);
+}
+
+/* relaxed: each thread finds the same address. */
+esi_function *esi_next_function(_Atomic(esi_function *) *known, const char *name)
+{
+    esi_function *function = atomic_load_explicit(known, memory_order_relaxed);
+    if (!function) {
+        function = (esi_function *)dlsym(RTLD_NEXT, name);
+        atomic_store_explicit(known, function, memory_order_relaxed);
+    }
+    return function;
+}

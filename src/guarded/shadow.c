@@ -1,0 +1,87 @@
+/* guarded/shadow.c - see shadow.h. */
+#include "guarded/shadow.h"
+
+#include <errno.h>
+#include <sys/mman.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+enum { SCAN_BYTES_MAX = 2 << 20 };
+
+uintptr_t esi_address_end;
+
+static __attribute__((noreturn)) void shadow_refuse(size_t bytes, int error)
+{
+    struct rlimit limit;
+    const char *cause = "the kernel refuses that; vm.overcommit_memory must not be 2";
+    if (getrlimit(RLIMIT_AS, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY)
+        cause = "`ulimit -v` allows less; limit the memory by a cgroup (MemoryMax=) in its place";
+    else if (error == EEXIST || error == EINVAL)
+        cause = "these addresses are taken, as they are under valgrind or with a sanitizer";
+    esi_guarded_refuse("a guarded build reserves %zu GiB of address space, and %s, or use the plain build",
+                       bytes >> 30, cause);
+}
+
+/* The kernel counts a mapping that grows down as a stack, and so not against `ulimit -d`. It never grows. */
+static void *shadow_reserve(void *start, size_t bytes)
+{
+    const int flags = MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE | MAP_FIXED_NOREPLACE;
+    void *mapped = mmap(start, bytes, PROT_READ | PROT_WRITE, flags | MAP_GROWSDOWN, -1, 0);
+    return mapped == MAP_FAILED ? mmap(start, bytes, PROT_READ | PROT_WRITE, flags, -1, 0) : mapped;
+}
+
+void esi_shadow_map(void)
+{
+    if (esi_address_end)
+        return;
+#if defined(__x86_64__)
+    const uintptr_t end = (uintptr_t)1 << 47;
+#else /* the kernel has 39, 42, 47 or 48 bits, and the first stack lies near the end */
+    const uintptr_t end = (uintptr_t)1 << (64 - __builtin_clzl((uintptr_t)__builtin_frame_address(0)));
+#endif
+    uint8_t *start = esi_shadow_of(0);
+    const size_t bytes = end / ESI_GRANULE;
+    const void *mapped = shadow_reserve(start, bytes);
+    if (mapped != start)
+        shadow_refuse(bytes, mapped == MAP_FAILED ? errno : EEXIST);
+    /* The check of a wild pointer into the shadow faults, by the first call. The others only save memory. */
+    (void)mprotect(esi_shadow_of((uintptr_t)start), bytes / ESI_GRANULE, PROT_NONE);
+    (void)madvise(start, bytes, MADV_DONTDUMP);   /* as said */
+    (void)madvise(start, bytes, MADV_NOHUGEPAGE); /* as said */
+    esi_address_end = end;
+}
+
+static void shadow_zero(uint8_t *at, const uint8_t *end)
+{
+    for (uint64_t words[4]; end - at >= (ptrdiff_t)sizeof words; at += sizeof words) {
+        memcpy(words, at, sizeof words);
+        if (words[0] | words[1] | words[2] | words[3])
+            memset(at, 0, sizeof words);
+    }
+    for (; at < end; at++)
+        if (*at)
+            *at = 0;
+}
+
+void esi_shadow_clear(uintptr_t low, uintptr_t high)
+{
+    if (high - low > SCAN_BYTES_MAX)
+        esi_shadow_release(low, high);
+    else
+        shadow_zero(esi_shadow_of(low), esi_shadow_of(high));
+}
+
+void esi_shadow_release(uintptr_t low, uintptr_t high)
+{
+    const uintptr_t page = (uintptr_t)getpagesize();
+    const int saved_errno = errno;
+    uint8_t *start = esi_shadow_of(low), *end = esi_shadow_of(high);
+    uint8_t *first_page = (uint8_t *)(((uintptr_t)start + page - 1) & ~(page - 1));
+    uint8_t *last_page = (uint8_t *)((uintptr_t)end & ~(page - 1));
+    if (first_page < last_page && madvise(first_page, (size_t)(last_page - first_page), MADV_DONTNEED) == 0) {
+        shadow_zero(start, first_page);
+        start = last_page;
+    }
+    shadow_zero(start, end);
+    errno = saved_errno;
+}
