@@ -124,6 +124,7 @@ if not get_option('tests').disabled() and get_option('b_sanitize') == 'none'
   subdir('oracle')
   subdir('cxx')
   subdir('faults')
+  subdir('guarded')
   subdir('gdb')
 endif
 if thread_test_programs.length() > 0

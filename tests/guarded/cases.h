@@ -1,0 +1,44 @@
+/* cases.h - a case is a function that main.c runs in a process. */
+#ifndef CASES_H
+#define CASES_H
+
+#include <engset.h>
+#include <string.h>
+
+struct test_case {
+    const char *name;
+    void (*function)(void);
+    const struct test_case *next;
+};
+extern const struct test_case *test_cases;
+
+#define APART __attribute__((noinline))
+
+/* The store at its end keeps the last call from being a jump. */
+#define CASE(name, ...)                                       \
+    static APART void name(void)                              \
+    {                                                         \
+        __VA_ARGS__;                                          \
+        sink = 0;                                             \
+    }                                                         \
+    __attribute__((constructor)) static void add_##name(void) \
+    {                                                         \
+        static struct test_case entry = {#name, name, NULL};  \
+        entry.next = test_cases;                              \
+        test_cases = &entry;                                  \
+    }
+
+/* The compiler does not know these values, or what hide() returns. */
+extern volatile size_t one, ten, sink;
+void *hide(const void *pointer);
+
+ES_ATOMS(opens, names, gives, done);
+typedef struct parcel {
+    int fd;
+} parcel;
+ES_STRUCT(parcel, fd);
+
+/* To `opens` it answers `done`, to `names` with the descriptor, to `gives` also with a parcel. It opens one for each. */
+extern es_pid neighbour;
+
+#endif

@@ -1,0 +1,339 @@
+/* correct.c - correct code that a guarded build could take for a bug. Most cases leave frames without a return, and
+ * then use the same part of the stack. */
+#include <assert.h>
+#include <dlfcn.h>
+#include <malloc.h>
+#include <pthread.h>
+#include <setjmp.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <sys/wait.h>
+#include <ucontext.h>
+#include <unistd.h>
+#include "cases.h"
+
+/* In plain.c, which has no checks. */
+void plain_jump(jmp_buf *to);
+void plain_free(void *block);
+void plain_with_buffer(void (*function)(char *buffer, size_t size));
+
+static jmp_buf back;
+
+/* Has many red zones on the stack while `leave` runs. */
+static APART void descend(int depth, void (*leave)(void))
+{
+    char first[3], second[40], third[one + 4];
+    hide(first), hide(second), hide(third);
+    if (depth > 0)
+        descend(depth - 1, leave);
+    else
+        leave();
+    sink = 0;
+}
+
+static void fill(char *buffer, size_t size)
+{
+    memset(buffer, 1, size);
+}
+
+/* A frame without checks does not write the shadow. */
+static void use_stack(void)
+{
+    plain_with_buffer(fill);
+}
+
+/* ---- processes ---- */
+
+static void faults(void)
+{
+    *(volatile char *)hide(NULL) = 1;
+}
+
+static void overflows(void)
+{
+    ((char *)hide(malloc(1)))[one] = 1;
+}
+
+static void exits(void)
+{
+    es_call(ES_NO_PID, done, 0); /* the compiler does not know that it never returns */
+}
+
+static void waits(void)
+{
+    es_sleep(ES_INFINITY);
+}
+
+static void computes(void)
+{
+    for (;;)
+        sink = 1;
+}
+
+static void descends(void *leave)
+{
+    descend(10, (void (*)(void))leave);
+}
+
+static void exits_on_big_stack(void)
+{
+    es_on_big_stack(0, descends, (void *)exits);
+}
+
+static void (*way_out)(void);
+static _Atomic(int) deep_count;
+
+static void leaves(void)
+{
+    deep_count++;
+    way_out();
+}
+
+static void user_of_stack(void)
+{
+    use_stack();
+    descend(10, leaves);
+}
+
+/* Later processes get the stacks of earlier ones. Each must get to the bottom. */
+static void repeat(void (*leave)(void))
+{
+    way_out = leave;
+    deep_count = 0;
+    for (int i = 0; i < 6; i++) {
+        es_ref watch;
+        const es_pid pid = es_spawn_monitor(&watch, user_of_stack);
+        while (deep_count == i && es_is_alive(pid))
+            es_sleep(1);
+        if (leave == waits || leave == computes)
+            es_send_exit(pid, es_am_kill);
+        es_receive {
+            es_case(ES_TUPLE(es_am_DOWN, watch, ES_ANY, ES_ANY, ES_ANY)) {
+            }
+        }
+        assert(deep_count == i + 1);
+    }
+}
+
+static void hibernates(void)
+{
+    es_hibernate();
+    es_sleep(1);
+}
+
+CASE(after_a_fault, repeat(faults))
+CASE(after_an_overflow, repeat(overflows))
+CASE(after_an_exit, repeat(exits))
+CASE(after_a_kill_in_a_wait, repeat(waits))
+CASE(after_a_kill_in_a_loop, repeat(computes))
+CASE(after_an_exit_on_a_big_stack, repeat(exits_on_big_stack))
+CASE(after_hibernation, es_send_after(2, es_self(), done); descend(3, hibernates); use_stack())
+
+/* ---- jumps and threads ---- */
+
+static void jumps(void)
+{
+    plain_jump(&back);
+}
+
+static void *jumper(void *unused)
+{
+    if (!setjmp(back))
+        descend(10, jumps);
+    use_stack();
+    return unused;
+}
+
+static void pauses(void)
+{
+    for (;;)
+        pause();
+}
+
+static void *pauser(void *unused)
+{
+    descend(10, pauses);
+    return unused;
+}
+
+static void in_thread(void *(*function)(void *))
+{
+    pthread_t thread;
+    assert(pthread_create(&thread, NULL, function, NULL) == 0);
+    if (function == pauser)
+        pthread_cancel(thread);
+    pthread_join(thread, NULL);
+}
+
+static void *stack_user(void *unused)
+{
+    use_stack();
+    return unused;
+}
+
+static ucontext_t home, away;
+
+static void goes_home(void)
+{
+    swapcontext(&away, &home);
+}
+
+static void coroutine(void)
+{
+    jumper(NULL);
+    descend(10, goes_home);
+}
+
+static void *runs_coroutines(void *unused)
+{
+    static char stack[256 << 10];
+    for (int i = 0; i < 2; i++) {
+        getcontext(&away);
+        away.uc_stack = (stack_t){.ss_sp = stack, .ss_size = sizeof stack};
+        away.uc_link = &home;
+        makecontext(&away, i ? use_stack : coroutine, 0);
+        swapcontext(&home, &away);
+    }
+    return unused;
+}
+
+static void forks(void)
+{
+    int status;
+    const pid_t child = fork();
+    if (child == 0) {
+        free(hide(malloc(10)));
+        _exit(0);
+    }
+    assert(waitpid(child, &status, 0) == child && status == 0);
+}
+
+CASE(after_a_jump_of_a_library, jumper(NULL))
+CASE(after_a_jump_in_a_thread, in_thread(jumper))
+CASE(after_a_cancelled_thread, in_thread(pauser); in_thread(stack_user))
+CASE(after_a_coroutine, in_thread(runs_coroutines))
+CASE(in_a_child_of_fork, forks())
+
+/* ---- memory ---- */
+
+/* The pages of the module's variables become other memory. */
+static void unloads(void)
+{
+    void *module = dlopen(getenv("MODULE"), RTLD_NOW);
+    assert(module);
+    void *page = (void *)((uintptr_t)dlsym(module, "module_array") & ~(uintptr_t)(getpagesize() - 1));
+    dlclose(module);
+    assert(mmap(page, getpagesize(), PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED_NOREPLACE, -1, 0) ==
+           page);
+    fill(page, getpagesize());
+    munmap(page, getpagesize());
+}
+
+/* The blocks leave the quarantine, and their memory is cut in other ways. */
+static void reuses_memory(void)
+{
+    for (size_t i = 0; i < 3000; i++) {
+        const size_t size = i % 100 ? i * 7 % 3000 : i * 1000, alignment = (size_t)8 << i % 10;
+        char *block = i % 3 ? calloc(1, size) : memalign(alignment, size);
+        assert(malloc_usable_size(block) == size && (i % 3 || (uintptr_t)block % alignment == 0));
+        assert(i % 3 == 0 || size == 0 || block[size - 1] == 0);
+        fill(block, size);
+        block = realloc(block, size + 9);
+        assert(size == 0 || block[size - 1] == 1);
+        fill(block, size + 9);
+        plain_free(block);
+    }
+}
+
+static void grows_by_bytes(void)
+{
+    char *block = NULL;
+    int moves = 0;
+    for (size_t size = 1; size < 200000; size++) {
+        char *old = hide(block);
+        block = realloc(block, size);
+        moves += hide(block) != old;
+        block[size - 1] = 1;
+    }
+    assert(moves < 400);
+    free(block);
+}
+
+static void shares_with_libc(void)
+{
+    char *line = malloc(2), text[] = "a line that is longer\n";
+    size_t size = 2;
+    FILE *file = fmemopen(text, strlen(text), "r");
+    assert(getline(&line, &size, file) == (ssize_t)strlen(text));
+    fill(line, size);
+    free(line);
+    fclose(file);
+}
+
+static void reads_no_further_than_needed(void)
+{
+    char *digits = memcpy(malloc(3), "12x", 3), word[4], rest[3];
+    assert(memchr(digits, 'x', 100 * ten) && strnlen(digits, 3) == 3 && strncmp(digits, "13", 100 * ten) < 0);
+    assert(strtol(digits, NULL, 10) == 12);
+    assert(snprintf(hide(word), 100 * ten, "%.3s", digits) == 3);
+    assert(sscanf(hide("abc 5% de"), "%s %*d%% %20[a-z]", word, rest) == 2 && strcmp(rest, "de") == 0);
+    memset(word, 'x', sizeof word);
+    assert(sscanf(hide(""), "%s", word) == EOF);
+    assert(!hide(malloc(-ten)) && !hide(calloc(-ten, ten)));
+}
+
+CASE(after_an_unloaded_module, unloads())
+CASE(in_memory_that_is_used_again, reuses_memory())
+CASE(in_a_block_that_grows, grows_by_bytes())
+CASE(in_memory_of_libc, shares_with_libc())
+CASE(with_sizes_that_are_not_reached, reads_no_further_than_needed())
+
+/* ---- descriptors ---- */
+
+static int closed_number(void)
+{
+    const int fd = dup(STDERR_FILENO);
+    close(fd);
+    return fd;
+}
+
+static void closes_what_a_term_names(void)
+{
+    const int before = closed_number();
+    int fd;
+    es_ask(neighbour, names, ES_INFINITY, &fd);
+    assert(fd == before && close(fd) == 0);
+}
+
+static void closes_what_a_struct_names(void)
+{
+    const int before = closed_number();
+    es_send(neighbour, ES_TUPLE(gives, es_self()));
+    es_receive {
+        es_case_struct(parcel, taken) {
+            assert(taken->fd == before && close(taken->fd) == 0);
+        }
+    }
+}
+
+static void opens_into(int *fd)
+{
+    *fd = dup(STDERR_FILENO);
+}
+
+static void closes_what_a_branch_opens(void)
+{
+    const int before = closed_number();
+    int fd;
+    es_par {
+        es_branch(opens_into, &fd);
+    }
+    assert(fd == before && close(fd) == 0);
+}
+
+CASE(a_close_after_a_hand_over_in_a_term, closes_what_a_term_names())
+CASE(a_close_after_a_hand_over_in_a_struct, closes_what_a_struct_names())
+CASE(a_close_after_the_opener_has_ended, closes_what_a_branch_opens())
+CASE(a_second_close_that_harms_no_other_process, assert(close(closed_number()) == -1))

@@ -1,0 +1,69 @@
+"""guarded.py - builds the programs of this folder as guarded ones, runs them, and says what is wrong."""
+import pathlib
+import re
+import sys
+from typing import Sequence
+
+HERE = pathlib.Path(__file__).resolve().parent
+sys.path.insert(0, str(HERE.parent / 'faults'))
+import faults  # noqa: E402
+
+source_tree = faults.source_tree
+
+
+def line_of(source: str, text: str) -> int:
+    return next(number for number, line in enumerate((HERE / source).read_text().splitlines(), 1) if text in line)
+
+
+def event(name: str, label: str, source: str) -> str:
+    """The line of a report for the call that has this comment."""
+    return rf'{name} by process <[0-9.]+> \({label}\) at [^|]*?{source}:{line_of(source, f"/* {name} */")}\)'
+
+
+def program(build: faults.Build, *sources: str) -> pathlib.Path:
+    plain = build.folder / 'libplain.so'
+    if not plain.exists():
+        faults.Build(build.compiler, [], [], build.folder).compile(plain.name, '-fPIC', '-shared', HERE / 'plain.c')
+    return build.compile(pathlib.Path(sources[0]).stem, *(HERE / source for source in sources), *build.library, *faults.shared(str(plain)))
+
+
+def check_bugs(build: faults.Build, names: Sequence[str] = (), *arguments: str) -> list[str]:
+    bugs = program(build, 'bugs.c', 'main.c')
+    events = {name.upper(): event(name, 'case', 'bugs.c') for name in ('allocated', 'freed', 'given', 'closed')}
+    events['OPENED'] = event('opened', 'neighbour', 'main.c')
+    patterns = dict(re.findall(r'^BUG\((\w+), "(.*?)", ', (HERE / 'bugs.c').read_text(), re.M))
+    assert len(patterns) > 50
+
+    def check(name: str) -> str:
+        done = build.run(bugs, name, *arguments, ES_REPORTS='1')
+        report = ' | '.join(' '.join(line.split()) for line in done.stderr.split('error[E0101]')[1:2] for line in line.splitlines())
+        pattern = re.sub('|'.join(events), lambda word: events[word[0]], patterns[name])
+        place = rf'\| (at|called by) [^|]*bugs\.c:{line_of("bugs.c", f"BUG({name},")}\)'
+        if done.stdout == 'ended\n' and re.search(pattern, report) and re.search(place, report):
+            return ''
+        return f'{name}: not "ended", with {pattern} and {place}:\n{done.stdout}{done.stderr[:1500]}'
+
+    return [fault for fault in source_tree.in_parallel(check, list(names or patterns)) if fault]
+
+
+def check_correct(build: faults.Build, left_out: Sequence[str] = ()) -> list[str]:
+    correct = program(build, 'correct.c', 'main.c')
+    module = build.compile('module.so', '-fPIC', '-shared', HERE / 'module.c', *build.library)
+    names = [name for name in build.run(correct).stdout.split() if name not in left_out]
+    assert len(names) > 15
+
+    def check(name: str) -> str:
+        done = build.run(correct, name, MODULE=str(module), ES_REPORTS='1')
+        is_reported = re.search(r'^  error ', done.stderr, re.M) and name != 'after_an_overflow'
+        return f'{name}: {done.stdout}{done.stderr[:1500]}' if done.stdout != 'returned\n' or is_reported else ''
+
+    return [fault for fault in source_tree.in_parallel(check, names) if fault]
+
+
+def check_fatal(build: faults.Build) -> list[str]:
+    fatal = program(build, 'fatal.c', 'main.c')
+    patterns = {'in_a_thread': rf'heap buffer overflow: write of 1 byte.*allocated.*the node ends.*fatal\.c:{line_of("fatal.c", "/* in a thread")}\)',
+                'in_a_library': r'double free.*allocated by process.*freed by process.*the node ends.*rule 7'}
+    runs = {name: build.run(fatal, name) for name in patterns}
+    return [f'{name}: {done.stdout}{done.stderr}' for name, done in runs.items()
+            if done.returncode == 0 or not re.search(patterns[name], done.stderr, re.S)]
