@@ -13,7 +13,7 @@ static int fd_to_keep = -1;
 
 void *hide(const void *pointer)
 {
-    __asm__("" : "+r"(pointer));
+    __asm__ volatile("" : "+r"(pointer));
     return (void *)pointer;
 }
 
