@@ -84,7 +84,8 @@ engset_preempt_dep = declare_dependency(link_with: libengset_preempt, dependenci
 meson.override_dependency('engset-preempt', engset_preempt_dep)
 
 # The guarded build: guarded/README.md. A sanitizer has its own shadow and allocator.
-has_guarded = get_option('b_sanitize') == 'none' and host_machine.cpu_family() in ['x86_64', 'aarch64']
+has_sanitizer = get_option('b_sanitize') != 'none' or ' '.join(get_option('c_args')).contains('-fsanitize=')
+has_guarded = not has_sanitizer and host_machine.cpu_family() in ['x86_64', 'aarch64']
 if has_guarded
   # nodlopen: a program cannot get another malloc() while it runs.
   libengset_guarded = shared_library('engset-guarded',

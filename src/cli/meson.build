@@ -6,6 +6,8 @@ libmicrohttpd = dependency('libmicrohttpd', required: get_option('dashboard').re
 cli_files = files(
   'chart.c',
   'engset.c',
+  'guarded_release.c',
+  'node/options.c',
   'replay_chart.c',
   '../base/utf8.c',
   'seed_run.c',
@@ -18,18 +20,27 @@ cli_files = files(
 subdir('new')
 engset_command = executable('engset', cli_files, new_sources,
   include_directories: [public_include, source_include],
-  c_args: '-DESI_HAS_OBSERVE=@0@'.format(jansson.found().to_int()),
+  c_args: ['-DES_NO_MARK=', '-DESI_HAS_OBSERVE=@0@'.format(jansson.found().to_int()), '-DESI_HAS_GUARDED=@0@'.format(has_guarded.to_int())],
   dependencies: contract_dep,
   install: true)
 meson.override_find_program('engset', engset_command)
 
 # The verbs that need the library are a program of their own, so that `engset contract` can run before the library is built.
-engset_node = executable('engset-node', 'node/join.c', 'node/main.c', 'node/options.c',
-  include_directories: source_include,
-  c_args: openssl.found() ? '-DESI_HAS_TLS' : [],
-  dependencies: openssl.found() ? engset_tls_dep : engset_dep,
-  install_rpath: '$ORIGIN/..' / get_option('libdir'),
-  install: true)
+node_files = files('node/join.c', 'node/main.c', 'node/options.c')
+node_needs = openssl.found() ? engset_tls_dep : engset_dep
+node_options = {
+  'include_directories': source_include,
+  'c_args': openssl.found() ? '-DESI_HAS_TLS' : [],
+  'install_rpath': '$ORIGIN/..' / get_option('libdir'),
+  'install': true,
+}
+engset_node = executable('engset-node', node_files, dependencies: node_needs, kwargs: node_options)
+
+# `engset run` takes this one for a release folder with a guarded version.
+engset_node_guarded = []
+if has_guarded
+  engset_node_guarded = executable('engset-node-guarded', node_files, dependencies: [engset_guarded_dep, node_needs], kwargs: node_options)
+endif
 
 # The connection to a node that is watched: observe/target.h.
 if jansson.found()
@@ -64,7 +75,7 @@ if libdw.found()
     install_dir: get_option('libdir') / 'engset',
     install: true)
 endif
-alias_target('commands', engset_command, engset_node, engset_observe, engset_types)
+alias_target('commands', engset_command, engset_node, engset_node_guarded, engset_observe, engset_types)
 
 install_data('completion/engset', install_dir: get_option('datadir') / 'bash-completion/completions')
 install_data('completion/_engset', install_dir: get_option('datadir') / 'zsh/site-functions')

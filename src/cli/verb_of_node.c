@@ -1,9 +1,12 @@
-/* verb_of_node.c - passes a verb on to engset-node or engset-observe, in the folder of this program. */
+/* verb_of_node.c - passes a verb on to engset-node, engset-node-guarded or engset-observe, in the folder of this
+ * program. */
 #include <errno.h>
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
+#include "cli/guarded_release.h"
+#include "cli/node/options.h"
 #include "cli/verb.h"
 #include "platform/program.h"
 
@@ -21,10 +24,20 @@ static int pass_on(const char *program, char **argv)
     return ESI_FAILED;
 }
 
+/* A program cannot get another malloc() while it runs. Nor can engset-node start the other one: at a restart its
+ * constructors have taken over what the old OS process has passed on. */
+static bool node_must_be_guarded(int argc, char **argv)
+{
+    static struct esi_command_line given;
+    if (!ESI_HAS_GUARDED || strcmp(argv[0], "run") != 0)
+        return false;
+    esi_command_line_read(argc + 1, argv - 1, &given);
+    return esi_release_is_guarded(given.release.folder);
+}
+
 int esi_verb_of_node(int argc, char **argv)
 {
-    (void)argc;
-    return pass_on("engset-node", argv);
+    return pass_on(node_must_be_guarded(argc, argv) ? "engset-node-guarded" : "engset-node", argv);
 }
 
 int esi_verb_of_observe(int argc, char **argv)

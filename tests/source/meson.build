@@ -29,7 +29,7 @@ source_tests = {
   'sanitized': [libengset.get_shared_lib()],   # a program that is built with a sanitizer warns if the library is not
   'ignored': [libengset.get_shared_lib(), tls_both, engset_command],  # a failure that is ignored has its reason beside it
   'static_tls': [libengset_preempt],  # a version of an application can be loaded any number of times
-  'consumers': [libengset.get_shared_lib(), libengset.get_static_lib(), libengset_preempt, tls_both, engset_command, engset_node, engset_observe, engset_types, man_pages],
+  'consumers': [libengset.get_shared_lib(), libengset.get_static_lib(), libengset_preempt, tls_both, engset_command, engset_node, engset_node_guarded, engset_observe, engset_types, man_pages],
 }
 foreach name, needed : source_tests
   test('source/' + name, python,

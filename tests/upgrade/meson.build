@@ -68,6 +68,10 @@ if get_option('b_sanitize') == 'none'
     test('upgrade/' + name, find_program('test_' + name + '.py'), args: meson.project_build_root(),
       depends: [engset_command, engset_node, engset_types], suite: 'upgrade', env: test_env, timeout: 5 * test_timeout)
   endforeach
+  if has_guarded
+    test('upgrade/guarded', find_program('test_guarded.py'), args: meson.project_build_root(),
+      depends: [engset_command, engset_node, engset_node_guarded, engset_types], suite: 'upgrade', env: test_env, timeout: 5 * test_timeout)
+  endif
 endif
 
 foreach name : ['limits', 'requests', 'commands', 'holders', 'retired']

@@ -11,6 +11,7 @@
 #include <engset/mark.h>
 #include "backtrace/origin.h"
 #include "base/assert.h"
+#include "base/shadow.h"
 
 enum { LIBRARIES_MAX = 128 };
 
@@ -126,9 +127,16 @@ static void libraries_keep_system(void *handle)
 
 static es_err module_explain(const char *name, const char *path)
 {
+    static const char guarded_library[] = "libengset-guarded.so"; /* dlopen() refuses it */
     const char *cause = dlerror();
     if (strncmp(cause, path, strlen(path)) == 0)
         cause += strlen(path) + strspn(cause + strlen(path), ": ");
+    if (!esi_shadow_is_on() && strncmp(cause, guarded_library, strlen(guarded_library)) == 0)
+        return es_fail(
+            ES_EINVAL,
+            "%s is a guarded build, and this node is not: upgrade with --restart, after you have linked "
+            "any main() of your own with engset-guarded",
+            name);
     /* The loader takes back the space for static thread-locals only from the object that it has loaded
      * last. */
     const char *advice =
