@@ -119,6 +119,25 @@ class Server(Installed):
         self.make_run()
         self.assertIn('Welcome', self.shell('engset call web_shop counter hello'))
 
+    def test_the_tests_are_guarded_and_a_release_is_on_request(self):
+        self.make_project('shop')
+        self.shell('sed -i "s/es_par {/((volatile char *)malloc(20))[20] = 1; &/" test/test.c')
+        line = self.shell('grep -n malloc test/test.c').split(':')[0]
+        for option, status in ('', 2), ('GUARDED=0', 0), ('GUARDED=1', 2):
+            output = self.shell(f'make test SEEDS=1 CFLAGS=-g {option}', status)
+            self.assertEqual(f'test.c:{line}' in output, status != 0, output)
+        for option in 'GUARDED=1', '':
+            self.shell(f'make release CFLAGS= {option}')
+            self.assertEqual('libengset-guarded' in self.shell('readelf --dynamic build/shop.so'), bool(option))
+        self.assertIn('0 or 1', self.shell('make test GUARDED=no', 2))
+        self.assertIn('`ulimit -v`', self.shell('ulimit -v 4000000; make test', 2))
+
+        self.shell('mkdir plain && cp "$PKG_CONFIG_PATH/engset.pc" plain && make clean')
+        self.addCleanup(shutil.rmtree, self.folder / 'plain')  # setUp() would find it
+        self.env |= {'PKG_CONFIG_PATH': '', 'PKG_CONFIG_LIBDIR': 'plain'}
+        self.assertIn('no guarded build: add GUARDED=0', self.shell('make test', 2))
+        self.shell('make test SEEDS=1 CFLAGS= GUARDED=0')
+
     @unittest.skipUnless(shutil.which('erl'), 'needs Erlang')
     def test_erlang_calls_the_project_as_in_the_tutorial(self):
         page = (pathlib.Path(__file__).resolve().parents[2] / 'docs/tutorial/11-cluster.md').read_text()
@@ -136,6 +155,7 @@ class Tcp(Installed):
         port = self.reserve_port()
         self.make_project('web-shop --template tcp')
         self.check_make_test()
+        self.env['GUARDED'] = '1'
         self.make_run(f'--set web_shop.listen={port}', 'listener')
         self.shell('engset call web_shop listener count_children')  # it answers when it listens
         with socket.create_connection(('127.0.0.1', int(port)), LIMIT_S) as client, client.makefile() as replies:
