@@ -71,7 +71,7 @@ prints 'crashed: {signal,sigabrt,<<"count' cat report
 echo "the README's program runs"
 
 # Each library, shared and static, has what it needs to be linked.
-for library in engset-tls engset-preempt '--static engset'; do
+for library in engset-tls engset-preempt engset-guarded '--static engset'; do
     # shellcheck disable=SC2046,SC2086
     cc hello.c $(pkg-config --cflags --libs $library) $([ "${library#--}" = "$library" ] || echo -static) -o hello
     prints 'this process goes on' ./hello

@@ -24,6 +24,8 @@ if(TARGET engset::tls)
   add_executable(secured {root}/tests/source/consumer_tls.c)
   target_link_libraries(secured PRIVATE engset::tls)
 endif()
+add_executable(guarded {root}/examples/processes/hello.c)
+target_link_libraries(guarded PRIVATE engset::guarded)
 add_library(counter MODULE {root}/examples/upgrade/counter_1.c)
 target_link_libraries(counter PRIVATE engset::module)
 add_executable(teller {root}/examples/contracts/teller.c)
@@ -61,7 +63,7 @@ def main(temp: pathlib.Path) -> None:
     must('cmake', '--build', build, '--target', 'teller', DESTDIR=str(temp / 'elsewhere'))
     assert 'welcome, Ada' in must(build / 'teller')
     must('cmake', '--build', build)
-    for program in ['shared', 'static'] + ['secured'] * has_tls:
+    for program in ['shared', 'static', 'guarded'] + ['secured'] * has_tls:
         must(build / program)
     assert str(build) in must('ldd', build / 'shared') and 'libengset' not in must('ldd', build / 'static')
     assert 'SYMBOLIC' in must('readelf', '--dynamic', build / 'libcounter.so')

@@ -3,7 +3,8 @@
 Installs this build into a folder of its own and builds tests/source/consumer there with plain cc and pkg-config,
 shared and static, with CMake, and with Meson's dependency(). Each result must run. examples/processes/hello.c, once it is there,
 is built the same ways; libengset-tls, if it was built, with pkg-config and CMake; both from the build alone, too. A program with a
-contract is built with make, CMake and Meson, and so are the versions of a module, which the installed command runs.
+contract is built with make, CMake and Meson, and so are the versions of a module, which the installed command runs,
+and a guarded program.
 The sources must also configure with every optional feature off; `scripts/test.sh minimal` builds them so, as a subproject.
 """
 import os
@@ -68,6 +69,25 @@ target_link_libraries(counter PRIVATE engset::module)
 MESON_MODULE = """
 project('consumer', 'c')
 shared_module('counter', 'counter_3.c', dependencies: dependency('engset-module'))
+"""
+CMAKE_GUARDED = """
+cmake_minimum_required(VERSION 3.16)
+project(consumer C)
+find_package(engset 0.1 REQUIRED)
+add_executable(overrun overrun.c)
+target_link_libraries(overrun PRIVATE engset::guarded)
+"""
+MESON_GUARDED = """
+project('consumer', 'c')
+executable('overrun', 'overrun.c', dependencies: dependency('engset-guarded'))
+"""
+OVERRUN = """
+#include <engset.h>
+ES_MAIN(args)
+{
+    volatile char *block = malloc(20);
+    block[19 + args.count] = 1;
+}
 """
 
 
@@ -184,6 +204,24 @@ def check_modules(root: pathlib.Path, temp: pathlib.Path, env: dict[str, str], l
             node.kill()
 
 
+def check_guarded(root: pathlib.Path, temp: pathlib.Path, env: dict[str, str], libraries: str) -> None:
+    """By each of the three ways, a guarded program finds its heap overflow."""
+    folder = temp / 'guarded'
+    (folder / 'cc').mkdir(parents=True)
+    for name, text in ('overrun.c', OVERRUN), ('CMakeLists.txt', CMAKE_GUARDED), ('meson.build', MESON_GUARDED):
+        (folder / name).write_text(text)
+    flags = must('pkg-config engset-guarded', 'pkg-config', '--cflags', '--libs', 'engset-guarded', env=env).split()
+    must('guarded by pkg-config', 'cc', '-o', folder / 'cc/overrun', folder / 'overrun.c', *flags, env=env)
+    must('guarded by CMake', 'cmake', '-G', 'Ninja', '-S', folder, '-B', folder / 'cmake', f'-Dengset_DIR={libraries}/cmake/engset', env=env)
+    must('guarded by Meson', 'meson', 'setup', folder / 'meson', folder, env=env)
+    for way in 'cc', 'cmake', 'meson':
+        if way != 'cc':
+            must(f'guarded by {way}', 'ninja', '-C', folder / way, env=env)
+        status, said = source_tree.run(folder / way / 'overrun', env=dict(env, LD_LIBRARY_PATH=libraries), cwd=folder)
+        if not status or 'heap buffer overflow' not in said:
+            raise Failed(f'the guarded program by {way} does not report its heap overflow\n{said}')
+
+
 def check_versions(root: pathlib.Path, temp: pathlib.Path, env: dict[str, str], libraries: str) -> None:
     """find_package() accepts this version and each earlier one, unless a range or EXACT excludes it."""
     version = must('pkg-config', 'pkg-config', '--modversion', 'engset', env=env).strip()
@@ -250,7 +288,8 @@ def main():
                 check_tls(root / 'tests' / 'source' / 'consumer_tls.c', temp, env, libraries)
             except Failed as fault:
                 faults.append(str(fault))
-        for check in (check_contracts, check_modules, check_versions):
+        has_guarded = (found[0].parent / 'engset-guarded.pc').exists()
+        for check in [check_contracts, check_modules, check_versions] + [check_guarded] * has_guarded:
             looked_at += 1
             try:
                 check(root, temp, env, libraries)
