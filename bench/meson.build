@@ -33,6 +33,12 @@ if (cc.get_id() == 'gcc' and get_option('optimization') == '2' and get_option('b
     timeout: 300)
 endif
 
+# scripts/bench-kv
+if has_guarded
+  executable('worst-plain', 'guarded.c', dependencies: engset_dep, build_by_default: false)
+  executable('worst-guarded', 'guarded.c', dependencies: engset_guarded_dep, build_by_default: false)
+endif
+
 if openssl.found()
   executable('engset-bench-tls', 'tls.c', dependencies: [engset_dep, engset_tls_dep])
 endif

@@ -7,6 +7,10 @@ foreach name, folder : {'single': 'src', 'cluster': 'cluster'}
       include_directories: 'src', c_args: '-DVERSION="@0@"'.format(version), dependencies: engset_module_dep)
   endforeach
 endforeach
+if has_guarded
+  shared_module('guarded_1', kv_sources, 'src/application.c', name_prefix: '', include_directories: 'src', c_args: '-DVERSION="1"',
+    dependencies: [engset_guarded_dep, engset_module_dep], build_by_default: false)
+endif
 
 kv_test = executable('kv_test', 'test/test.c', kv_sources, 'src/application.c', include_directories: 'src',
   c_args: '-DVERSION="1"', dependencies: engset_dep)
