@@ -10,13 +10,19 @@ ESI_CHECK_CODE __attribute__((noinline)) void esi_access_fail(uintptr_t address,
     esi_runtime.fail(&violation);
 }
 
-ESI_CHECK_CODE void esi_access_check(uintptr_t address, size_t bytes, bool is_write)
+ESI_CHECK_CODE void esi_access_check_all(uintptr_t address, size_t bytes, bool is_write)
 {
-    esi_access_check_here(address, bytes, is_write);
+    const size_t reach = esi_shadow_reach(address);
+    if (reach > 0 && (bytes > reach || esi_shadow_allowed(address, bytes) < bytes))
+        esi_access_fail(address, bytes, is_write);
 }
 
 /* For the inline functions of engset/match.h. */
-ESI_EXPORTED __typeof__(esi_access_check) esi_guarded_access __attribute__((alias("esi_access_check")));
+ESI_EXPORTED void esi_guarded_access(uintptr_t address, size_t bytes, bool is_write);
+ESI_CHECK_CODE void esi_guarded_access(uintptr_t address, size_t bytes, bool is_write)
+{
+    esi_access_check(address, bytes, is_write);
+}
 
 ESI_CHECK_CODE size_t esi_access_room(uintptr_t address, size_t bytes_max)
 {

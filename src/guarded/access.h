@@ -8,13 +8,19 @@
 __attribute__((noreturn, cold)) void esi_access_fail(uintptr_t address, size_t bytes, bool is_write);
 
 /* Each returns only if the access is allowed, or if `address` has no shadow: then the access itself faults. */
-void esi_access_check(uintptr_t address, size_t bytes, bool is_write);
+void esi_access_check_all(uintptr_t address, size_t bytes, bool is_write);
 
-ESI_CHECK_INLINE void esi_access_check_here(uintptr_t address, size_t bytes, bool is_write)
+/* A short range has at most one granule between its ends, and no red zone is that short. */
+ESI_CHECK_INLINE void esi_access_check(uintptr_t address, size_t bytes, bool is_write)
 {
-    const size_t reach = esi_shadow_reach(address);
-    if (reach > 0 && (bytes > reach || esi_shadow_allowed(address, bytes) < bytes))
-        esi_access_fail(address, bytes, is_write);
+    const uintptr_t last = address + bytes - 1;
+    if (__builtin_expect(bytes - 1 < 16 && address - esi_high_memory.start < esi_high_memory.bytes, 1)) {
+        const uint8_t *first_at = esi_shadow_of(address), *last_at = esi_shadow_of(last);
+        const bool allows_last = *last_at == 0 || (int8_t)*last_at > (int8_t)(last % ESI_GRANULE);
+        if (__builtin_expect(allows_last && (*first_at == 0 || first_at == last_at), 1))
+            return;
+    }
+    esi_access_check_all(address, bytes, is_write);
 }
 
 /* Returns how many of the `bytes_max` at `address` may be used. */

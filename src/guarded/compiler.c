@@ -85,8 +85,8 @@ ACCESSES(store, true, _noabort)
 
 DEFINE(ESI_CHECK_CODE void *__asan_memmove(void *to, const void *from, size_t bytes))
 {
-    esi_access_check_here((uintptr_t)from, bytes, false);
-    esi_access_check_here((uintptr_t)to, bytes, true);
+    esi_access_check((uintptr_t)from, bytes, false);
+    esi_access_check((uintptr_t)to, bytes, true);
     return memmove(to, from, bytes);
 }
 
@@ -94,7 +94,7 @@ ESI_EXPORTED __typeof__(__asan_memmove) __asan_memcpy __attribute__((alias("__as
 
 DEFINE(ESI_CHECK_CODE void *__asan_memset(void *to, int value, size_t bytes))
 {
-    esi_access_check_here((uintptr_t)to, bytes, true);
+    esi_access_check((uintptr_t)to, bytes, true);
     return memset(to, value, bytes);
 }
 

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include "guarded/runtime.h"
 
+enum { MESSAGE_DIVISOR = 4 }; /* messages come and go so fast that their queue should fit in the cache */
 enum { SHARDS = 16, LIMIT_MB_MAX = 1 << 16 };
 
 struct queue {
@@ -43,6 +44,7 @@ void esi_quarantine_add(struct esi_quarantined *entry, size_t cost_bytes, bool i
         own_shard = &shards[atomic_fetch_add_explicit(&thread_count, 1, memory_order_relaxed) % SHARDS];
     struct shard *shard = own_shard;
     struct queue *queue = &shard->queues[is_message];
+    const size_t limit = is_message ? limit_bytes / MESSAGE_DIVISOR : limit_bytes;
     entry->next = NULL;
     pthread_mutex_lock(&shard->lock);
     if (queue->newest)
@@ -51,7 +53,7 @@ void esi_quarantine_add(struct esi_quarantined *entry, size_t cost_bytes, bool i
         queue->oldest = entry;
     queue->newest = entry;
     queue->bytes += cost_bytes;
-    while (queue->bytes > limit_bytes && queue->oldest != entry) {
+    while (queue->bytes > limit && queue->oldest != entry) {
         const struct esi_quarantined oldest = *queue->oldest;
         queue->oldest = oldest.next;
         __builtin_prefetch(oldest.next); /* it has left the cache, and the next call reads it */

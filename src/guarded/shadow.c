@@ -9,6 +9,7 @@
 enum { SCAN_BYTES_MAX = 2 << 20 };
 
 uintptr_t esi_address_end;
+struct esi_high_memory esi_high_memory;
 
 static __attribute__((noreturn)) void shadow_refuse(size_t bytes, int error)
 {
@@ -49,6 +50,8 @@ void esi_shadow_map(void)
     (void)madvise(start, bytes, MADV_DONTDUMP);   /* as said */
     (void)madvise(start, bytes, MADV_NOHUGEPAGE); /* as said */
     esi_address_end = end;
+    esi_high_memory.start = (uintptr_t)esi_shadow_of(end);
+    esi_high_memory.bytes = end - (uintptr_t)getpagesize() - esi_high_memory.start;
 }
 
 static void shadow_zero(uint8_t *at, const uint8_t *end)

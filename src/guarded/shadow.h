@@ -40,7 +40,12 @@ static inline bool esi_poison_is_of_stack(unsigned value)
 }
 
 /* The end of the address space; 0: the shadow is not mapped yet. */
-extern uintptr_t esi_address_end;
+extern uintptr_t esi_address_end __attribute__((visibility("hidden")));
+
+/* The memory above the shadow, where nearly all lies, without its last page. */
+extern struct esi_high_memory {
+    uintptr_t start, bytes;
+} esi_high_memory __attribute__((visibility("hidden")));
 
 /* Maps the shadow, or ends the program with a sentence. The first call comes before a second thread exists, since
  * that needs malloc(). */
@@ -87,14 +92,24 @@ ESI_CHECK_INLINE size_t esi_shadow_allowed(uintptr_t address, size_t bytes)
     return refused - address < bytes ? refused - address : bytes;
 }
 
-/* `low` and `high` are aligned to granules. */
-static inline void esi_shadow_set(uintptr_t low, uintptr_t high, unsigned value)
+/* `low` and `high` are aligned to granules. Two stores that overlap cover the usual red zone. */
+ESI_CHECK_INLINE void esi_shadow_set(uintptr_t low, uintptr_t high, unsigned value)
 {
-    memset(esi_shadow_of(low), (int)value, (high - low) / ESI_GRANULE);
+    uint8_t *at = esi_shadow_of(low);
+    const size_t count = (high - low) / ESI_GRANULE;
+    if (count >= 4 && count <= 8) {
+        memset(at, (int)value, 4);
+        memset(at + count - 4, (int)value, 4);
+    } else if (count > 8 && count <= 16) {
+        memset(at, (int)value, 8);
+        memset(at + count - 8, (int)value, 8);
+    } else {
+        memset(at, (int)value, count);
+    }
 }
 
 /* Makes a red zone from the `end` of an object, which need not be aligned, to `high`. */
-static inline void esi_shadow_set_behind(uintptr_t end, uintptr_t high, enum esi_poison value)
+ESI_CHECK_INLINE void esi_shadow_set_behind(uintptr_t end, uintptr_t high, enum esi_poison value)
 {
     if (end % ESI_GRANULE != 0)
         *esi_shadow_of(end) = (uint8_t)(end % ESI_GRANULE);

@@ -39,7 +39,7 @@ __attribute__((constructor)) static void guarded_start(void)
         .checks_start = (uintptr_t)esi_checks_start,
         .checks_end = (uintptr_t)esi_checks_end,
         .has_guarded_code = start_has_guarded_code,
-        .check = esi_access_check,
+        .check = esi_access_check_all,
         .describe = esi_violation_of_block,
         .clear = esi_shadow_clear,
         .release = esi_shadow_release,

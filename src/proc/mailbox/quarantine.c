@@ -47,7 +47,7 @@ static void guarded_put(struct esi_message *block)
 {
     esi_message_release_binaries(block);
     esi_block_become(block, ESI_BLOCK_FREED);
-    if (!block->is_typed || block->has_terms)
+    if (block->is_typed ? block->has_terms : !es_is_nil(block->term)) /* with nil it is a buffer */
         poison(block);
     esi_block_free_here(block, block->size_bytes);
 }
