@@ -32,13 +32,13 @@ extern const struct test_case *test_cases;
 extern volatile size_t one, ten, sink;
 void *hide(const void *pointer);
 
-ES_ATOMS(opens, names, gives, done);
+ES_ATOMS(opens, lends, unlocks, streams, names, gives, done);
 typedef struct parcel {
     int fd;
 } parcel;
 ES_STRUCT(parcel, fd);
 
-/* To `opens` it answers `done`, to `names` with the descriptor, to `gives` also with a parcel. It opens one for each. */
+/* It opens a descriptor for each request: see main.c. */
 extern es_pid neighbour;
 
 #endif

@@ -2,6 +2,7 @@
  * then use the same part of the stack. */
 #include <assert.h>
 #include <dlfcn.h>
+#include <fcntl.h>
 #include <malloc.h>
 #include <pthread.h>
 #include <setjmp.h>
@@ -333,6 +334,31 @@ static void closes_what_a_branch_opens(void)
     assert(fd == before && close(fd) == 0);
 }
 
+static void closes_what_it_has_used(void)
+{
+    const int fd = closed_number();
+    es_ask(neighbour, lends, ES_INFINITY, done);
+    assert(write(fd, "", 0) == 0 && close(fd) == 0);
+}
+
+static void closes_what_a_mutex_has_guarded(void)
+{
+    const int fd = closed_number();
+    es_ask(neighbour, unlocks, ES_INFINITY, done);
+    assert(close(fd) == 0);
+}
+
+/* The neighbour's stream has had the number in between. The last open is not in the list of calls. */
+static void closes_what_fcntl_opens(void)
+{
+    const int fd = closed_number();
+    es_ask(neighbour, streams, ES_INFINITY, done);
+    assert(fcntl(STDERR_FILENO, F_DUPFD, 0) == fd && close(fd) == 0);
+}
+
+CASE(a_close_after_a_use, closes_what_it_has_used())
+CASE(a_close_after_a_hand_over_under_a_mutex, closes_what_a_mutex_has_guarded())
+CASE(a_close_after_an_open_that_is_not_seen, closes_what_fcntl_opens())
 CASE(a_close_after_a_hand_over_in_a_term, closes_what_a_term_names())
 CASE(a_close_after_a_hand_over_in_a_struct, closes_what_a_struct_names())
 CASE(a_close_after_the_opener_has_ended, closes_what_a_branch_opens())

@@ -1,6 +1,9 @@
 """guarded.py - builds the programs of this folder as guarded ones, runs them, and says what is wrong."""
+import os
 import pathlib
 import re
+import shlex
+import subprocess
 import sys
 from typing import Sequence
 
@@ -9,6 +12,11 @@ sys.path.insert(0, str(HERE.parent / 'faults'))
 import faults  # noqa: E402
 
 source_tree = faults.source_tree
+
+
+def package(build: pathlib.Path, *arguments: str) -> list[str]:
+    """The answer of pkg-config for the libraries in that build folder."""
+    return shlex.split(subprocess.check_output(['pkg-config', *arguments], text=True, env=os.environ | {'PKG_CONFIG_PATH': f'{build}/meson-uninstalled'}))
 
 
 def line_of(source: str, text: str) -> int:
@@ -46,10 +54,10 @@ def check_bugs(build: faults.Build, names: Sequence[str] = (), *arguments: str) 
     return [fault for fault in source_tree.in_parallel(check, list(names or patterns)) if fault]
 
 
-def check_correct(build: faults.Build, left_out: Sequence[str] = ()) -> list[str]:
+def check_correct(build: faults.Build) -> list[str]:
     correct = program(build, 'correct.c', 'main.c')
     module = build.compile('module.so', '-fPIC', '-shared', HERE / 'module.c', *build.library)
-    names = [name for name in build.run(correct).stdout.split() if name not in left_out]
+    names = build.run(correct).stdout.split()
     assert len(names) > 15
 
     def check(name: str) -> str:
@@ -65,5 +73,7 @@ def check_fatal(build: faults.Build) -> list[str]:
     patterns = {'in_a_thread': rf'heap buffer overflow: write of 1 byte.*allocated.*the node ends.*fatal\.c:{line_of("fatal.c", "/* in a thread")}\)',
                 'in_a_library': r'double free.*allocated by process.*freed by process.*the node ends.*rule 7'}
     runs = {name: build.run(fatal, name) for name in patterns}
-    return [f'{name}: {done.stdout}{done.stderr}' for name, done in runs.items()
-            if done.returncode == 0 or not re.search(patterns[name], done.stderr, re.S)]
+    wrong = [f'{name}: {done.stdout}{done.stderr}' for name, done in runs.items()
+             if done.returncode == 0 or not re.search(patterns[name], done.stderr, re.S)]
+    late = build.run(fatal, 'long_after_the_free', ES_QUARANTINE_MB='64')
+    return wrong + ([] if late.stdout == 'ended\n' and 'of malloc(), 10 bytes' in late.stderr else [f'long_after_the_free: {late}'])

@@ -28,6 +28,21 @@ static void neighbour_main(void)
                 fd_to_keep = dup(STDERR_FILENO); /* opened */
                 es_reply_to(from, done);
             }
+            es_case_call(from, lends) {
+                sink = (size_t)dup(STDERR_FILENO);
+                es_reply_to(from, done);
+            }
+            es_case_call(from, unlocks) {
+                static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
+                pthread_mutex_lock(&mutex);
+                sink = (size_t)dup(STDERR_FILENO);
+                pthread_mutex_unlock(&mutex);
+                es_reply_to(from, done);
+            }
+            es_case_call(from, streams) {
+                fclose(fopen("/dev/null", "r"));
+                es_reply_to(from, done);
+            }
             es_case_call(from, names) {
                 es_reply_to(from, dup(STDERR_FILENO));
             }

@@ -2,12 +2,9 @@
 
 The flags are those of BUILD's engset-guarded.pc.
 """
-import os
 import pathlib
 import resource
-import shlex
 import shutil
-import subprocess
 import sys
 import tempfile
 
@@ -19,10 +16,6 @@ WAYS = {
     'unoptimised': ['-O0', '-fno-pie', '-no-pie'],
     'packaged': ['-D_FORTIFY_SOURCE=2', '-flto', '-Wl,-z,relro,-z,now'],
 }
-
-
-def package(folder, *what):
-    return shlex.split(subprocess.check_output(['pkg-config', *what], text=True, env=os.environ | {'PKG_CONFIG_PATH': f'{folder}/meson-uninstalled'}))
 
 
 def limit(kind, gib):
@@ -73,8 +66,8 @@ if __name__ == '__main__':
     top, compiler, way = pathlib.Path(sys.argv[1]).resolve(), sys.argv[2], sys.argv[3]
     with tempfile.TemporaryDirectory() as name:
         folder = pathlib.Path(name)
-        build = faults.Build(compiler, package(top, '--cflags', 'engset-guarded') + WAYS.get(way, []),
-                             [*package(top, '--libs', 'engset-guarded'), f'-Wl,-rpath,{top}/src'], folder)
+        build = faults.Build(compiler, guarded.package(top, '--cflags', 'engset-guarded') + WAYS.get(way, []),
+                             [*guarded.package(top, '--libs', 'engset-guarded'), f'-Wl,-rpath,{top}/src'], folder)
         if way == 'surroundings':
             wrong = (check_start(build, faults.Build(compiler, [], [], folder)) + guarded.check_fatal(build) + check_exceptions(build) +
                      guarded.check_bugs(build, ['write_behind_local', 'read_after_free', 'read_after_receive', 'write_after_give'], 'simulated'))

@@ -1,5 +1,5 @@
 """test_aarch64.py - the runtime compiled for aarch64: its machine code is read as in test_thread_pointer.py, and the context switch runs in
-an emulator, in assembly and with ucontext. So do the bugs of tests/faults.
+an emulator, in assembly and with ucontext. So do the bugs of tests/faults and tests/guarded.
 
 Most files of the upper modules use no thread-local, so no compiler can keep the address of one there. A short run only checks them for
 warnings, and takes each of their functions for one that waits. The long run reads their machine code, too.
@@ -16,7 +16,9 @@ from machine_code import Aarch64
 from test_thread_pointer import flags_of_ours, look_at_runtime
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / 'faults'))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / 'guarded'))
 import faults as fault_tests  # noqa: E402
+import guarded as guarded_tests  # noqa: E402
 
 TOOLS = 'aarch64-linux-gnu-'
 COMPILER = TOOLS + 'gcc'
@@ -92,6 +94,19 @@ def bugs(folder: pathlib.Path, objects: list[pathlib.Path], emulator: str) -> li
             fault_tests.check_storm(build, 5000))
 
 
+def guarded_bugs(root: pathlib.Path, build: pathlib.Path, folder: pathlib.Path, emulator: str) -> list[str]:
+    """What is wrong with the tests of tests/guarded. It follows bugs(), whose library it uses."""
+    runtime, library = folder / 'libengset-lower.so', folder / 'libengset-guarded.so'
+    status, said = source_tree.run(COMPILER, *flags_of_ours(root), *FLAGS, '-fPIC', '-shared', '-pthread', '-Wl,-Bsymbolic-functions,-z,now',
+                                   *source_tree.sources(root, 'src/guarded', endings=('.c',)), runtime, '-o', library)
+    if status:
+        return [str(said)]
+    # The emulator's own addresses would leave no room for the shadow.
+    programs = fault_tests.Build(COMPILER, guarded_tests.package(build, '--cflags', 'engset-guarded'), [str(library), str(runtime)],
+                                 folder / 'guarded', [emulator, '-R', '512G', '-L', '/usr/aarch64-linux-gnu'])
+    return guarded_tests.check_bugs(programs) + guarded_tests.check_correct(programs)
+
+
 def main() -> None:
     root, build = source_tree.arguments()
     source_tree.have(COMPILER, TOOLS + 'objdump', TOOLS + 'readelf', TOOLS + 'nm', 'readelf')
@@ -111,6 +126,7 @@ def main() -> None:
         if emulator:
             lower = [o for s, o in objects.items() if s.relative_to(root / 'src').parts[0] in FAULT_MODULES and s.name not in PORTABLE]
             faults += bugs(folder, lower, str(emulator))
+            faults += guarded_bugs(root, build, folder, str(emulator))
     source_tree.verdict(faults, looked_at)
 
 
