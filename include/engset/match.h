@@ -106,6 +106,7 @@ typedef struct esi_cell {
 #ifdef ES_GUARDED
 ES_BEGIN_DECLS
 ES_API void esi_guarded_access(uintptr_t address, size_t bytes, bool is_write);
+ES_API void esi_guarded_bytes(const void *bytes, size_t size);
 ES_API void esi_guarded_integer(uint64_t value);
 ES_END_DECLS
 #define ESI_GUARDED(statement) statement
@@ -306,7 +307,7 @@ ESI_INLINE es_literal esi_to(esi_cell *cell, es_port value)
 
 ESI_INLINE es_literal esi_ty(esi_cell *cell, es_bin value)
 {
-    ESI_GUARDED(esi_guarded_access((uintptr_t)value.data, value.size, false));
+    ESI_GUARDED(esi_guarded_bytes(value.data, value.size));
     cell->w[0] = ESI_HEADER(ESI_BIN_LENT, 0);
     cell->w[1] = (uint64_t)value.size * 8;
     cell->w[2] = (uint64_t)(uintptr_t)value.data;

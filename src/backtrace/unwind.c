@@ -424,9 +424,10 @@ bool esi_frame_layout_find(uintptr_t return_address, struct esi_frame_layout *ou
         return false;
     out->is_from_fp = rules.cfa_register == REGISTER_FP;
     out->cfa_offset = (uintptr_t)rules.cfa_offset;
+    out->back_below_cfa = (uintptr_t)-rules.back.offset;
     out->fp_below_cfa = rules.fp.is_on_stack ? (uintptr_t)-rules.fp.offset : 0;
     return (out->is_from_fp || rules.cfa_register == REGISTER_SP) && rules.back.is_on_stack &&
-           rules.back.offset == -(int64_t)sizeof return_address;
+           rules.back.offset < 0;
 }
 
 bool esi_unwind_step(struct esi_frame *frame, struct esi_stack_span stack)

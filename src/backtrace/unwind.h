@@ -72,11 +72,12 @@ struct esi_frame esi_frame_behind(struct esi_frame frame);
 bool esi_unwind_step(struct esi_frame *frame, struct esi_stack_span stack);
 
 /* The rule by which esi_unwind_step() leaves a frame, for a caller that remembers it. The CFA is the stack pointer
- * before the call; the return address lies directly below it. */
+ * before the call. */
 struct esi_frame_layout {
     bool is_from_fp; /* the offset is added to the frame pointer, and not to the stack pointer */
     uintptr_t cfa_offset;
-    uintptr_t fp_below_cfa; /* where the caller's frame pointer is saved; 0: it is still in its register */
+    uintptr_t back_below_cfa; /* where the return address is saved */
+    uintptr_t fp_below_cfa;   /* where the caller's frame pointer is saved; 0: it is still in its register */
 };
 
 /* Finds it for the frame to which `return_address` leads. False: there is none, or it has another form. */

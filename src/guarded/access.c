@@ -1,6 +1,7 @@
 /* guarded/access.c - see access.h. */
 #include "guarded/access.h"
 
+#include "guarded/descriptors.h"
 #include "guarded/violation.h"
 
 ESI_CHECK_CODE __attribute__((noinline)) void esi_access_fail(uintptr_t address, size_t bytes, bool is_write)
@@ -22,6 +23,13 @@ ESI_EXPORTED void esi_guarded_access(uintptr_t address, size_t bytes, bool is_wr
 ESI_CHECK_CODE void esi_guarded_access(uintptr_t address, size_t bytes, bool is_write)
 {
     esi_access_check(address, bytes, is_write);
+}
+
+ESI_EXPORTED void esi_guarded_bytes(const void *bytes, size_t size);
+ESI_CHECK_CODE void esi_guarded_bytes(const void *bytes, size_t size)
+{
+    esi_access_check((uintptr_t)bytes, size, false);
+    esi_descriptors_may_be_in((uintptr_t)bytes, size);
 }
 
 ESI_CHECK_CODE size_t esi_access_room(uintptr_t address, size_t bytes_max)

@@ -15,6 +15,7 @@
 #include <sys/stat.h>
 #include <sys/uio.h>
 #include <ucontext.h>
+#include <unistd.h>
 #include <wchar.h>
 #include "guarded/access.h"
 #include "guarded/descriptors.h"
@@ -67,7 +68,7 @@
     X(setsockopt, outputs(a, d, (unsigned)e)) X(shutdown, uses(a)) \
     X(close, esi_descriptor_check_close((int)a); closes(a)) \
     X(mlockall, if ((int)a & MCL_CURRENT) a |= MCL_ONFAULT) /* or the whole shadow would get pages */ \
-    X(pthread_mutex_unlock, passes()) \
+    X(munmap, unmaps(a, b)) X(pthread_mutex_unlock, passes()) \
     /* the runtime */ \
     X(es_read, inputs(a, b, c)) X(es_read_exactly, inputs(a, b, c)) X(es_read_packet, inputs(a, b, c)) \
     X(es_write, outputs(a, b, c)) X(es_write_packet, outputs(a, b, c)) \
@@ -191,6 +192,14 @@ ESI_CHECK_INLINE void outputs(word fd, word buffer, size_t bytes)
 {
     uses(fd);
     reads(buffer, bytes);
+    esi_descriptors_may_be_in(buffer, bytes);
+}
+
+/* The memory may have been the stack of a coroutine. */
+ESI_CHECK_INLINE void unmaps(word address, size_t bytes)
+{
+    if (address % ESI_GRANULE == 0 && bytes <= esi_shadow_reach(address))
+        esi_shadow_clear(address, address + bytes);
 }
 
 /* The kernel refuses more parts than UIO_MAXIOV, and reads none. */
@@ -263,6 +272,9 @@ static ESI_CHECK_CODE void checked_makecontext(ucontext_t *context, void (*funct
     ((__typeof__(makecontext) *)original_makecontext)(context, function, count, a, b, c, d, e, f, g, h);
 }
 
+/* A child of vfork() would leave the red zones of its frames on the parent's stack. */
+#define VFORK_ROW {"vfork", (esi_function *)fork, NULL, NULL, NULL},
+
 #define ROW(name, checks) {#name, (esi_function *)checked_##name, &original_##name, NULL, NULL},
-const struct esi_import esi_call_imports[] = {CHECKED_BEFORE(ROW) CHECKED_AFTER(ROW)
+const struct esi_import esi_call_imports[] = {VFORK_ROW CHECKED_BEFORE(ROW) CHECKED_AFTER(ROW)
                                                   ROW(makecontext, ){.name = NULL}};

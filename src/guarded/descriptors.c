@@ -5,10 +5,10 @@
 #include "guarded/descriptors.h"
 
 #include <dirent.h>
-#include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <unistd.h>
+#include "guarded/shadow.h"
 
 enum { NUMBERS = 1 << 16, CLOSERS = 3, PASS_COUNTS = 1024 };
 
@@ -28,18 +28,6 @@ static struct record {
 } records[NUMBERS];
 
 static _Atomic(unsigned) pass_counts[PASS_COUNTS]; /* processes may share one */
-static pid_t own_pid;                              /* a child of vfork() has another, and the same memory */
-
-static void descriptors_note_pid(void)
-{
-    own_pid = getpid();
-}
-
-void esi_descriptors_start(void)
-{
-    descriptors_note_pid();
-    (void)pthread_atfork(NULL, NULL, descriptors_note_pid); /* without it, a child finds nothing */
-}
 
 static struct record *record_of(int64_t fd)
 {
@@ -99,13 +87,30 @@ void esi_descriptors_may_pass(void)
     atomic_fetch_add_explicit(&pass_counts[esi_runtime.process() % PASS_COUNTS], 1, memory_order_relaxed);
 }
 
-/* For the inline functions of engset/match.h: the calling process puts this integer into a term. */
+/* For the inline functions of engset/match.h: the calling process puts this integer into a term. An address may lead to
+ * any descriptor. */
 ESI_EXPORTED void esi_guarded_integer(uint64_t value);
 ESI_CHECK_CODE void esi_guarded_integer(uint64_t value)
 {
     const uint64_t opener = value < NUMBERS ? LOAD(records[value].opener.process) : 0;
     if (opener && opener == esi_runtime.process())
         STORE(records[value].opener.process, 0);
+    else if (value - esi_high_memory.start < esi_high_memory.bytes)
+        esi_descriptors_may_pass();
+}
+
+ESI_CHECK_CODE void esi_descriptors_may_be_in(uintptr_t address, size_t bytes)
+{
+    enum { BYTES_MAX = 64 };
+    if (bytes % sizeof(int) != 0 || bytes > BYTES_MAX ||
+        address - esi_high_memory.start >= esi_high_memory.bytes)
+        return;
+    for (size_t at = 0; at < bytes; at += sizeof(int)) {
+        unsigned number;
+        memcpy(&number, (const void *)(address + at), sizeof number);
+        if (number < NUMBERS)
+            esi_guarded_integer(number);
+    }
 }
 
 /* True: `*out` describes a second close. An opener that has ended may have left the descriptor to anyone. */
@@ -115,7 +120,7 @@ static __attribute__((noinline)) bool descriptor_is_stale(int fd, struct esi_vio
     const uint64_t self = esi_runtime.process(), opener = record ? LOAD(record->opener.process) : 0;
     const struct call *closer = opener && opener != self ? record_find_closer(record, self) : NULL;
     if (!closer || LOAD(record->opener_passes) != LOAD(pass_counts[opener % PASS_COUNTS]) ||
-        !esi_runtime.is_alive(opener) || getpid() != own_pid)
+        !esi_runtime.is_alive(opener))
         return false;
     *out = (struct esi_violation){
         .error = "second close()",

@@ -8,8 +8,6 @@
 
 #include "guarded/runtime.h"
 
-void esi_descriptors_start(void);
-
 /* The calling process has opened `fd`, or is about to close it. `pc` is the return address of that call. */
 void esi_descriptor_opened(int64_t fd, uintptr_t pc);
 void esi_descriptor_closing(int fd, uintptr_t pc);
@@ -22,5 +20,8 @@ void esi_descriptor_used(int fd);
 
 /* The calling process passes on data in which each of its descriptors may be. */
 void esi_descriptors_may_pass(void);
+
+/* The calling process passes on these bytes. A few of them may be a descriptor. Call from: a check. */
+void esi_descriptors_may_be_in(uintptr_t address, size_t bytes);
 
 #endif

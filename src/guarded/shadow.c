@@ -14,11 +14,11 @@ struct esi_high_memory esi_high_memory;
 static __attribute__((noreturn)) void shadow_refuse(size_t bytes, int error)
 {
     struct rlimit limit;
-    const char *cause = "the kernel refuses that; vm.overcommit_memory must not be 2";
+    const char *cause = "the kernel refuses that: set vm.overcommit_memory to 0 or 1";
     if (getrlimit(RLIMIT_AS, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY)
-        cause = "`ulimit -v` allows less; limit the memory by a cgroup (MemoryMax=) in its place";
+        cause = "`ulimit -v` allows less: limit the memory by a cgroup (MemoryMax=) in its place";
     else if (error == EEXIST || error == EINVAL)
-        cause = "these addresses are taken, as they are under valgrind or with a sanitizer";
+        cause = "these addresses are taken: run it without valgrind and without a sanitizer";
     esi_guarded_refuse("a guarded build reserves %zu GiB of address space, and %s, or use the plain build",
                        bytes >> 30, cause);
 }

@@ -9,6 +9,9 @@
 
 enum { SEARCH_BYTES = 1 << 20 };
 
+/* With `ulimit -s unlimited` the first thread's bounds include addresses that other mappings will get. */
+enum { STACK_BYTES_MAX = 1 << 30 };
+
 static __thread struct esi_stack_span thread_stack __attribute__((tls_model("initial-exec")));
 
 /* ---- jumps ---- */
@@ -78,17 +81,19 @@ int esi_raise_exception(void *exception)
 
 /* ---- threads ---- */
 
-/* Without the bounds, the thread's stack counts as unknown. */
-static void thread_learn_stack(void)
+/* {0, 0}: the bounds are not known. */
+static struct esi_stack_span thread_stack_of(pthread_t thread)
 {
+    struct esi_stack_span span = {0, 0};
     pthread_attr_t attributes;
     void *low;
     size_t bytes;
-    if (pthread_getattr_np(pthread_self(), &attributes) != 0)
-        return;
+    if (pthread_getattr_np(thread, &attributes) != 0)
+        return span;
     if (pthread_attr_getstack(&attributes, &low, &bytes) == 0)
-        thread_stack = (struct esi_stack_span){esi_granule_up((uintptr_t)low), (uintptr_t)low + bytes};
+        span = (struct esi_stack_span){esi_granule_up((uintptr_t)low), (uintptr_t)low + bytes};
     pthread_attr_destroy(&attributes);
+    return span;
 }
 
 static void thread_clear_stack(void *unused)
@@ -107,7 +112,7 @@ static void *thread_main(void *argument)
     const struct thread_start start = *(struct thread_start *)argument;
     void *result;
     esi_libc_free(argument);
-    thread_learn_stack();
+    thread_stack = thread_stack_of(pthread_self());
     pthread_cleanup_push(thread_clear_stack, NULL);
     result = start.function(start.argument);
     pthread_cleanup_pop(1);
@@ -130,13 +135,21 @@ ESI_EXPORTED int pthread_create(pthread_t *thread, const pthread_attr_t *attribu
     return error;
 }
 
+/* Cleanup handlers run where the cancelled frames were. Usually the thread waits in these frames by now. */
+ESI_EXPORTED int pthread_cancel(pthread_t thread)
+{
+    static _Atomic(esi_function *) known;
+    const struct esi_stack_span stack = thread_stack_of(thread);
+    if (stack.high - stack.low <= STACK_BYTES_MAX)
+        esi_shadow_clear(stack.low, stack.high);
+    return ((int (*)(pthread_t))esi_next_function(&known, "pthread_cancel"))(thread);
+}
+
 void esi_stacks_start(void)
 {
-    /* With `ulimit -s unlimited` the bounds include addresses that other mappings will get. */
-    const size_t first_stack_bytes_max = (size_t)1 << 30;
-    thread_learn_stack();
-    if (thread_stack.high - thread_stack.low > first_stack_bytes_max)
-        thread_stack.low = thread_stack.high - first_stack_bytes_max;
+    thread_stack = thread_stack_of(pthread_self());
+    if (thread_stack.high - thread_stack.low > STACK_BYTES_MAX)
+        thread_stack.low = thread_stack.high - STACK_BYTES_MAX;
 #define JUMP_FIND(name) esi_next_function(&next_##name, #name);
     JUMPS(JUMP_FIND)
 }

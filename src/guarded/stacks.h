@@ -2,7 +2,7 @@
  *
  * A function clears its own red zones when it returns. The runtime tells when it leaves a stack (base/shadow.h).
  * This file finds the other ways out, also in code without checks: it replaces longjmp(), the throw of an exception,
- * and pthread_create() for pthread_cancel(). */
+ * pthread_create() and pthread_cancel(). */
 #ifndef GUARDED_STACKS_H
 #define GUARDED_STACKS_H
 

@@ -52,7 +52,6 @@ __attribute__((constructor)) static void guarded_start(void)
     esi_malloc_start();
     esi_quarantine_start();
     esi_stacks_start();
-    esi_descriptors_start();
     const struct esi_guarded_runtime *runtime = esi_guarded_attach(&shadow, ES_VERSION_NUMBER);
     if (!runtime)
         esi_guarded_refuse("libengset-guarded and libengset are of different versions: install both of one");

@@ -593,6 +593,11 @@ SWEEP(esi_module_mark, TAKES_NOTHING)
     TRY_VOID(esi_module_mark(&a_module, ESI_MARK_FLAGS));
 }
 
+SWEEP(esi_guarded_attach, TAKES_NOTHING)
+{
+    EXPECT(TRY(esi_guarded_attach(NULL, ES_VERSION_NUMBER + 1)) == NULL);
+}
+
 SWEEP(esi_module_unmark, KEEPS_BLOCKS)
 {
     esi_module_mark(&a_module, ESI_MARK_FLAGS);

@@ -67,14 +67,9 @@ static struct esi_message *guarded_give(struct esi_message *block)
 
 /* ---- called by other files ---- */
 
-struct esi_message *esi_quarantine_new(size_t payload_bytes, bool is_struct)
+struct esi_message *esi_quarantine_new(size_t payload_bytes)
 {
-    if (!esi_shadow_is_on())
-        return is_struct ? esi_trap_new(payload_bytes) : NULL;
-    struct esi_message *block = esi_message_new_zeroed(payload_bytes);
-    if (block)
-        esi_shadow.set_kind(block, ESI_KIND_OWNED);
-    return block;
+    return esi_shadow_is_on() ? NULL : esi_trap_new(payload_bytes);
 }
 
 struct esi_message *esi_quarantine_give(struct esi_message *block, uintptr_t place)

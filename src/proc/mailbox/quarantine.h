@@ -18,8 +18,8 @@ extern bool esi_quarantine_is_on;
 /* Decides that. `wish` is the value of ES_POISON, or NULL; 0 turns the quarantine off in a debug build, too. */
 bool esi_quarantine_is_wanted(const char *wish, bool is_debug_build);
 
-/* Returns a zeroed block for es_new() or es_alloc() in which a wrong access is found. NULL: take a usual one. */
-struct esi_message *esi_quarantine_new(size_t payload_bytes, bool is_struct);
+/* Returns a zeroed block for es_new() with pages of its own (trap.h). NULL: take a usual one. */
+struct esi_message *esi_quarantine_new(size_t payload_bytes);
 
 /* Returns a copy that is sent in place of `block`, which es_give() has taken at `place`. NULL: `block` is sent. */
 struct esi_message *esi_quarantine_give(struct esi_message *block, uintptr_t place);

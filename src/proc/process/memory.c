@@ -73,14 +73,14 @@ void esi_needs_process(const char *function)
 static inline __attribute__((always_inline)) struct esi_message *
 try_block(struct esi_process *self, size_t size, const struct es_struct_descriptor *type)
 {
-    if (size >= BLOCK_MAX)
-        return NULL;
     struct esi_message *block =
-        __builtin_expect(esi_quarantine_is_on, 0) ? esi_quarantine_new(size, type) : NULL;
-    if (!block)
+        __builtin_expect(esi_quarantine_is_on, 0) && type ? esi_quarantine_new(size) : NULL;
+    if (!block && size < BLOCK_MAX)
         block = esi_message_new_zeroed(size);
     if (!block)
         return NULL;
+    if (esi_shadow_is_on())
+        esi_shadow.set_kind(block, ESI_KIND_OWNED);
     block->is_typed = true;
     block->type = type;
     esi_memory_hang(self, block);
