@@ -46,6 +46,13 @@ subdir('cmake')
 if is_main_project
   subdir('man')
   subdir('tests')
+  # The examples and the exchange name the dependencies as a user does. -Dguard_examples changes what the names mean for them.
+  plain_deps = {'program': engset_dep, 'module': engset_module_dep}
+  if get_option('guard_examples')
+    subdir('tests/support/guard')
+    engset_dep = engset_guarded_dep
+    engset_module_dep = declare_dependency(dependencies: [engset_guarded_dep, engset_module_dep])
+  endif
   if cmocka.found() or not get_option('examples').disabled()
     subdir('apps/exchange')
   endif
@@ -54,6 +61,8 @@ if is_main_project
   endif
   if not get_option('examples').disabled()
     subdir('examples')
+    engset_dep = plain_deps['program']
+    engset_module_dep = plain_deps['module']
     subdir('bench')
     if not get_option('house').disabled() and not get_option('tests').disabled()
       subdir('tests/released')

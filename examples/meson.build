@@ -20,12 +20,19 @@ foreach topic, names : example_topics
 endforeach
 example_programs = {}
 example_is_sanitized = get_option('b_sanitize') != 'none'
+# A guarded build copies what is given away.
+example_instead = get_option('guard_examples') ? {'frame_pipeline': '5 lines are drawn, and the frame was copied'} : {}
 
 foreach name : ['hello', 'ping_pong', 'counter', 'selective', 'linked', 'ring', 'crash', 'blocking', 'pipeline', 'skynet', 'alarm_event', 'sieve', 'commstime', 'alt_multiplexer', 'dining', 'rendezvous', 'frame_pipeline',
                 'echo_server', 'http_hello', 'embed_poll', 'counter_server', 'door_statem', 'supervised', 'backoff', 'pool', 'isolated_worker']
   program = executable(name, example_sources[name], dependencies: engset_dep)
   example_programs += {name: program}
   example_env = environment()
+  if name in example_instead
+    example_env.set('CHECK_INSTEAD', example_instead[name])
+  elif name == 'isolated_worker'
+    example_env.set('ES_TEST_EXPECTED_REPORT', '^isolated_worker: .*: write of 1 byte') # the bug that it shows
+  endif
   arguments = example_arguments.get(name, [])
   if name == 'skynet' and example_is_sanitized
     arguments = ['10000'] # a million processes under a sanitizer take minutes
@@ -45,7 +52,7 @@ foreach name : ['hello', 'ping_pong', 'counter', 'selective', 'linked', 'ring', 
     test('examples/simulated/' + name + '/' + seed, example_check,
       args: [example_programs[name], example_sources[name]],
       suite: 'examples',
-      env: {'ES_SIM': seed},
+      env: {'ES_SIM': seed, 'CHECK_INSTEAD': example_instead.get(name, '')},
       timeout: 300)
   endforeach
 endforeach
@@ -112,8 +119,8 @@ if openssl.found() and find_program('openssl', required: false).found()
 endif
 
 # Tested with Erlang nodes, in tests/cluster.
-executable('erlang_node', 'cluster/erlang_node.c', dependencies: engset_dep)
-executable('cluster_chat', 'cluster/cluster_chat.c', dependencies: engset_dep)
+erlang_node_example = executable('erlang_node', 'cluster/erlang_node.c', dependencies: engset_dep)
+cluster_chat_example = executable('cluster_chat', 'cluster/cluster_chat.c', dependencies: engset_dep)
 
 # The commands of a page find its bugs.
 broker = executable('broker', 'faults/broker.c', dependencies: engset_dep, c_args: '-g')
@@ -132,6 +139,21 @@ foreach version : ['1', '2', '3']
   counter_versions += shared_module('counter_' + version, 'upgrade/counter_' + version + '.c', name_prefix: '',
     dependencies: engset_module_dep)
 endforeach
+
+# tests/cluster and tests/upgrade compile these examples themselves, and never guarded.
+if get_option('guard_examples') and cmocka.found()
+  erlang_folder = meson.project_source_root() / 'tests/cluster/erlang'
+  foreach name, arguments : {
+    'erlang_node': [erlang_folder / 'against_erlang.py', 'epmd', 'node_test', erlang_folder + ':' + meson.project_build_root() / 'tests/cluster',
+      'erl', 'env', 'ES_PROCESS_LIMIT=1024', erlang_node_example, '--name', 'c1@127.0.0.1'],
+    'cluster_chat': [erlang_folder / 'chat.py', cluster_chat_example, 'erl'],
+  }
+    test('examples/' + name, import('python').find_installation(), args: arguments, depends: [contract_modules, example_modules],
+      suite: 'examples', env: test_env, timeout: 900)
+  endforeach
+  test('examples/upgrade', find_program('../tests/upgrade/test_command.py'), args: [meson.project_build_root(), counter_versions],
+    depends: [engset_command, engset_node], suite: 'examples', env: {'ES_TEST_ONLY': '*the_tutorial*'}, timeout: 300)
+endif
 
 if is_variable('exchange_program')
   subdir('exchange')

@@ -6,6 +6,8 @@
 #   tree     the other tests of that build: the source tree,
 #            models, other releases of OTP, valgrind,
 #            tests/surroundings/run                            build/gcc
+#   guarded  the tests of the examples and of the exchange,
+#            which are compiled again as guarded builds        build/gcc
 #   clang    the other compiler; tests of what it makes
 #            of the library and of its macros; in the
 #            long run the modules and stories, too             build/clang
@@ -25,7 +27,7 @@
 set -u
 cd "$(dirname "$0")/.." || exit 1
 rounds=${ES_TEST_ROUNDS:-100}
-all=(gcc tree clang asan tsan minimal)
+all=(gcc tree guarded clang asan tsan minimal)
 builds=("$@") counted=("$@")
 case $* in
     '') builds=("${all[@]}") counted=("${all[@]}") ;;
@@ -34,7 +36,7 @@ esac
 packages='test'
 for name in "${builds[@]}"; do
     case $name in
-        gcc | check | minimal) ;;
+        gcc | guarded | check | minimal) ;;
         tree | clang | asan | tsan) packages=test-all ;;
         *) echo "test: no such part: $name (${all[*]} check)" >&2; exit 2 ;;
     esac
@@ -76,6 +78,7 @@ fi
 
 # Of the debug information, reports need the lines alone.
 lines='-g1 -gno-column-info'
+gcc_options=("${library_folder[@]}" -Dtests=enabled "-Dc_args=$lines -fno-var-tracking") # of the parts in build/gcc
 
 # lld links a test in a fifth less time if it starts no threads, merges no strings and computes no build ID.
 lld_args=
@@ -115,11 +118,16 @@ describe() { # BUILD
     case $build in
         gcc | tree)
             folder=gcc
-            options+=("${library_folder[@]}" -Dtests=enabled "-Dc_args=$lines -fno-var-tracking")
+            options+=("${gcc_options[@]}" -Dguard_examples=false)
             for suite in "${tree_suites[@]}"; do select+=(--no-suite "$suite"); done
             if [ "$build" = tree ]; then
                 log=tree select=("${select[@]/--no-suite/--suite}") options=("${options[@]/-Dhouse=disabled/-Dhouse=enabled}")
             fi ;;
+        guarded)
+            # The library is not compiled again. `meson test` itself compiles what these tests need.
+            folder=gcc options=(-Drounds="$rounds" -Dhouse=auto "${gcc_options[@]}" -Dguard_examples=true)
+            targets=(commands) build_rest=()
+            log=guarded select=(--setup guard --suite examples --suite exchange) ;;
         clang)
             compiler=clang
             options+=(-Dtests=enabled -Dexamples=disabled "-Dc_args=$lines")
@@ -156,7 +164,7 @@ describe() { # BUILD
     case $build in
         asan) label+=' asan+ubsan' ;;
         tsan) label+=' tsan' ;;
-        minimal) label+=' minimal' ;;
+        guarded | minimal) label+=" $build" ;;
         clang) [ "$rounds" = 1 ] || label+=' compiler' ;;
     esac
 }
@@ -166,6 +174,7 @@ make_build() { # BUILD
     describe "$1"
     mkdir -p build/log
     rm -rf "build/log/$build.broken" "build/log/$build.cases" "build/$folder/meson-logs/$log.json"
+    [ "$build" != guarded ] || rm -f "build/$folder/meson-logs/$log-guard.json" # Meson adds the name of the setup
     [ "$build" != tree ] || rm -f "build/$folder/meson-logs/"*-surroundings.json
     printf '%s\n' "$label" >"build/log/$build.label"
     if [ $compiler = clang ] && [ -n "$lld_args" ]; then
@@ -192,15 +201,17 @@ test_build() { # BUILD
     PYTHONUNBUFFERED=1 ES_CASES_DIR="$PWD/build/log/$build.cases" MESON_TESTTHREADS=$at_once "${wrap[@]}" \
         meson test -C "build/$folder" --logbase "$log" "${build_rest[@]}" "${select[@]}" 2>&1 </dev/null |
         tee -a "build/log/$build.txt" | sed -un "s|^ *\([0-9]*/[0-9]* .*\)|$build \1|p"
+    # So that `meson test -C build/gcc` repeats a test of `gcc` or `tree` as it ran.
+    [ "$build" != guarded ] || meson configure "build/$folder" -Dguard_examples=false >/dev/null
     [ "$build" = tree ] || return
     printf '== %s: the tests of processes, files and sockets again, as users run programs\n' "$build"
     MESON_TESTTHREADS=$at_once tests/surroundings/run --few "build/$folder" >>"build/log/$build.txt" 2>&1
     [ $? -le 1 ] || echo "tests/surroundings/run --few build/$folder" >"build/log/$build.broken"
 }
 
-# `gcc` and `tree` share a folder, so each is compiled when its turn has come.
+# `gcc`, `tree` and `guarded` share a folder, so each is compiled when its turn has come.
 is_compiled_ahead() { # BUILD
-    [ "$1" != "${builds[0]}" ] && [ "$1" != gcc ] && [ "$1" != tree ]
+    [ "$1" != "${builds[0]}" ] && [ "$1" != gcc ] && [ "$1" != tree ] && [ "$1" != guarded ]
 }
 
 # The other builds are compiled in the background, one after the other. Each writes a line to the pipe when it is made.

@@ -10,17 +10,19 @@ if not openssl.found()
   subdir_done()
 endif
 exchange_include = include_directories('.', 'auth', 'call', 'chaos', 'route', 'sip', 'store')
+exchange_guard = get_option('guard_examples') ? [engset_guarded_dep] : []
 exchange_protocol_lib = static_library('exchange_protocol',
   'auth/add_user.c', 'auth/digest.c', 'auth/passwords.c', 'call/hunt.c', 'route/registrar.c',
   'sip/dialog.c', 'sip/dialog_begin.c', 'sip/dialog_pass.c', 'sip/dialog_plan.c',
   'sip/sip.c', 'sip/sip_lines.c', 'sip/sip_parse.c', 'store/record.c', 'store/word.c',
-  include_directories: exchange_include, dependencies: [osip, openssl], override_options: cold_options)
+  include_directories: exchange_include, dependencies: [osip, openssl, exchange_guard], override_options: cold_options)
 # What the processes say to each other.
 exchange_talks = custom_target('exchange_talks', input: 'call/talks.contract', output: ['talks.h', 'talks.c'],
   command: [engset_command, 'contract', '-o', '@OUTDIR@', '@INPUT@'])
 # Without engset_dep: exchange_pressed has the library inside.
 exchange_talks_lib = static_library('exchange_talks', exchange_talks,
-  include_directories: [exchange_include, public_include], c_args: consumer_cflags, override_options: cold_options)
+  include_directories: [exchange_include, public_include], c_args: consumer_cflags, dependencies: exchange_guard,
+  override_options: cold_options)
 exchange_protocol = declare_dependency(link_with: [exchange_protocol_lib, exchange_talks_lib], dependencies: [osip, openssl],
   include_directories: exchange_include)
 

@@ -1,7 +1,7 @@
 # The tests of the exchange: what it decides, and that it carries real calls.
 foreach name : ['sip', 'dialog', 'hunt', 'record']
   test('exchange/' + name, executable('test_exchange_' + name, name + '.c', link_with: exchange_protocol_lib,
-    include_directories: exchange_include, dependencies: [osip, openssl, cmocka],
+    include_directories: exchange_include, dependencies: [osip, openssl, cmocka, exchange_guard],
     override_options: unoptimized), suite: 'exchange', env: test_env, timeout: 60)
 endforeach
 
@@ -9,7 +9,7 @@ test('exchange/guard', executable('test_exchange_guard', 'guard.c', '../auth/gua
   include_directories: [exchange_include, test_support_include], dependencies: [engset_dep, osip, openssl, cmocka],
   override_options: unoptimized), suite: 'exchange', env: test_env, timeout: 60)
 test('exchange/histogram', executable('test_exchange_histogram', 'histogram.c', '../histogram.c',
-  include_directories: exchange_include, dependencies: cmocka, override_options: unoptimized), suite: 'exchange', env: test_env, timeout: 60)
+  include_directories: exchange_include, dependencies: [cmocka, exchange_guard], override_options: unoptimized), suite: 'exchange', env: test_env, timeout: 60)
 
 tree_program = executable('test_exchange_tree', 'tree.c', objects: exchange_objects,
   link_with: [exchange_protocol_lib, exchange_talks_lib],
@@ -34,16 +34,19 @@ test('exchange/memory', executable('test_exchange_memory', 'memory.c', objects: 
   args: is_short_sanitized_run ? ['200'] : [], # calls; with a sanitizer their memory is not judged
   suite: 'exchange', env: 'MALLOC_PERTURB_=0', timeout: 120)
 
-# The exchange, with a thread that takes its memory and its descriptors.
-exchange_pressed = executable('exchange_pressed', 'pressure.c', '../main.c',
-  objects: [exchange_objects, libengset_tls.extract_all_objects(recursive: false)],
-  include_directories: [exchange_include, public_include, source_include], c_args: consumer_cflags,
-  link_with: [exchange_protocol_lib, exchange_talks_lib, libengset.get_static_lib()], dependencies: [osip, openssl, threads], override_options: unoptimized)
+# The exchange, with a thread that takes its memory and its descriptors. It has the library inside, which a guarded build cannot.
+exchange_pressed = ''
+if not get_option('guard_examples')
+  exchange_pressed = executable('exchange_pressed', 'pressure.c', '../main.c',
+    objects: [exchange_objects, libengset_tls.extract_all_objects(recursive: false)],
+    include_directories: [exchange_include, public_include, source_include], c_args: consumer_cflags,
+    link_with: [exchange_protocol_lib, exchange_talks_lib, libengset.get_static_lib()], dependencies: [osip, openssl, threads], override_options: unoptimized)
+endif
 
 sipp = find_program('sipp', required: false)
 if sipp.found()
   test('exchange/loop', executable('test_exchange_loop', 'loop.c', link_with: exchange_protocol_lib,
-    include_directories: exchange_include, dependencies: [osip, openssl, cmocka], override_options: unoptimized),
+    include_directories: exchange_include, dependencies: [osip, openssl, cmocka, exchange_guard], override_options: unoptimized),
     args: [sipp.full_path(), meson.current_source_dir() / '../scenarios'],
     suite: 'exchange', env: test_env, timeout: 180)
 endif

@@ -1,7 +1,8 @@
 #!/bin/bash
 # apps/exchange/tests/soaks.sh PRESSED ATTACKED [long] - plays telephones against three exchanges at once, by single.py.
 #
-#   pressure    PRESSED is short of memory and descriptors at first; `long`: ten minutes, of which the last third is calm
+#   pressure    PRESSED is short of memory and descriptors at first; `long`: ten minutes, of which the last third is calm.
+#               An empty PRESSED leaves it out
 #   processes   processes of ATTACKED's calls crash, and it gets garbage
 #   kills       processes anywhere in ATTACKED's tree are killed, supervisors included
 #
@@ -24,7 +25,8 @@ begin() { # NAME ARGUMENT...
     "$soak" "$@" >"$folder/$name" 2>&1 &
     names+=("$name") pids+=($!)
 }
-begin pressure "$pressed" --seconds $seconds --pressure $pressure --rate 50 --hold-ms 2000 --crashes-per-second 0
+[ -z "$pressed" ] ||
+    begin pressure "$pressed" --seconds $seconds --pressure $pressure --rate 50 --hold-ms 2000 --crashes-per-second 0
 begin processes "$attacked" --seconds 10 --rate 100 --hold-ms 3000 --crashes-per-second 4 --garbage 3000 "${timing[@]}"
 begin kills "$attacked" --seconds 10 --rate 67 --hold-ms 3000 --crashes-per-second 0 --kills-per-second 5
 
