@@ -174,6 +174,35 @@ static void *stack_user(void *unused)
     return unused;
 }
 
+static _Atomic(bool) is_paused;
+
+static void notes_and_pauses(void)
+{
+    is_paused = true;
+    pauses();
+}
+
+static void *noting_pauser(void *unused)
+{
+    descend(10, notes_and_pauses);
+    return unused;
+}
+
+/* Another thread starts and ends in between. The last one gets the stack of the cancelled one. */
+static void cancels_the_older_thread(void)
+{
+    pthread_t older;
+    is_paused = false;
+    const int error = pthread_create(&older, NULL, noting_pauser, NULL);
+    assert(error == 0);
+    while (!is_paused)
+        es_sleep(1);
+    in_thread(stack_user);
+    pthread_cancel(older);
+    pthread_join(older, NULL);
+    in_thread(stack_user);
+}
+
 static ucontext_t home, away;
 
 static void goes_home(void)
@@ -214,6 +243,7 @@ static void forks(void)
 CASE(after_a_jump_of_a_library, jumper(NULL))
 CASE(after_a_jump_in_a_thread, in_thread(jumper))
 CASE(after_a_cancelled_thread, in_thread(pauser); in_thread(stack_user))
+CASE(after_a_cancelled_thread_beside_another, cancels_the_older_thread())
 CASE(after_a_coroutine, in_thread(runs_coroutines))
 CASE(in_a_child_of_fork, forks())
 
@@ -246,6 +276,15 @@ static void reuses_memory(void)
         fill(block, size + 9);
         plain_free(block);
     }
+}
+
+/* The quarantine holds 1 MiB for each thread. */
+static void frees_much(void)
+{
+    const size_t before = mallinfo2().uordblks;
+    for (int i = 0; i < 10000; i++)
+        free(hide(malloc(4000)));
+    assert(mallinfo2().uordblks < before + (8 << 20));
 }
 
 static void grows_by_bytes(void)
@@ -287,6 +326,7 @@ static void reads_no_further_than_needed(void)
 
 CASE(after_an_unloaded_module, unloads())
 CASE(in_memory_that_is_used_again, reuses_memory())
+CASE(with_a_full_quarantine, frees_much())
 CASE(in_a_block_that_grows, grows_by_bytes())
 CASE(in_memory_of_libc, shares_with_libc())
 CASE(with_sizes_that_are_not_reached, reads_no_further_than_needed())

@@ -68,6 +68,14 @@ def check_correct(build: faults.Build) -> list[str]:
     return [fault for fault in source_tree.in_parallel(check, names) if fault]
 
 
+def check_concurrent(build: faults.Build) -> list[str]:
+    """The cases run one after the other, since each needs all processors."""
+    concurrent = program(build, 'concurrent.c', 'main.c')
+    runs = {name: build.run(concurrent, name) for name in build.run(concurrent).stdout.split()}
+    assert runs
+    return [f'{name}: {done.stdout}{done.stderr[-1500:]}' for name, done in runs.items() if done.stdout != 'returned\n']
+
+
 def check_fatal(build: faults.Build) -> list[str]:
     fatal = program(build, 'fatal.c', 'main.c')
     patterns = {'in_a_thread': rf'heap buffer overflow: write of 1 byte.*allocated.*the node ends.*fatal\.c:{line_of("fatal.c", "/* in a thread")}\)',

@@ -70,6 +70,7 @@ if __name__ == '__main__':
                              [*guarded.package(top, '--libs', 'engset-guarded'), f'-Wl,-rpath,{top}/src'], folder)
         if way == 'surroundings':
             wrong = (check_start(build, faults.Build(compiler, [], [], folder)) + guarded.check_fatal(build) + check_exceptions(build) +
+                     guarded.check_concurrent(build) +
                      guarded.check_bugs(build, ['write_behind_local', 'read_after_free', 'read_after_receive', 'write_after_give'], 'simulated'))
         else:
             wrong = guarded.check_bugs(build) + guarded.check_correct(build)
