@@ -15,6 +15,17 @@ struct array {
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* guards `arrays`; no other is taken under it */
 static struct array *arrays;
 
+/* Its holder is not in the child. The list is whole after each store. */
+static void globals_in_child(void)
+{
+    lock = (pthread_mutex_t)PTHREAD_MUTEX_INITIALIZER;
+}
+
+__attribute__((constructor)) static void globals_start(void)
+{
+    (void)pthread_atfork(NULL, NULL, globals_in_child); /* without memory, the start has failed before */
+}
+
 struct module_span {
     uintptr_t inside, low, high;
 };

@@ -23,6 +23,31 @@ static size_t limit_bytes = 1 << 20;
 static _Atomic(unsigned) thread_count; /* relaxed: it only spreads the threads */
 static __thread struct shard *own_shard __attribute__((tls_model("initial-exec")));
 
+/* A fork holds no lock of the quarantine: glibc then takes locks under which other threads free, and handlers of
+ * other libraries may free too. So the child forgets each queue that was in use. */
+static __thread bool is_forking __attribute__((tls_model("initial-exec")));
+
+static void quarantine_before_fork(void)
+{
+    is_forking = true;
+}
+
+static void quarantine_in_parent(void)
+{
+    is_forking = false;
+}
+
+static void quarantine_in_child(void)
+{
+    for (struct shard *shard = shards; shard < shards + SHARDS; shard++) {
+        if (pthread_mutex_trylock(&shard->lock) == 0)
+            pthread_mutex_unlock(&shard->lock);
+        else
+            *shard = (struct shard){.lock = PTHREAD_MUTEX_INITIALIZER};
+    }
+    is_forking = false;
+}
+
 void esi_quarantine_start(void)
 {
     const char *text = getenv("ES_QUARANTINE_MB");
@@ -33,7 +58,7 @@ void esi_quarantine_start(void)
             esi_guarded_refuse("ES_QUARANTINE_MB must be a number from 1 to %d", LIMIT_MB_MAX);
         limit_bytes = (size_t)megabytes << 20;
     }
-    if (pthread_atfork(esi_quarantine_lock_all, esi_quarantine_unlock_all, esi_quarantine_unlock_all) != 0)
+    if (pthread_atfork(quarantine_before_fork, quarantine_in_parent, quarantine_in_child) != 0)
         esi_guarded_refuse("there is no memory to start a guarded build");
 }
 
@@ -46,7 +71,10 @@ void esi_quarantine_add(struct esi_quarantined *entry, size_t cost_bytes, bool i
     struct queue *queue = &shard->queues[is_message];
     const size_t limit = is_message ? limit_bytes / MESSAGE_DIVISOR : limit_bytes;
     entry->next = NULL;
-    pthread_mutex_lock(&shard->lock);
+    if (!is_forking)
+        pthread_mutex_lock(&shard->lock);
+    else if (pthread_mutex_trylock(&shard->lock) != 0)
+        return; /* its holder may be gone: the block leaks */
     if (queue->newest)
         queue->newest->next = entry;
     else

@@ -1,4 +1,5 @@
 /* plain.c - a library without checks and without the mark. */
+#include <pthread.h>
 #include <setjmp.h>
 #include <stdlib.h>
 
@@ -17,4 +18,16 @@ void plain_with_buffer(void (*function)(char *buffer, size_t size))
 {
     char buffer[8192];
     function(buffer, sizeof buffer);
+}
+
+static void plain_allocate(void)
+{
+    void *volatile block = malloc(1);
+    free(block);
+}
+
+/* It runs before the guarded library's constructor, so its handlers run within those of that library. */
+__attribute__((constructor)) static void plain_start(void)
+{
+    pthread_atfork(plain_allocate, plain_allocate, plain_allocate);
 }
