@@ -100,7 +100,7 @@ class Guarded(Node):
         self.plain(1)
         self.start()
         self.plain(2)
-        library = compiled('ordinary_library.cpp', '-Wl,-soname,libown.so', *flags_of('engset-guarded'), compiler='c++')
+        library = compiled('../../guarded/module.c', '-Wl,-soname,libown.so', *flags_of('engset-guarded'))
         subprocess.run(f'cp {library} libown.so && sha256sum --binary libown.so app.so > SHA256SUMS', shell=True, cwd=self.home / 'app/2', check=True)
         self.assertRegex(self.engset('upgrade', 'app', '2', status=1), r'libown\.so is a guarded build.*--restart')
         self.assertTrue(self.is_guarded(self.restart(2)))
