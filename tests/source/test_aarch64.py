@@ -104,7 +104,11 @@ def guarded_bugs(root: pathlib.Path, build: pathlib.Path, folder: pathlib.Path, 
     # The emulator's own addresses would leave no room for the shadow.
     programs = fault_tests.Build(COMPILER, guarded_tests.package(build, '--cflags', 'engset-guarded'), [str(library), str(runtime)],
                                  folder / 'guarded', [emulator, '-R', '512G', '-L', '/usr/aarch64-linux-gnu'])
-    return guarded_tests.check_bugs(programs) + guarded_tests.check_correct(programs)
+    # It takes seconds to map the shadow, so the short run has a bug of each kind.
+    is_short = os.environ.get('ES_ROUNDS_DIVISOR', '1') != '1'
+    names = ('write_behind write_behind_local write_behind_alloca write_behind_global index_in_struct read_after_free read_after_receive '
+             'write_after_give free_twice by_memcpy by_snprintf by_sscanf close_twice').split() if is_short else []
+    return guarded_tests.check_bugs(programs, names) + guarded_tests.check_correct(programs)
 
 
 def main() -> None:
