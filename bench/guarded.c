@@ -47,7 +47,7 @@ static void waits(void)
     es_sleep(ES_INFINITY);
 }
 
-ES_MAIN()
+ES_MAIN(args)
 {
     uint8_t *from = es_alloc(BYTES), *to = es_alloc(BYTES);
     double start_ns = processor_ns();
