@@ -91,12 +91,12 @@ static APART int closed_and_opened(void)
     return fd;
 }
 
-static int zeros(void)
+static APART int zeros(void)
 {
     return open("/dev/zero", O_RDWR);
 }
 
-static FILE *text_stream(void)
+static APART FILE *text_stream(void)
 {
     return fmemopen((void *)long_text, sizeof long_text, "r");
 }

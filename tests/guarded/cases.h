@@ -32,7 +32,7 @@ extern const struct test_case *test_cases;
 extern volatile size_t one, ten, sink;
 void *hide(const void *pointer);
 
-ES_ATOMS(opens, lends, unlocks, streams, names, gives, done);
+ES_ATOMS(opens, points, lends, unlocks, streams, names, gives, done);
 typedef struct parcel {
     int fd;
 } parcel;

@@ -240,6 +240,70 @@ static void forks(void)
     assert(waitpid(child, &status, 0) == child && status == 0);
 }
 
+static void executes(void)
+{
+    execl("/bin/true", "true", (char *)NULL);
+    _exit(1);
+}
+
+static void vforks(void)
+{
+    const pid_t child = vfork();
+    if (child == 0)
+        descend(10, executes);
+    assert(waitpid(child, NULL, 0) == child);
+    use_stack();
+}
+
+static _Atomic(bool) is_paused;
+
+static void tells_and_pauses(void)
+{
+    is_paused = true;
+    pauses();
+}
+
+static void cleans_up(void *unused)
+{
+    stack_user(unused);
+}
+
+static void *pauser_with_handler(void *unused)
+{
+    pthread_cleanup_push(cleans_up, NULL);
+    descend(10, tells_and_pauses);
+    pthread_cleanup_pop(0);
+    return unused;
+}
+
+static void cancels_a_thread_that_waits(void)
+{
+    pthread_t thread;
+    is_paused = false;
+    assert(pthread_create(&thread, NULL, pauser_with_handler, NULL) == 0);
+    while (!is_paused)
+        es_sleep(1);
+    pthread_cancel(thread);
+    pthread_join(thread, NULL);
+}
+
+static void *unmaps_a_coroutine(void *unused)
+{
+    enum { BYTES = 256 << 10, FLAGS = MAP_PRIVATE | MAP_ANONYMOUS };
+    char *stack = mmap(NULL, BYTES, PROT_READ | PROT_WRITE, FLAGS, -1, 0);
+    getcontext(&away);
+    away.uc_stack = (stack_t){.ss_sp = stack, .ss_size = BYTES};
+    makecontext(&away, coroutine, 0);
+    swapcontext(&home, &away);
+    munmap(stack, BYTES);
+    stack = mmap(stack, BYTES, PROT_READ | PROT_WRITE, FLAGS, -1, 0);
+    fill(stack, BYTES);
+    return unused;
+}
+
+CASE(after_a_vfork, vforks())
+CASE(in_the_handler_of_a_cancelled_thread, cancels_a_thread_that_waits())
+CASE(where_the_stack_of_a_coroutine_was, in_thread(unmaps_a_coroutine))
 CASE(after_a_jump_of_a_library, jumper(NULL))
 CASE(after_a_jump_in_a_thread, in_thread(jumper))
 CASE(after_a_cancelled_thread, in_thread(pauser); in_thread(stack_user))
@@ -396,6 +460,15 @@ static void closes_what_fcntl_opens(void)
     assert(fcntl(STDERR_FILENO, F_DUPFD, 0) == fd && close(fd) == 0);
 }
 
+static void closes_what_an_address_leads_to(void)
+{
+    const int before = closed_number();
+    int64_t address;
+    es_ask(neighbour, points, ES_INFINITY, &address);
+    assert(*(int *)address == before && close(before) == 0);
+}
+
+CASE(a_close_after_a_hand_over_by_address, closes_what_an_address_leads_to())
 CASE(a_close_after_a_use, closes_what_it_has_used())
 CASE(a_close_after_a_hand_over_under_a_mutex, closes_what_a_mutex_has_guarded())
 CASE(a_close_after_an_open_that_is_not_seen, closes_what_fcntl_opens())

@@ -28,6 +28,11 @@ static void neighbour_main(void)
                 fd_to_keep = dup(STDERR_FILENO); /* opened */
                 es_reply_to(from, done);
             }
+            es_case_call(from, points) {
+                int *fd = es_alloc(sizeof *fd);
+                *fd = dup(STDERR_FILENO);
+                es_reply_to(from, (int64_t)fd);
+            }
             es_case_call(from, lends) {
                 sink = (size_t)dup(STDERR_FILENO);
                 es_reply_to(from, done);
