@@ -111,7 +111,6 @@ void **esi_fiber_end(struct esi_fiber *from, struct esi_fiber *to)
 
 void esi_fiber_finish(struct esi_fiber *from, struct esi_fiber *to)
 {
-    esi_stack_announce_left(from->stack);
     esi_fiber_announce_leaving(from, to, true);
     esi_context_switch(&from->sp, to->sp);
     esi_panic(__FILE__, __LINE__, "a fiber that has finished went on");

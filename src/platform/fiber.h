@@ -129,7 +129,7 @@ static inline __attribute__((always_inline)) void esi_fiber_switch(struct esi_fi
 }
 
 /* Leaves `from`, the running fiber, for good and continues with `to`. Afterwards the stack may be closed, or
- * used again by esi_fiber_restart() or esi_fiber_make(). */
+ * used again by esi_fiber_restart() or esi_fiber_make(). Call esi_stack_announce_left() first. */
 ES_NORETURN void esi_fiber_finish(struct esi_fiber *from, struct esi_fiber *to);
 
 /* The same for an entry function, which returns the result of this one. When all calls on a stack return, the

@@ -32,7 +32,7 @@ MAY = {
     # Nothing is half done when they are left.
     'read_number': 'each finds the same, once',
     'touch': 'writes 0 where 0 is', 'es_mutex_lock': 'touch()', 'es_mutex_unlock': 'touch()',
-    'esi_export_add': 'of a constructor; one pointer', 'esi_begins': 'of a constructor; one flag', 'esi_shared_new': 'one count', 'esi_shared_unref': 'one count, and what it frees leaks at worst',
+    'esi_export_add': 'of a constructor; one pointer', 'esi_begins': 'of a constructor; one flag', 'esi_guarded_attach': 'of a constructor, before there is a node', 'esi_shared_new': 'one count', 'esi_shared_unref': 'one count, and what it frees leaks at worst',
     'esi_fail_injection': "only a test's count", 'esi_panic': 'the node ends', 'esi_last_write': 'one count, and the node ends',
 }
 

@@ -65,7 +65,8 @@ def main() -> None:
     archives = [file for file in installed if file.suffix == '.a']
     assert shared and archives
     coming = 'ENGSET_' + version.rpartition('.')[0]
-    faults = version_faults(root, shared, coming)
+    # The names of libengset-guarded take the place of libc's and the sanitizer's, and with a version they would not.
+    faults = version_faults(root, [library for library in shared if 'guarded' not in library.name], coming)
     for script in ('src/engset.map', 'src/tls/engset-tls.map'):
         faults += script_faults(root / script, coming)
     for library in shared:

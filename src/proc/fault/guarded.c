@@ -68,8 +68,7 @@ static ES_NORETURN void guarded_end_node(const struct esi_violation *violation, 
 
 static __attribute__((noinline, noreturn)) void guarded_fail(const struct esi_violation *violation)
 {
-    struct esi_worker *w = esi_worker_self();
-    const struct esi_process *self = esi_fault_process_of(w);
+    const struct esi_process *self = esi_fault_process_of(esi_worker_self());
     struct esi_frame at = ESI_FRAME_OF_CALLER();
     const uintptr_t check = esi_frame_leave_checks(&at, esi_span_of(self));
     const enum esi_module_kind kind = esi_module_kind_of(at.pc - 1);
@@ -78,7 +77,7 @@ static __attribute__((noinline, noreturn)) void guarded_fail(const struct esi_vi
     if (!esi_module_is_ours(kind) && kind != ESI_MODULE_CONTAINED)
         guarded_end_node(violation, at, ESI_RULE_OTHER);
     esi_fault_raise_violation(&at, check, violation);
-    guarded_end_node(violation, at, w->in_runtime ? ESI_RULE_RUNTIME : ESI_RULE_LOADER);
+    guarded_end_node(violation, at, esi_worker_self()->in_runtime ? ESI_RULE_RUNTIME : ESI_RULE_LOADER);
 }
 
 const struct esi_guarded_runtime *esi_guarded_attach(const struct esi_shadow *shadow, int version)

@@ -4,6 +4,7 @@
  * the process in the next slot is ready, the thread switches directly to that one's stack. The process that
  * arrives there then does what the one that left asked for (esi_arrived). */
 #include "platform/clock.h"
+#include "platform/stack_announce.h"
 #include "proc/fault/cxx_runtime.h"
 #include "proc/process/end.h"
 #include "proc/schedule/enter.h"
@@ -84,6 +85,7 @@ void **esi_leave_at_top(struct esi_process *self, enum esi_request request)
 
 ES_NORETURN void esi_leave_for_good(struct esi_process *self, enum esi_request request)
 {
+    esi_stack_announce_left(self->fiber.stack);
     esi_cxx_discard();
     struct esi_worker *w = esi_worker_now();
     self->request = (uint8_t)request;
