@@ -295,6 +295,8 @@ static int loader_calls_back(struct dl_phdr_info *info, size_t size, void *unuse
 
 static APART void callback_overruns(void)
 {
+    char space[200]; /* the overrun ends here, before the return address that leads into the caller */
+    hide(space);
     sink = (uintptr_t)overrun(hundred - 36); /* whole words: a part of an address would pass for another one */
 }
 
