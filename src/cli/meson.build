@@ -3,6 +3,7 @@ libmicrohttpd = dependency('libmicrohttpd', required: get_option('dashboard').re
   error_message: 'the dashboard needs libjansson-dev, too'))
 
 # The `engset` command. It runs programs of Engset and reads their output, but does not link the library.
+# ESI_RUNTIME: without optimisation, the public headers would otherwise define functions that call the library.
 cli_files = files(
   'chart.c',
   'engset.c',
@@ -20,7 +21,7 @@ cli_files = files(
 subdir('new')
 engset_command = executable('engset', cli_files, new_sources,
   include_directories: [public_include, source_include],
-  c_args: ['-DES_NO_MARK=', '-DESI_HAS_OBSERVE=@0@'.format(jansson.found().to_int()), '-DESI_HAS_GUARDED=@0@'.format(has_guarded.to_int())],
+  c_args: ['-DES_NO_MARK=', '-DESI_RUNTIME', '-DESI_HAS_OBSERVE=@0@'.format(jansson.found().to_int()), '-DESI_HAS_GUARDED=@0@'.format(has_guarded.to_int())],
   dependencies: contract_dep,
   install: true)
 meson.override_find_program('engset', engset_command)
