@@ -4,3 +4,6 @@ foreach way : has_guarded ? ['optimised', 'unoptimised', 'packaged', 'surroundin
     args: [files('test_guarded.py'), meson.project_build_root(), cc.get_id(), way],
     depends: libengset_guarded, suite: ['guarded', 'compiler'], env: test_env, timeout: 600)
 endforeach
+if has_guarded
+  compiler_test_programs += libengset_guarded
+endif
