@@ -3,6 +3,7 @@
 #include <sys/mman.h>
 #include <sys/param.h>
 #include <sys/resource.h>
+#include <engset/logger.h>
 #include "apart.h"
 #include "expect.h"
 #include "platform/sanitize.h"
@@ -83,6 +84,9 @@ static bool spawn_more_than_there_is_memory_for(void)
     enum { MORE_THAN_AT_THE_START = 20000 };
     struct rlimit before, none = {4096, RLIM_INFINITY};
     require(es_node_start(&(es_options){.is_driven = true}) == ES_OK && spawn_some(100) == ES_OK);
+    /* The refusal is logged. AddressSanitizer ends the program if the logger's thread gets no memory. */
+    if (ESI_ASAN)
+        es_log_set_level(ES_LOG_NONE);
     require(getrlimit(RLIMIT_DATA, &before) == 0 && setrlimit(RLIMIT_DATA, &none) == 0);
     require(spawn_some(MORE_THAN_AT_THE_START) == ES_ENOMEM);
     require(setrlimit(RLIMIT_DATA, &before) == 0 && spawn_some(MORE_THAN_AT_THE_START) == ES_OK);
