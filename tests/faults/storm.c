@@ -1,7 +1,11 @@
 /* storm.c - `storm COUNT` runs so many bugs at random depths of their stacks, beside processes that check their data, print
  * and allocate. Fails if one does not end its process, if data is damaged, or if memory keeps growing. */
+#include <inttypes.h>
 #include <stdatomic.h>
 #include <string.h>
+#include <sys/mman.h>
+#include <sys/param.h>
+#include <unistd.h>
 #include "bugs.h"
 
 enum { AT_ONCE = 8, WORKERS = 4, STACK_BYTES = 64 << 10, GROWTH_KIB_MAX = 2048 };
@@ -48,16 +52,36 @@ static void worker(void)
     }
 }
 
+static long resident_pages(uintptr_t start, uintptr_t end, size_t page_bytes)
+{
+    static unsigned char is_resident[1 << 16];
+    long pages = 0;
+    for (uintptr_t at = start; at < end; at += sizeof is_resident * page_bytes) {
+        const size_t count = MIN((end - at) / page_bytes, sizeof is_resident);
+        /* Another thread may have removed the mapping. */
+        if (mincore((void *)at, count * page_bytes, is_resident) != 0)
+            break;
+        for (size_t i = 0; i < count; i++)
+            pages += is_resident[i] & 1;
+    }
+    return pages;
+}
+
+/* Of the writable mappings. VmRSS would include an emulator's own memory, which grows with each spare thread. */
 static long resident_kib(void)
 {
-    long kib = -1;
-    char line[200];
-    FILE *file = fopen("/proc/self/status", "re");
-    while (file && fgets(line, sizeof line, file) && sscanf(line, "VmRSS: %ld", &kib) != 1)
-        continue;
-    if (!file || fclose(file) != 0 || kib < 0)
-        fail("/proc/self/status cannot be read");
-    return kib;
+    const size_t page_bytes = (size_t)sysconf(_SC_PAGESIZE);
+    long pages = 0;
+    uintptr_t start, end;
+    char rights[5];
+    FILE *file = fopen("/proc/self/maps", "re");
+    while (file && fscanf(file, "%" SCNxPTR "-%" SCNxPTR " %4s%*[^\n]", &start, &end, rights) == 3) {
+        if (rights[1] == 'w')
+            pages += resident_pages(start, end, page_bytes);
+    }
+    if (!file || fclose(file) != 0 || pages == 0)
+        fail("/proc/self/maps cannot be read");
+    return pages * (long)(page_bytes / 1024);
 }
 
 static void await_end(bool is_crash)
