@@ -31,6 +31,15 @@ typedef struct es_options {
      * scheduler is idle. 0: never. Set it only if no other thread or process holds a pointer into the stack
      * of a waiting process: see docs/explanation/scheduling.md. */
     int64_t hibernate_after_ms;
+    /* The stack of each process that asks for no size, rounded up to a power of two; at most 64 MiB. 0: the
+     * variable ES_STACK_KB, or else 64 KiB. */
+    size_t stack_size_bytes;
+    /* How many threads the node may add for processes that block their threads; at most 10,000. 0: the
+     * variable ES_SPARE_THREADS, or else 256. */
+    int spare_thread_limit;
+    /* How many calls of es_blocking() run at once; at most 10,000. 0: the variable ES_BLOCKING_THREADS, or
+     * else 32. */
+    int blocking_thread_limit;
 } es_options;
 
 /* The program's command line, as ES_MAIN receives it. */

@@ -31,6 +31,7 @@
 #include "proc/node/hooks.h"
 #include "proc/mailbox/quarantine.h"
 #include "proc/schedule/loop.h"
+#include "proc/node/options.h"
 #include "proc/node/outside.h"
 #include "proc/schedule/scheduler.h"
 #include "proc/node/stop_signal.h"
@@ -225,7 +226,9 @@ static es_err node_start(const es_options *options, uint64_t seed)
     const char *why;
     if (esi_platform_check(&why) != ES_OK)
         return esi_fail(NULL, ES_EINVAL, "%s", why);
-    es_err error = start_table(options);
+    es_err error = esi_node_options_read(options);
+    if (error == ES_OK)
+        error = start_table(options);
     if (error == ES_OK)
         error = esi_pool_init(&esi_node.pool);
     if (error != ES_OK)

@@ -1,0 +1,79 @@
+/* options.c - reads and checks the sizes and limits of a node that starts. */
+#include "proc/node/options.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include "platform/stack.h"
+#include "proc/process/process.h"
+
+enum { SPARE_THREADS_DEFAULT = 256, BLOCKING_THREADS_DEFAULT = 32 };
+
+struct option_rule {
+    const char *field, *variable;
+    int64_t unit; /* of the variable, in units of the field */
+    int64_t usual, max;
+};
+
+struct esi_node_options esi_node_options = {ESI_STACK_DEFAULT, SPARE_THREADS_DEFAULT,
+                                            BLOCKING_THREADS_DEFAULT};
+
+static es_err option_read_variable(const struct option_rule *rule, int64_t *out)
+{
+    const char *text = getenv(rule->variable);
+    if (!text || !*text) {
+        *out = 0;
+        return ES_OK;
+    }
+    char *end;
+    errno = 0;
+    const long long number = strtoll(text, &end, 10);
+    const long long max = rule->max / rule->unit;
+    if (errno || *end || number < 0 || number > max)
+        return esi_fail(NULL, ES_EINVAL, "%s is \"%.40s\": give a number up to %lld, or 0 for %lld",
+                        rule->variable, text, max, (long long)(rule->usual / rule->unit));
+    *out = number * rule->unit;
+    return ES_OK;
+}
+
+static es_err option_read(const struct option_rule *rule, int64_t given, int64_t *out)
+{
+    if (given < 0 || given > rule->max)
+        return esi_fail(NULL, ES_EINVAL, "%s is %lld: give a number up to %lld, or 0 for %lld", rule->field,
+                        (long long)given, (long long)rule->max, (long long)rule->usual);
+    const es_err error = given ? ES_OK : option_read_variable(rule, &given);
+    *out = given ? given : rule->usual;
+    return error;
+}
+
+static size_t stack_size_at_least(size_t size_bytes)
+{
+    size_t size = ESI_STACK_MIN;
+    while (size < size_bytes)
+        size *= 2;
+    return size;
+}
+
+es_err esi_node_options_read(const es_options *given)
+{
+    static const es_options none;
+    static const struct option_rule stack = {"stack_size_bytes", "ES_STACK_KB", 1024, ESI_STACK_DEFAULT,
+                                             ESI_STACK_MAX};
+    static const struct option_rule spares = {"spare_thread_limit", "ES_SPARE_THREADS", 1,
+                                              SPARE_THREADS_DEFAULT, ESI_THREAD_LIMIT_MAX};
+    static const struct option_rule blocking = {"blocking_thread_limit", "ES_BLOCKING_THREADS", 1,
+                                                BLOCKING_THREADS_DEFAULT, ESI_THREAD_LIMIT_MAX};
+    if (!given)
+        given = &none;
+    int64_t stack_bytes, spare_count, blocking_count;
+    es_err error = option_read(&stack, (int64_t)given->stack_size_bytes, &stack_bytes);
+    if (error == ES_OK)
+        error = option_read(&spares, given->spare_thread_limit, &spare_count);
+    if (error == ES_OK)
+        error = option_read(&blocking, given->blocking_thread_limit, &blocking_count);
+    if (error != ES_OK)
+        return error;
+    esi_node_options.stack_size_bytes = stack_size_at_least((size_t)stack_bytes);
+    esi_node_options.spare_thread_limit = (int)spare_count;
+    esi_node_options.blocking_thread_limit = (int)blocking_count;
+    return ES_OK;
+}

@@ -1,0 +1,23 @@
+/* options.h - the options of a node that are sizes and limits: each is a field of es_options, or else an
+ * environment variable, or else a default. */
+#ifndef ESI_PROC_NODE_OPTIONS_H
+#define ESI_PROC_NODE_OPTIONS_H
+
+#include <stddef.h>
+#include <engset/node.h>
+
+enum { ESI_THREAD_LIMIT_MAX = 10000 };
+
+struct esi_node_options {
+    size_t stack_size_bytes;   /* of a process that asks for none; a size that stacks have */
+    int spare_thread_limit;    /* worker threads beyond one for each scheduler */
+    int blocking_thread_limit; /* calls of es_blocking() that run at once */
+};
+
+/* Written while a node starts, before it has threads. */
+extern struct esi_node_options esi_node_options;
+
+/* Sets esi_node_options. `given` may be NULL. ES_EINVAL, with a detail: a value is out of its range. */
+es_err esi_node_options_read(const es_options *given);
+
+#endif
