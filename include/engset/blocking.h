@@ -11,6 +11,25 @@
 
 ES_BEGIN_DECLS
 
+/* From now on the reads, writes, connects, polls and sleeps of a shared library make only the calling process wait,
+ * and not its thread. `library` is the name of its file ("libpq.so.5"), or the part before a dot ("libpq"). Call
+ * it before the library is used.
+ *
+ * The program thereby promises that the library keeps no thread-local state but errno, and no lock of another
+ * library, across a wait. While a process holds a pthread lock that this library or the program has taken, a wait
+ * blocks the thread. So does each wait in a destructor and in a simulated world.
+ *
+ * If a process is killed in such a wait, the library's call fails, as after a reset by the peer. The process ends
+ * when it next waits or receives.
+ *   ES_ENOTFOUND  the library is not loaded
+ *   ES_EINVAL     it is libssl, libcrypto, libc or Engset itself, or the name is empty or has more than 47 bytes
+ *   ES_ELIMIT     32 libraries are named already
+ *   ES_EOS        the kernel has refused mprotect(2)
+ *   ES_ENOMEM
+ *
+ * Any thread, also before the node starts. See docs/how-to/blocking-calls.md. */
+ES_API ES_CHECKED es_err es_cooperate(const char *library);
+
 /* Copies the `size_bytes` at `block`, runs `function(copy)` in a thread of its own, and copies the result
  * back to `block` when the function returns.
  *

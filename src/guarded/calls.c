@@ -68,7 +68,7 @@
     X(setsockopt, outputs(a, d, (unsigned)e)) X(shutdown, uses(a)) \
     X(close, esi_descriptor_check_close((int)a); closes(a)) \
     X(mlockall, if ((int)a & MCL_CURRENT) a |= MCL_ONFAULT) /* or the whole shadow would get pages */ \
-    X(munmap, unmaps(a, b)) X(pthread_mutex_unlock, passes()) \
+    X(munmap, unmaps(a, b)) X(pthread_mutex_unlock, passes(); esi_runtime.lock_released()) \
     /* the runtime */ \
     X(es_read, inputs(a, b, c)) X(es_read_exactly, inputs(a, b, c)) X(es_read_packet, inputs(a, b, c)) \
     X(es_write, outputs(a, b, c)) X(es_write_packet, outputs(a, b, c)) \
@@ -83,7 +83,8 @@
     X(esi_chan_send_as, if (b) reads(b, (uint32_t)d); passes()) X(esi_chan_recv_as, if (b) writes(b, (uint32_t)d)) \
     X(esi_chan_send, passes()) X(esi_alt_add, passes()) X(esi_talk_post, passes()) X(es_fd_give, passes()) \
     X(es_mutex_unlock, passes()) X(es_barrier_sync, passes()) \
-    X(es_own_fd, uses(a)) X(es_wait_fd, uses(a)) X(es_active, uses(a)) X(es_close, closes(a))
+    X(es_own_fd, uses(a)) X(es_wait_fd, uses(a)) X(es_active, uses(a)) X(es_close, closes(a)) \
+    X(es_wait_fds, writes(a, esi_access_bytes(b, sizeof(struct pollfd))))
 
 /* `r` is the result. */
 #define CHECKED_AFTER(X) \

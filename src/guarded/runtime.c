@@ -18,6 +18,10 @@ static uint64_t early_process(void)
     return 0;
 }
 
+static void early_lock_released(void)
+{
+}
+
 static struct esi_stack_span early_stack(void)
 {
     return (struct esi_stack_span){0, 0};
@@ -29,8 +33,11 @@ static __attribute__((noreturn)) void early_fail(const struct esi_violation *vio
     abort();
 }
 
-struct esi_guarded_runtime esi_runtime = {
-    .find_site = early_find_site, .process = early_process, .stack = early_stack, .fail = early_fail};
+struct esi_guarded_runtime esi_runtime = {.find_site = early_find_site,
+                                          .process = early_process,
+                                          .lock_released = early_lock_released,
+                                          .stack = early_stack,
+                                          .fail = early_fail};
 
 void esi_guarded_refuse(const char *format, ...)
 {

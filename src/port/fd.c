@@ -117,6 +117,91 @@ es_err esi_descriptor_wait(struct esi_process *self, struct esi_descriptor *d, u
     return error;
 }
 
+/* ---------------------------------------------------------------- waiting for several */
+
+static uint32_t wanted_for(int events)
+{
+    return (events & (POLLIN | POLLRDNORM) ? ESI_POLL_IN : 0u) |
+           (events & (POLLOUT | POLLWRNORM) ? ESI_POLL_OUT : 0u);
+}
+
+/* The waiter of `self` for the lowest descriptor above `fd`, or NULL. */
+static struct esi_fd_waiter *waiter_after(struct esi_process *self, int fd)
+{
+    const struct esi_key key = fd < 0 ? (struct esi_key){ESI_ATTACHMENT_DESCRIPTOR - 1, UINT64_MAX}
+                                      : (struct esi_key){ESI_ATTACHMENT_DESCRIPTOR, (uint64_t)fd};
+    struct esi_map_node *node = esi_map_next_after(&self->attachments, key);
+    const bool is_waiter = node && node->key.a == ESI_ATTACHMENT_DESCRIPTOR;
+    return is_waiter ? ESI_CONTAINER_OF(node, struct esi_fd_waiter, attachment.node) : NULL;
+}
+
+static struct esi_fd_waiter *waiter_find(struct esi_process *self, int fd)
+{
+    struct esi_attachment *found = esi_attachment_find(self, ESI_ATTACHMENT_DESCRIPTOR, (uint64_t)fd);
+    return found ? ESI_CONTAINER_OF(found, struct esi_fd_waiter, attachment) : NULL;
+}
+
+/* A descriptor that is named twice has one waiter. */
+static es_err fds_watch_one(struct esi_process *self, int fd, uint32_t wanted)
+{
+    struct esi_descriptor *d;
+    const es_err error = esi_descriptor_make(fd, &d);
+    if (error != ES_OK)
+        return error;
+    struct esi_fd_waiter *w = waiter_find(self, fd);
+    if (w) {
+        leave_record(w);
+    } else {
+        w = esi_attachment_new(sizeof *w);
+        if (!w)
+            return ES_ENOMEM;
+        w->descriptor = d;
+        w->process = self;
+        esi_attachment_insert(self, &w->attachment, &waiter_kind, (uint64_t)fd);
+    }
+    w->wanted |= wanted;
+    return enter_record(w, atomic_load_explicit(&d->generation, memory_order_relaxed));
+}
+
+bool esi_fds_are_watchable(const struct pollfd *fds, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (fds[i].fd >= 0 && !wanted_for(fds[i].events))
+            return false;
+    }
+    return true;
+}
+
+es_err esi_fds_watch(struct esi_process *self, const struct pollfd *fds, size_t count)
+{
+    es_err error = ES_OK;
+    for (size_t i = 0; i < count && error == ES_OK; i++) {
+        if (fds[i].fd >= 0)
+            error = fds_watch_one(self, fds[i].fd, wanted_for(fds[i].events));
+    }
+    return error;
+}
+
+void esi_fds_wait(struct esi_process *self, uint64_t until_ns)
+{
+    while (!self->is_doomed && (until_ns == ESI_NO_DEADLINE || esi_clock_now_ns() < until_ns)) {
+        for (struct esi_fd_waiter *w = waiter_after(self, -1); w; w = waiter_after(self, w->descriptor->fd)) {
+            if (fd_look(w) != ES_EEXIST)
+                return;
+        }
+        esi_wait(self, until_ns);
+    }
+}
+
+void esi_fds_unwatch(struct esi_process *self)
+{
+    for (struct esi_fd_waiter *w; (w = waiter_after(self, -1));) {
+        leave_record(w);
+        esi_attachment_remove(self, &w->attachment);
+        esi_attachment_free(w, sizeof *w);
+    }
+}
+
 /* ---------------------------------------------------------------- watching without waiting */
 
 struct esi_fd_watch {
@@ -226,6 +311,71 @@ int64_t es_wait_fd(int fd, int events, int64_t deadline_ns)
     if (error != ES_OK)
         return error;
     int64_t result = wait_for_events(self, fd, events, deadline_ns);
+    esi_leave();
+    return result;
+}
+
+/* Sets `revents` of the descriptors that es_close() has closed during the wait: their numbers may be in use again.
+ * Returns how many there are. */
+static int fds_mark_closed(struct esi_process *self, struct pollfd *fds, size_t count)
+{
+    int closed = 0;
+    for (size_t i = 0; i < count; i++) {
+        struct esi_fd_waiter *w = fds[i].fd < 0 ? NULL : waiter_find(self, fds[i].fd);
+        fds[i].revents = w && fd_look(w) == ES_ECLOSED ? POLLNVAL : 0;
+        closed += fds[i].revents != 0;
+    }
+    return closed;
+}
+
+static int64_t fds_poll(struct esi_process *self, struct pollfd *fds, size_t count)
+{
+    int ready;
+    do
+        ready = esi_os_poll(fds, count, 0);
+    while (ready < 0 && *es_errno() == EINTR);
+    return ready < 0 ? esi_fd_refused(self, "wait_fds", *es_errno()) : ready;
+}
+
+static int64_t fds_wait_for_events(struct esi_process *self, struct pollfd *fds, size_t count,
+                                   int64_t deadline_ns)
+{
+    const uint64_t until_ns = esi_fd_until(deadline_ns);
+    int64_t ready = fds_poll(self, fds, count);
+    while (ready == 0) {
+        if (self->is_ending || self->is_deferring || until_ns <= esi_clock_now_ns())
+            return esi_fail(self, ES_ETIMEOUT,
+                            "wait_fds: no event before the deadline, a time of es_now_ns()");
+        const es_err error = esi_fds_watch(self, fds, count);
+        if (error == ES_OK)
+            esi_fds_wait(self, until_ns);
+        ready = fds_mark_closed(self, fds, count);
+        esi_fds_unwatch(self);
+        if (self->is_doomed)
+            esi_end_now(self);
+        /* The poller refuses a descriptor that was closed just now: poll(2) says so. */
+        if (ready == 0)
+            ready = fds_poll(self, fds, count);
+        if (ready == 0 && error != ES_OK && error != ES_ECLOSED)
+            return esi_fail(self, error, "wait_fds: %s", es_strerror(error));
+    }
+    return ready;
+}
+
+int64_t es_wait_fds(struct pollfd *fds, size_t count, int64_t deadline_ns)
+{
+    bool is_valid = true;
+    for (size_t i = 0; i < count; i++) { /* outside the runtime: a bad pointer ends only the process */
+        is_valid &= fds[i].fd < 0 || (fds[i].events && !(fds[i].events & ~(POLLIN | POLLOUT)));
+        fds[i].revents = 0;
+    }
+    struct esi_process *self;
+    es_err error = esi_fd_enter("wait_fds", &self);
+    if (error != ES_OK)
+        return error;
+    const int64_t result = is_valid
+                               ? fds_wait_for_events(self, fds, count, deadline_ns)
+                               : esi_fail(self, ES_EINVAL, "wait_fds: events are POLLIN, POLLOUT or both");
     esi_leave();
     return result;
 }

@@ -6,6 +6,7 @@
 #ifndef PORT_FD_H
 #define PORT_FD_H
 
+#include <poll.h>
 #include <engset/port.h>
 #include "proc/process/process.h"
 
@@ -25,6 +26,16 @@ ES_CHECKED es_err esi_fd_wait(struct esi_process *self, int fd, uint32_t wanted,
  * ES_ECLOSED: it was closed since. */
 es_err esi_descriptor_wait(struct esi_process *self, struct esi_descriptor *d, uint32_t generation,
                            uint32_t wanted, int64_t deadline_ns);
+
+/* A wait for several descriptors has three steps, all by the process itself, in the runtime. The first takes the
+ * entries of poll(2), and has the errors of esi_fd_wait(). The second returns when one may be ready, at `until_ns` of
+ * the node's clock, or when the process is doomed. The third is due after an error, too. */
+ES_CHECKED es_err esi_fds_watch(struct esi_process *self, const struct pollfd *fds, size_t count);
+void esi_fds_wait(struct esi_process *self, uint64_t until_ns);
+void esi_fds_unwatch(struct esi_process *self);
+
+/* Is each of them to be read or written? Other events do not end a wait. */
+bool esi_fds_are_watchable(const struct pollfd *fds, size_t count);
 
 /* Calls `ready(tag)` each time `fd` may be ready for `wanted` (as above), until it returns true. It is
  * called by any worker thread, in the runtime, under the descriptor's lock. It must be short, must not

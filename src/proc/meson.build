@@ -6,7 +6,7 @@ module_sources = files(
   # who runs when, and in which thread
   'schedule/worker_threads.c', 'schedule/thread_settings.c', 'schedule/loop.c', 'schedule/placement.c', 'schedule/poll_spin.c', 'schedule/yield.c', 'schedule/runq.c', 'schedule/scheduler.c',
   'schedule/deadline.c', 'schedule/timer.c', 'schedule/wait.c', 'schedule/leave.c', 'schedule/no_stack.c', 'schedule/runnable.c', 'schedule/signal_mask.c', 'schedule/state.c', 'schedule/steal.c', 'schedule/wake.c', 'schedule/watchdog.c', 'schedule/worker.c',
-  'schedule/active_time.c', 'schedule/retire.c',
+  'schedule/active_time.c', 'schedule/library_wait.c', 'schedule/retire.c',
   # a message's way, from who sends it to who receives it
   'mailbox/batch.c', 'mailbox/binaries.c', 'mailbox/mailbox.c', 'mailbox/hand.c', 'mailbox/send_wait.c', 'mailbox/message.c', 'mailbox/quarantine.c', 'mailbox/receive.c', 'mailbox/references.c', 'mailbox/room.c', 'mailbox/send.c', 'mailbox/signal.c', 'mailbox/trap.c',
   'mailbox/typed.c',
@@ -19,5 +19,5 @@ module_sources = files(
   'fault/call_site.c', 'fault/guarded.c', 'fault/exit_call.c', 'fault/facts.c', 'fault/overflow.c', 'fault/unlocked.c',
   # what a module calls in place of functions of libc
   'libc/aborts.c', 'libc/format_checks.c', 'libc/free_checks.c', 'libc/sort.c', 'libc/stdio_checks.c',
-  'libc/lookups.c', 'libc/results.c', 'libc/texts.c', 'libc/times.c', 'libc/tokens.c',
+  'libc/locks.c', 'libc/lookups.c', 'libc/results.c', 'libc/texts.c', 'libc/times.c', 'libc/tokens.c',
 )

@@ -1,3 +1,19 @@
 module_tests = ['active', 'address', 'blocking', 'child', 'child_sim', 'closing', 'crowd', 'fd', 'file', 'stream', 'udp', 'world']
 module_tests += ['child_limits', 'deadline', 'packet', 'paths', 'refusals']
 module_thread_tests = ['active', 'blocking', 'child', 'crowd', 'fd', 'file', 'stream', 'udp']
+
+# A library without Engset that waits, a copy with a thread-local variable, and a copy that no test names.
+waiting_libraries = []
+foreach name, flags : {'plain': [], 'local': ['-DHAS_THREAD_LOCAL'], 'unnamed': []}
+  waiting_libraries += shared_library('waiting_' + name, 'waiting_library.c', c_args: flags + ['-DLIBRARY=library_' + name],
+    override_options: ['optimization=2']) # only then do compilers keep the address of errno
+endforeach
+module_needs = {}
+foreach name : ['cooperate', 'cooperate_calls', 'cooperate_kills']
+  module_tests += name
+  module_thread_tests += name
+  module_needs += {name: declare_dependency(link_with: waiting_libraries)}
+endforeach
+module_tests += 'fds'
+module_thread_tests += 'fds'
+module_compiler_tests = ['cooperate']

@@ -317,6 +317,16 @@ SWEEP(es_wait_fd, REAL)
         EXPECT(es_wait_fd(pair[0], POLLIN, soon()) == POLLIN);
 }
 
+SWEEP(es_wait_fds, REAL)
+{
+    int pair[2];
+    a_pair(pair);
+    write_later(pair[1]);
+    struct pollfd fds[] = {{.fd = pair[0], .events = POLLIN}, {.fd = pair[1], .events = POLLIN}};
+    if (!went_well(TRY(es_wait_fds(fds, 2, soon()))))
+        EXPECT(es_wait_fds(fds, 2, soon()) == 1);
+}
+
 /* ---------------------------------------------------------------- names, calls that block */
 
 SWEEP(es_resolve, REAL)

@@ -579,6 +579,12 @@ SWEEP(es_contain, KEEPS_BLOCKS)
         EXPECT(es_contain("libc.so.6") == ES_OK);
 }
 
+SWEEP(es_cooperate, KEEPS_BLOCKS)
+{
+    if (!went_well(TRY(es_cooperate("libcmocka"))))
+        EXPECT(es_cooperate("libcmocka") == ES_OK);
+}
+
 SWEEP(es_node_info_get, TAKES_NOTHING)
 {
     es_node_info info;

@@ -39,9 +39,10 @@ static const struct {
 struct details {
     es_info info;
     struct esi_source_stack stack;
-    bool is_sensitive, is_asleep, must_ask_state;
+    bool is_sensitive, is_asleep, must_ask_state, waits_in_library;
     struct esi_awaited awaited;
-    int awaited_fd; /* -1: none */
+    int awaited_fds[LISTED_MAX];
+    size_t awaited_fd_count;
     char behaviour[LINE_BYTES], state[STATE_BYTES];
     size_t messages_wanted, message_count, peer_counts[RELATIONS], fd_count;
     char messages[LISTED_MAX][LINE_BYTES];
@@ -98,17 +99,23 @@ static void details_read_memory(struct details *details, const struct esi_held *
 
 static void details_read_descriptors(struct details *details, struct esi_process *p)
 {
+    details->waits_in_library = p->waits_in_library;
     const struct esi_map_node *wait =
         esi_map_next_after(&p->attachments, (struct esi_key){ESI_ATTACHMENT_DESCRIPTOR - 1, UINT64_MAX});
-    details->awaited_fd = wait && wait->key.a == ESI_ATTACHMENT_DESCRIPTOR ? (int)wait->key.b : -1;
+    while (wait && wait->key.a == ESI_ATTACHMENT_DESCRIPTOR && details->awaited_fd_count < LISTED_MAX) {
+        details->awaited_fds[details->awaited_fd_count++] = (int)wait->key.b;
+        wait = esi_map_next_after(&p->attachments, wait->key);
+    }
     if (!p->extra)
         return;
     ESI_LIST_EACH(it, &p->extra->owned)
     {
         const int fd = esi_owned_fd(ESI_CONTAINER_OF(it, struct esi_owned, in_owned));
         const struct esi_descriptor *descriptor = esi_descriptor_find(fd);
-        if (descriptor && (descriptor->waiter[ESI_IN] == p || descriptor->waiter[ESI_OUT] == p))
-            details->awaited_fd = fd;
+        const bool is_awaited =
+            descriptor && (descriptor->waiter[ESI_IN] == p || descriptor->waiter[ESI_OUT] == p);
+        if (is_awaited && details->awaited_fd_count == 0)
+            details->awaited_fds[details->awaited_fd_count++] = fd;
         if (fd >= 0 && details->fd_count < LISTED_MAX)
             details->fds[details->fd_count++] = fd;
     }
@@ -193,9 +200,14 @@ static void wait_describe(const struct details *details, struct esi_text *out)
         esi_text_str(out, details->info.state == ES_STATE_RUNNABLE ? "a scheduler" : "");
     } else if (details->awaited.kind != ESI_WAIT_OTHER) {
         wait_describe_partner(&details->awaited, out);
-    } else if (details->awaited_fd >= 0 && details->info.has_stack) {
-        esi_text_str(out, "descriptor ");
-        esi_text_i64(out, details->awaited_fd);
+    } else if (details->awaited_fd_count > 0 && details->info.has_stack) {
+        esi_text_str(out, details->awaited_fd_count == 1 ? "descriptor " : "one of the descriptors ");
+        for (size_t i = 0; i < details->awaited_fd_count; i++) {
+            esi_text_str(out, i ? ", " : "");
+            esi_text_i64(out, details->awaited_fds[i]);
+        }
+    } else if (details->waits_in_library) {
+        esi_text_str(out, "the end of a sleep in a library");
     } else {
         wait_describe_by_stack(&details->stack, out);
     }

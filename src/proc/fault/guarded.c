@@ -12,6 +12,7 @@
 #include "proc/fault/mark.h"
 #include "proc/fault/panic.h"
 #include "proc/libc/format_checks.h"
+#include "proc/libc/locks.h"
 #include "proc/libc/stdio_checks.h"
 #include "proc/mailbox/quarantine.h"
 #include "proc/node/fork.h"
@@ -86,6 +87,7 @@ const struct esi_guarded_runtime *esi_guarded_attach(const struct esi_shadow *sh
         .find_site = esi_call_site_find,
         .process = guarded_process,
         .is_alive = guarded_is_alive,
+        .lock_released = esi_lock_count_release,
         .stack = guarded_stack,
         .fail = guarded_fail,
         .redirect = esi_mark_redirect,

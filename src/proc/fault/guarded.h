@@ -14,6 +14,7 @@ struct esi_guarded_runtime {
     /* The id of the calling process; 0 outside the runtime, and in a child of fork(). Async-signal-safe. */
     uint64_t (*process)(void);
     bool (*is_alive)(uint64_t process); /* call from: a process */
+    void (*lock_released)(void);        /* libc/locks.h */
     /* The stack of the calling process; {0, 0}: there is none. Async-signal-safe. */
     struct esi_stack_span (*stack)(void);
     /* Ends the calling process, for the code that has called the checks. Where a fault in that code would end the

@@ -29,6 +29,8 @@ static const struct esi_import *const tables[] = {esi_assert_imports, esi_lookup
                                                   esi_stdio_imports,  esi_text_imports,   esi_time_imports,
                                                   esi_token_imports};
 
+void (*_Atomic esi_module_marked_hook)(void);
+
 /* NULL in a static program. */
 static const struct link_map *mark_map_of(const void *address)
 {
@@ -84,6 +86,9 @@ void esi_module_mark(const void *address, unsigned flags)
         return;
     mark_redirect_all(map);
     esi_tokens_redirect_others();
+    void (*marked)(void) = esi_module_marked_hook;
+    if (marked)
+        marked();
 }
 
 void esi_module_unmark(const void *address)

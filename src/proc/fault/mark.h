@@ -8,4 +8,7 @@
  * the module's mark, these replacements stay. Call from: a constructor of the module. */
 void esi_mark_redirect(const void *address, const struct esi_import *const *replacements);
 
+/* If not NULL, a module's constructor calls it when the module has got its mark. es_cooperate() sets it. */
+extern void (*_Atomic esi_module_marked_hook)(void);
+
 #endif

@@ -33,8 +33,10 @@ static struct {
     bool is_warned;
 } marks[MARKS_MAX];
 static int mark_count;
-static char promises[PROMISES_MAX][ESI_PROMISE_BYTES];
-static int promise_count;
+static struct names {
+    char list[PROMISES_MAX][ESI_PROMISE_BYTES];
+    int count;
+} promises, cooperating;
 static bool is_started;
 
 /* The table has had this module. relaxed: the thread that has built the table reads it. */
@@ -55,9 +57,28 @@ static _Atomic uintptr_t foreign_low, foreign_high;
 
 static bool is_promised(const char *name)
 {
-    for (int i = 0; i < promise_count; i++) {
-        size_t length = strlen(promises[i]); /* a version's library has the name SONAME@VERSION */
-        if (strncmp(promises[i], name, length) == 0 && (!name[length] || name[length] == '@'))
+    for (int i = 0; i < promises.count; i++) {
+        size_t length = strlen(promises.list[i]); /* a version's library has the name SONAME@VERSION */
+        if (strncmp(promises.list[i], name, length) == 0 && (!name[length] || name[length] == '@'))
+            return true;
+    }
+    return false;
+}
+
+static bool is_cooperating(const char *name)
+{
+    for (int i = 0; i < cooperating.count; i++) {
+        if (esi_library_has_name(name, cooperating.list[i]))
+            return true;
+    }
+    return false;
+}
+
+static bool has_thread_locals(const struct esi_module *module)
+{
+    const ElfW(Phdr) *phdrs = module->phdrs;
+    for (int i = 0; i < module->phdr_count; i++) {
+        if (phdrs[i].p_type == PT_TLS)
             return true;
     }
     return false;
@@ -127,6 +148,7 @@ static void module_kind_describe(struct esi_module *module)
 {
     enum esi_module_kind kind = decide_kind(module);
     module->kind = (uint8_t)kind;
+    module->may_change_thread = is_cooperating(module->name) && !has_thread_locals(module);
     /* The table is built again when a marked module is unloaded. libc and the runtime stay. */
     module->is_lasting |= esi_module_is_ours(kind) || kind == ESI_MODULE_LIBC;
     if (kind == ESI_MODULE_FOREIGN || kind == ESI_MODULE_CONTAINED)
@@ -268,24 +290,58 @@ void esi_module_kinds_stop(void)
     esi_uninterrupted_unlock(&lock, before);
 }
 
-es_err esi_module_kinds_add_promise(const char *soname)
+static es_err names_add(struct names *names, bool (*has)(const char *name), const char *name)
 {
     es_err err = ES_OK;
     uint32_t before = esi_uninterrupted_lock(&lock);
-    bool is_new = !is_promised(soname);
+    bool is_new = !has(name);
     if (is_new) {
-        if (promise_count == PROMISES_MAX)
+        if (names->count == PROMISES_MAX)
             err = ES_ELIMIT;
         else
-            strcpy(promises[promise_count++], soname); /* its length was checked */
+            strcpy(names->list[names->count++], name); /* its length was checked */
     }
     if (err == ES_OK && is_started && !module_kind_build()) {
-        promise_count -= is_new;
+        names->count -= is_new;
         err = ES_ENOMEM;
     }
     esi_uninterrupted_unlock(&lock, before);
     find_libstdcxx();
     return err;
+}
+
+es_err esi_module_kinds_add_promise(const char *soname)
+{
+    return names_add(&promises, is_promised, soname);
+}
+
+es_err esi_module_kinds_add_cooperating(const char *name)
+{
+    return names_add(&cooperating, is_cooperating, name);
+}
+
+bool esi_library_has_name(const char *file, const char *name)
+{
+    const size_t length = strlen(name);
+    return strncmp(file, name, length) == 0 && (!file[length] || file[length] == '.' || file[length] == '@');
+}
+
+bool esi_library_cooperates(const char *file)
+{
+    uint32_t before = esi_uninterrupted_lock(&lock);
+    const bool cooperates = is_cooperating(file);
+    esi_uninterrupted_unlock(&lock, before);
+    return cooperates;
+}
+
+bool esi_module_has_mark(uintptr_t base)
+{
+    bool has_mark = false;
+    uint32_t before = esi_uninterrupted_lock(&lock);
+    for (int i = 0; i < mark_count; i++)
+        has_mark |= marks[i].base == base;
+    esi_uninterrupted_unlock(&lock, before);
+    return has_mark;
 }
 
 void esi_modules_foreign(uintptr_t *low, uintptr_t *high)

@@ -44,6 +44,16 @@ void esi_module_kinds_remove_mark(uintptr_t base);
 enum { ESI_PROMISE_BYTES = 64 };
 es_err esi_module_kinds_add_promise(const char *soname);
 
+/* The same for es_cooperate(). */
+es_err esi_module_kinds_add_cooperating(const char *name);
+
+/* Does es_cooperate(name) mean the library with the file name `file`? */
+bool esi_library_has_name(const char *file, const char *name);
+
+/* Has es_cooperate() named it? Any thread, but not in a callback of dl_iterate_phdr(); as the next one. */
+bool esi_library_cooperates(const char *file);
+bool esi_module_has_mark(uintptr_t base);
+
 /* Returns the kind of the module whose code contains `address`. Async-signal-safe. */
 enum esi_module_kind esi_module_kind_of(uintptr_t address);
 

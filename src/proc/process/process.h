@@ -77,6 +77,8 @@ enum esi_request {
     ESI_REQUEST_BEGIN /* its function runs again, on a new stack: es_become() */
 };
 
+enum { ESI_LOCK_COUNT_MAX = 63 };
+
 /* A resource with its destructor: es_own(). */
 struct esi_owned {
     struct esi_list in_owned;
@@ -102,7 +104,10 @@ struct esi_process {
     uint8_t request;
     /* Its locale and signal mask move with it from thread to thread: thread_settings.h. */
     bool has_thread_settings;
-    int errno_value; /* errno, while the process does not run */
+    uint8_t lock_count : 6;        /* libc/locks.h */
+    uint8_t waits_in_library : 1;  /* if it is killed, it goes on: library_wait.h */
+    uint8_t may_change_thread : 1; /* in that wait, whatever is on its stack */
+    int errno_value;               /* errno, while the process does not run */
     /* while the process is in a queue; guarded by the queue's lock */
     struct esi_list in_queue;
     /* the worker thread that ran it last; NULL: none, or it does not matter */
@@ -237,6 +242,7 @@ struct esi_process_extra {
     /* It ends below this frame of a library, and stays on its thread for that: abrupt_end.h. 0: it does not. */
     uintptr_t library_pc;
     bool is_pinned_for_end;
+    uint8_t library_failure_count; /* calls of a library that have failed since it was killed */
 };
 
 /* ------------------------------------------------------------ the table (table.c) */

@@ -6,6 +6,7 @@
 #ifndef PROC_SCHEDULE_FOREIGN_H
 #define PROC_SCHEDULE_FOREIGN_H
 
+#include "backtrace/unwind.h"
 #include "proc/process/process.h"
 
 /* Is a function of a module without Engset's mark on the stack of `p`? libc and its loader do not count.
@@ -13,5 +14,9 @@
  * tables for unwinding, it takes each word that looks like a return address for one, and may return true by
  * mistake. Always false where all code is one module. On behalf of `p`. */
 bool esi_stands_in_foreign_code(const struct esi_process *p);
+
+/* The same for a process that begins to wait in a library at `frame`: library_wait.h. Libraries that es_cooperate()
+ * has named do not count, unless they have thread-local variables. */
+bool esi_frames_need_thread(struct esi_frame frame, struct esi_stack_span stack);
 
 #endif

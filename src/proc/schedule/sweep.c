@@ -60,7 +60,7 @@ static AS_IT_IS bool seems_to_have_a_stack(const struct esi_process *p)
 static bool may_hibernate(const struct esi_process *p)
 {
     return p->fiber.stack && !p->frame_refs && !p->pin_count && !p->call && !p->is_ending && !p->is_doomed &&
-           !p->taken && !p->turning && !esi_stands_in_foreign_code(p);
+           !p->taken && !p->turning && !p->waits_in_library && !esi_stands_in_foreign_code(p);
 }
 
 /* Hibernates `p` if it is due, and returns whether it did. relaxed: hints, until this thread holds `p`. */

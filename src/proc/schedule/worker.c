@@ -132,6 +132,7 @@ static bool make_ready(struct esi_worker *w, struct esi_process *p, struct esi_w
 {
     if (esi_has_lost_its_thread(p)) {
         p->pin_count = 0; /* also for a process that ends already: its destructors may call es_unpin() */
+        p->waits_in_library = p->may_change_thread = false;
         esi_process_doom(p, es_from_atom(es_am_killed));
     }
     if (p->is_ending) {
@@ -144,6 +145,8 @@ static bool make_ready(struct esi_worker *w, struct esi_process *p, struct esi_w
         (atomic_load_explicit(&p->flags, memory_order_relaxed) & ESI_FLAG_SIGNALS))
         esi_signals_take(p, ESI_BUDGET);
     if (p->is_doomed && !p->is_deferring) {
+        if (p->waits_in_library) /* the library's call fails, and returns */
+            return esi_has_stack(w, p, process_main);
         const bool has_frames = p->fiber.stack && p->fiber.sp;
         if (!may_leave_frames(p) || !esi_has_stack(w, p, esi_end_main))
             return false;
@@ -206,8 +209,9 @@ static void cannot_run(struct esi_process *p)
  * back there. */
 static bool goes_back(struct esi_worker *w, struct esi_process *p)
 {
-    if (p->last_worker == w || !p->last_worker || !p->fiber.stack || (p->is_doomed && !p->is_deferring) ||
-        (p->extra && p->extra->then))
+    if (p->last_worker == w || !p->last_worker || !p->fiber.stack || (p->extra && p->extra->then))
+        return false;
+    if (p->is_doomed && !p->is_deferring && !p->waits_in_library)
         return false;
     esi_hibernate_restore(p);
     if (!esi_stands_in_foreign_code(p))
@@ -249,6 +253,7 @@ static void landed(struct esi_worker *w)
         esi_thread_settings_off(p);
     esi_fault_landed(w, p);
     p->is_deferring = false;
+    p->waits_in_library = false;
     if (p->is_ending) { /* in a destructor: the end continues after it */
         esi_fiber_restart(&p->fiber, esi_end_main, p);
         p->request = ESI_REQUEST_YIELD;

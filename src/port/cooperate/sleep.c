@@ -1,0 +1,67 @@
+/* sleep.c - the sleeps of a library that es_cooperate() has named. A kill interrupts them. */
+#include <unistd.h>
+#include "port/cooperate/wait.h"
+
+/* Returns 0 or EINTR. */
+static int sleep_for(enum esi_library_mode mode, const struct timespec *duration, struct timespec *left)
+{
+    const uint64_t until_ns = esi_cooperate_until(duration);
+    int code = mode == ESI_LIBRARY_FAILS ? ECONNRESET : 0;
+    while (code == 0)
+        code = esi_cooperate_wait(NULL, 0, until_ns);
+    if (code == EAGAIN)
+        return 0;
+    if (left)
+        *left = esi_cooperate_left(until_ns);
+    return EINTR;
+}
+
+/* A clock that is set meanwhile does not shorten the sleep. */
+static int sleep_until(enum esi_library_mode mode, clockid_t clock, const struct timespec *end)
+{
+    for (struct timespec now;;) {
+        clock_gettime(clock, &now);
+        const bool borrows = end->tv_nsec < now.tv_nsec;
+        const struct timespec duration = {end->tv_sec - now.tv_sec - borrows,
+                                          end->tv_nsec - now.tv_nsec + (borrows ? (long)ESI_NS_PER_S : 0)};
+        if (duration.tv_sec < 0)
+            return 0;
+        if (sleep_for(mode, &duration, NULL) != 0)
+            return EINTR;
+    }
+}
+
+static int sleep_clock_nanosleep(clockid_t clock, int flags, const struct timespec *time,
+                                 struct timespec *left)
+{
+    const bool is_wall_time = clock == CLOCK_MONOTONIC || clock == CLOCK_REALTIME || clock == CLOCK_BOOTTIME;
+    const enum esi_library_mode mode = esi_library_mode();
+    if (mode == ESI_LIBRARY_BLOCKS || !is_wall_time || !time || !esi_duration_is_valid(time))
+        return clock_nanosleep(clock, flags, time, left);
+    return flags & TIMER_ABSTIME ? sleep_until(mode, clock, time) : sleep_for(mode, time, left);
+}
+
+static int sleep_nanosleep(const struct timespec *duration, struct timespec *left)
+{
+    const int code = sleep_clock_nanosleep(CLOCK_REALTIME, 0, duration, left);
+    return code ? esi_cooperate_fail(code) : 0;
+}
+
+static int sleep_usleep(useconds_t time_us)
+{
+    return sleep_nanosleep(&(struct timespec){time_us / 1000000, (long)(time_us % 1000000) * 1000}, NULL);
+}
+
+static unsigned sleep_sleep(unsigned time_s)
+{
+    struct timespec left;
+    return sleep_nanosleep(&(struct timespec){time_s, 0}, &left) == 0 ? 0 : (unsigned)left.tv_sec;
+}
+
+const struct esi_import esi_sleep_imports[] = {
+    ESI_COOPERATE_ROW(clock_nanosleep, sleep_clock_nanosleep),
+    ESI_COOPERATE_ROW(nanosleep, sleep_nanosleep),
+    ESI_COOPERATE_ROW(usleep, sleep_usleep),
+    ESI_COOPERATE_ROW(sleep, sleep_sleep),
+    {.name = NULL},
+};

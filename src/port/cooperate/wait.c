@@ -1,0 +1,63 @@
+/* wait.c - see wait.h. */
+#include "port/cooperate/wait.h"
+
+#include <fcntl.h>
+#include <sys/param.h>
+#include <sys/socket.h>
+#include "port/fd.h"
+
+int esi_cooperate_wait(const struct pollfd *fds, size_t count, uint64_t until_ns)
+{
+    if (until_ns != ESI_NO_DEADLINE && esi_clock_now_ns() >= until_ns)
+        return EAGAIN;
+    const int saved_errno = *es_errno();
+    struct esi_library_wait wait;
+    esi_library_wait_begin(&wait);
+    /* The library expects no error from us. Where the poller refuses, it tries each millisecond. */
+    if (esi_fds_watch(wait.self, fds, count) != ES_OK)
+        until_ns = MIN(until_ns, esi_clock_now_ns() + ESI_NS_PER_MS);
+    esi_fds_wait(wait.self, until_ns);
+    esi_fds_unwatch(wait.self);
+    const bool is_alive = esi_library_wait_end(&wait);
+    *es_errno() = saved_errno;
+    return is_alive ? 0 : ECONNRESET;
+}
+
+int esi_cooperate_wait_ready(int fd, short events, uint64_t until_ns)
+{
+    struct pollfd one = {.fd = fd, .events = events};
+    int code = 0;
+    while (code == 0 && poll(&one, 1, 0) <= 0)
+        code = esi_cooperate_wait(&one, 1, until_ns);
+    return code;
+}
+
+uint64_t esi_cooperate_until(const struct timespec *duration)
+{
+    const time_t century_s = (time_t)100 * 365 * 24 * 3600;
+    if (!duration || duration->tv_sec > century_s)
+        return ESI_NO_DEADLINE;
+    return esi_clock_now_ns() + (uint64_t)duration->tv_sec * ESI_NS_PER_S + (uint64_t)duration->tv_nsec;
+}
+
+struct timespec esi_cooperate_left(uint64_t until_ns)
+{
+    const uint64_t now_ns = esi_clock_now_ns();
+    const uint64_t left_ns = until_ns > now_ns ? until_ns - now_ns : 0;
+    return (struct timespec){(time_t)(left_ns / ESI_NS_PER_S), (long)(left_ns % ESI_NS_PER_S)};
+}
+
+uint64_t esi_cooperate_socket_until(int fd, int option)
+{
+    struct timeval limit;
+    socklen_t size = sizeof limit;
+    if (getsockopt(fd, SOL_SOCKET, option, &limit, &size) != 0 || (!limit.tv_sec && !limit.tv_usec))
+        return ESI_NO_DEADLINE;
+    return esi_cooperate_until(&(struct timespec){limit.tv_sec, limit.tv_usec * 1000});
+}
+
+bool esi_cooperate_is_blocking(int fd)
+{
+    const int flags = fcntl(fd, F_GETFL);
+    return flags >= 0 && !(flags & O_NONBLOCK);
+}

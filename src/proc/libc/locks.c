@@ -1,0 +1,67 @@
+/* proc/libc/locks.c - see locks.h. */
+#include "proc/libc/locks.h"
+
+#include <errno.h>
+#include <threads.h>
+#include "proc/libc/check.h"
+#include "proc/schedule/enter.h"
+
+/* NULL outside a process, and in the runtime, which a static link puts into the program's module. relaxed: this
+ * thread writes both. */
+ESI_CHECK_INLINE struct esi_process *lock_holder(void)
+{
+    struct esi_worker *w = esi_worker_now();
+    if (!w || atomic_load_explicit(&w->in_runtime, memory_order_relaxed))
+        return NULL;
+    return atomic_load_explicit(&w->current, memory_order_relaxed);
+}
+
+ESI_CHECK_INLINE void lock_count_take(void)
+{
+    struct esi_process *self = lock_holder();
+    if (self && self->lock_count < ESI_LOCK_COUNT_MAX)
+        self->lock_count++;
+}
+
+/* A count that has reached its limit is no longer known, and stays. */
+ESI_CHECK_CODE void esi_lock_count_release(void)
+{
+    struct esi_process *self = lock_holder();
+    if (self && self->lock_count > 0 && self->lock_count < ESI_LOCK_COUNT_MAX)
+        self->lock_count--;
+}
+
+/* Each has at most three arguments, which are passed in registers, and returns 0 on success. */
+typedef int lock_function(uintptr_t, uintptr_t, uintptr_t);
+_Static_assert(thrd_success == 0, "the functions of C11 count as those of pthreads");
+
+/* clang-format off */
+#define TAKING(X) \
+    X(pthread_mutex_lock) X(pthread_mutex_trylock) X(pthread_mutex_timedlock) X(pthread_mutex_clocklock) \
+    X(pthread_rwlock_rdlock) X(pthread_rwlock_tryrdlock) X(pthread_rwlock_timedrdlock) X(pthread_rwlock_clockrdlock) \
+    X(pthread_rwlock_wrlock) X(pthread_rwlock_trywrlock) X(pthread_rwlock_timedwrlock) X(pthread_rwlock_clockwrlock) \
+    X(pthread_spin_lock) X(pthread_spin_trylock) X(mtx_lock) X(mtx_trylock) X(mtx_timedlock)
+#define RELEASING(X) X(pthread_mutex_unlock) X(pthread_rwlock_unlock) X(pthread_spin_unlock) X(mtx_unlock)
+#define HOLDING(X) X(pthread_once) X(call_once)
+/* clang-format on */
+
+#define DEFINE(name, before, after)                                                 \
+    static esi_function *original_##name;                                           \
+    static ESI_CHECK_CODE int counted_##name(uintptr_t a, uintptr_t b, uintptr_t c) \
+    {                                                                               \
+        before;                                                                     \
+        const int result = ((lock_function *)original_##name)(a, b, c);             \
+        after;                                                                      \
+        return result;                                                              \
+    }
+#define DEFINE_TAKING(name)    DEFINE(name, , if (result == 0 || result == EOWNERDEAD) lock_count_take())
+#define DEFINE_RELEASING(name) DEFINE(name, , if (result == 0) esi_lock_count_release())
+#define DEFINE_HOLDING(name)   DEFINE(name, lock_count_take(), esi_lock_count_release())
+#define ROW(function) \
+    {.name = #function, .replacement = (esi_function *)counted_##function, .original = &original_##function},
+
+TAKING(DEFINE_TAKING)
+RELEASING(DEFINE_RELEASING)
+HOLDING(DEFINE_HOLDING)
+
+const struct esi_import esi_lock_imports[] = {TAKING(ROW) RELEASING(ROW) HOLDING(ROW){.name = NULL}};

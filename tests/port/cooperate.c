@@ -1,0 +1,256 @@
+/* cooperate.c - proves which libraries es_cooperate() takes, and in which thread they wait and go on. */
+#include <dlfcn.h>
+#include "cooperating.h"
+
+static int (*volatile asking)(int fd);
+static _Atomic(int) answer, thread_before, thread_after;
+static _Atomic(bool) has_begun, has_returned;
+
+static void asks(void)
+{
+    thread_before = gettid();
+    has_begun = true;
+    answer = asking(pair[0]);
+    thread_after = gettid();
+    has_returned = true;
+}
+
+static void asker_prepare(int (*function)(int fd))
+{
+    asking = function;
+    has_begun = has_returned = false;
+    answer = -2;
+    pair_open();
+}
+
+static void expect_it_waits(int (*function)(int fd))
+{
+    asker_prepare(function);
+    const es_pid pid = start_waiting(asks);
+    pair_answer();
+    wait_for_end(pid);
+    EXPECT(answer == 0);
+}
+
+/* Is the thread asleep in the kernel? */
+static bool thread_sleeps(int tid)
+{
+    char path[64], line[256] = "";
+    snprintf(path, sizeof path, "/proc/self/task/%d/stat", tid);
+    FILE *file = fopen(path, "re");
+    EXPECT(file && fgets(line, sizeof line, file));
+    if (file)
+        fclose(file);
+    return strstr(line, ") S ") != NULL;
+}
+
+static void expect_it_blocks(int (*function)(int fd))
+{
+    asker_prepare(function);
+    const es_pid pid = es_spawn(asks);
+    while (!has_begun || (state_of(pid) != ES_STATE_WAITING && !thread_sleeps(thread_before)))
+        es_yield();
+    EXPECT(state_of(pid) == ES_STATE_RUNNING);
+    pair_answer();
+    wait_for_end(pid);
+    EXPECT(answer == 0);
+    EXPECT(thread_after == thread_before);
+}
+
+/* ---- names ---- */
+
+static void expect_refused(const char *name, es_err error, const char *words)
+{
+    assert_int_equal(es_cooperate(name), error);
+    assert_true(detail_says(words));
+}
+
+static void test_what_cannot_cooperate_is_refused_with_the_cause(void **state)
+{
+    (void)state;
+    expect_refused(NULL, ES_EINVAL, "1 to 47 bytes");
+    expect_refused("", ES_EINVAL, "1 to 47 bytes");
+    expect_refused("libwaiting", ES_ENOTFOUND, "ldd(1)");
+    expect_refused("libc", ES_EINVAL, "ES_BLOCKING");
+    assert_non_null(dlopen("libssl.so.3", RTLD_NOW));
+    expect_refused("libssl.so.3", ES_EINVAL, "OpenSSL");
+    expect_refused("libcrypto", ES_EINVAL, "OpenSSL");
+    assert_int_equal(es_cooperate("libwaiting_plain.so"), ES_OK);
+}
+
+LIBRARY_STORY(a_named_library_waits_and_another_one_blocks)
+{
+    expect_it_waits(LIB.ask);
+    expect_it_waits(LIB.ask_fortified);
+    expect_it_blocks(library_unnamed()->ask);
+}
+
+/* ---- locks ---- */
+
+static int asks_under_a_mutex(int fd)
+{
+    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+    pthread_mutex_lock(&lock);
+    EXPECT(pthread_mutex_trylock(&lock) == EBUSY);
+    const int code = LIB.ask(fd);
+    pthread_mutex_unlock(&lock);
+    return code;
+}
+
+static int asks_under_the_second_of_two_locks(int fd)
+{
+    static pthread_rwlock_t first = PTHREAD_RWLOCK_INITIALIZER, second = PTHREAD_RWLOCK_INITIALIZER;
+    pthread_rwlock_rdlock(&first);
+    pthread_rwlock_wrlock(&second);
+    pthread_rwlock_unlock(&first);
+    const int code = LIB.ask(fd);
+    pthread_rwlock_unlock(&second);
+    return code;
+}
+
+static void asks_at_first_use(void)
+{
+    EXPECT(LIB.ask(pair[0]) == 0);
+}
+
+static int asks_once(int fd)
+{
+    (void)fd;
+    pthread_once_t once = PTHREAD_ONCE_INIT;
+    return pthread_once(&once, asks_at_first_use);
+}
+
+static int asks_after_a_lock(int fd)
+{
+    pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+    pthread_mutex_lock(&lock);
+    EXPECT(pthread_mutex_trylock(&lock) == EBUSY);
+    pthread_mutex_unlock(&lock);
+    return LIB.ask(fd);
+}
+
+LIBRARY_STORY(a_wait_blocks_the_thread_only_while_the_process_holds_a_lock)
+{
+    expect_it_blocks(LIB.ask_under_lock);
+    expect_it_blocks(asks_under_a_mutex);
+    expect_it_blocks(asks_under_the_second_of_two_locks);
+    expect_it_blocks(asks_once);
+    expect_it_waits(asks_after_a_lock);
+}
+
+enum { CALLERS = 8, CALLS = 10 };
+
+static void asks_often_under_the_lock(void)
+{
+    for (int i = 0; i < CALLS; i++)
+        EXPECT(LIB.ask_under_lock(pair[0]) == 0);
+}
+
+REAL_STORY(a_library_that_waits_under_its_own_mutex_finishes_all_its_calls, 1, "")
+{
+    es_pid callers[CALLERS];
+    pair_open();
+    for (int i = 0; i < CALLERS; i++)
+        callers[i] = es_spawn(asks_often_under_the_lock);
+    for (int i = 0; i < CALLERS * CALLS; i++) {
+        es_sleep(1); /* the backend is slow */
+        pair_answer();
+    }
+    for (int i = 0; i < CALLERS; i++)
+        wait_for_end(callers[i]);
+}
+
+/* ---- threads ---- */
+
+/* The asker and this process share a thread. This process then blocks it, until the asker has returned or waits
+ * for that thread. */
+static void block_the_thread_of_an_asker(int (*function)(int fd))
+{
+    es_pin();
+    asker_prepare(function);
+    socket_limit(pair[0], SO_RCVTIMEO, 100);
+    const es_pid pid = es_spawn(asks);
+    while (!has_begun)
+        es_yield();
+    const struct esi_worker *worker = esi_worker_self();
+    while (!has_returned && !atomic_load(&worker->pinned_count))
+        usleep(1000);
+    es_unpin();
+    wait_for_end(pid);
+    EXPECT(answer == EAGAIN);
+}
+
+/* On a loaded machine the watchdog may have parted the two before. */
+static bool asker_moves(int (*function)(int fd))
+{
+    int own_thread;
+    do {
+        own_thread = gettid();
+        block_the_thread_of_an_asker(function);
+    } while (thread_before != own_thread);
+    return thread_after != thread_before;
+}
+
+LIBRARY_STORY(after_a_forced_move_a_timeout_is_in_the_errno_that_the_library_reads)
+{
+    bool has_moved = false;
+    for (int i = 0; i < 10 && !has_moved; i++) /* the limit may pass before the thread is blocked */
+        has_moved = asker_moves(LIB.ask);
+    EXPECT(has_moved);
+}
+
+LIBRARY_STORY(a_library_with_thread_local_variables_stays_in_its_thread)
+{
+    expect_it_waits(library_local()->ask);
+    EXPECT(!asker_moves(library_local()->ask));
+}
+
+static int asks_through_another_library(int fd)
+{
+    return library_unnamed()->relay(LIB.ask, fd);
+}
+
+LIBRARY_STORY(a_library_below_one_that_is_not_named_stays_in_its_thread)
+{
+    expect_it_waits(asks_through_another_library);
+    EXPECT(!asker_moves(asks_through_another_library));
+}
+
+static void *asks_in_a_thread(void *unused)
+{
+    answer = LIB.ask(pair[0]);
+    return unused;
+}
+
+LIBRARY_STORY(a_thread_outside_the_runtime_blocks)
+{
+    pthread_t thread;
+    asker_prepare(NULL);
+    socket_limit(pair[0], SO_RCVTIMEO, 5);
+    EXPECT(pthread_create(&thread, NULL, asks_in_a_thread, NULL) == 0);
+    EXPECT(pthread_join(thread, NULL) == 0);
+    EXPECT(answer == EAGAIN);
+}
+
+SIMULATED_STORY(in_a_simulated_world_the_library_blocks_and_the_clock_stands_still, "")
+{
+    const int64_t before_ns = es_now_ns();
+    EXPECT(LIB.usleep(2000) == 0);
+    EXPECT(es_now_ns() - before_ns < 1000000);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_what_cannot_cooperate_is_refused_with_the_cause),
+        cmocka_unit_test(a_named_library_waits_and_another_one_blocks),
+        cmocka_unit_test(a_wait_blocks_the_thread_only_while_the_process_holds_a_lock),
+        cmocka_unit_test(a_library_that_waits_under_its_own_mutex_finishes_all_its_calls),
+        cmocka_unit_test(after_a_forced_move_a_timeout_is_in_the_errno_that_the_library_reads),
+        cmocka_unit_test(a_library_with_thread_local_variables_stays_in_its_thread),
+        cmocka_unit_test(a_library_below_one_that_is_not_named_stays_in_its_thread),
+        cmocka_unit_test(a_thread_outside_the_runtime_blocks),
+        cmocka_unit_test(in_a_simulated_world_the_library_blocks_and_the_clock_stands_still),
+    };
+    return cmocka_run_group_tests(tests, name_libraries, NULL);
+}

@@ -1,0 +1,69 @@
+/* waiting_library.c - see waiting_library.h. LIBRARY is the name of its function. */
+#include "waiting_library.h"
+
+#include <ctype.h>
+#include <errno.h>
+
+#ifdef HAS_THREAD_LOCAL
+static __thread volatile int call_count;
+#else
+static _Atomic(int) call_count;
+#endif
+
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+
+ssize_t __read_chk(int fd, void *buffer, size_t bytes, size_t capacity);
+
+static int ask(int fd)
+{
+    char byte;
+    int *volatile on_stack = &errno;
+    const unsigned short **volatile classes = __ctype_b_loc();
+    call_count++;
+    errno = 0; /* the compiler keeps this address in a register */
+    if (read(fd, &byte, 1) == 1)
+        return errno;
+    const unsigned short **(*volatile classes_now)(void) = __ctype_b_loc;
+    return *on_stack == errno && classes == classes_now() ? errno : -1;
+}
+
+static int ask_fortified(int fd)
+{
+    char byte;
+    return __read_chk(fd, &byte, 1, sizeof byte) == 1 ? 0 : errno;
+}
+
+static int ask_under_lock(int fd)
+{
+    pthread_mutex_lock(&lock);
+    const int code = ask(fd);
+    pthread_mutex_unlock(&lock);
+    return code;
+}
+
+static void insist(int fd)
+{
+    while (ask(fd) != 0)
+        continue;
+}
+
+static int relay(int (*other)(int fd), int fd)
+{
+    const int code = other(fd);
+    call_count++;
+    return code;
+}
+
+#define ENTRY(name) .name = name,
+static const struct waiting_library table = {
+    WAITING_IMPORTS(ENTRY).ask = ask,
+    .ask_fortified = ask_fortified,
+    .ask_under_lock = ask_under_lock,
+    .insist = insist,
+    .relay = relay,
+};
+
+__attribute__((visibility("default"))) const struct waiting_library *LIBRARY(void)
+{
+    return &table;
+}
