@@ -64,6 +64,11 @@ test-all|linux-perf|cmd perf|optional|must find the symbols of each version in a
 test-all|zlib1g-dev|file /usr/include/zlib.h|optional|a library that must work in a confined child
 test-all|libpng-dev|file /usr/include/png.h|optional|a library that must work in a confined child
 test-all|libsqlite3-dev|file /usr/include/sqlite3.h|optional|a library that must work in a confined child, and through an upgrade
+test-all|libpq-dev|module libpq|optional|a library that must wait without a thread
+test-all|libhiredis-dev|module hiredis|optional|a library that must wait without a thread
+test-all|libcurl4-openssl-dev|module libcurl|optional|a library that must wait without a thread
+test-all|postgresql|postgres|optional|the database in the tests of engset new --template http
+test-all|wrk|cmd wrk|optional|the load in the tests of engset new --template http
 test-all|erlang-dev|file /usr/lib/erlang/usr/include/ei.h|optional|erl_interface, a peer in the tests of clusters
 test-all|mmdebstrap|cmd mmdebstrap|optional|installs another release of Erlang beside it, for the tests of clusters
 demo|libssl-dev|file /usr/include/openssl/ssl.h|required|digests of the telephone exchange's passwords
@@ -74,6 +79,9 @@ bench|erlang-base|cmd erl|optional|Erlang, to compare with
 bench|erlang-dev|file /usr/lib/erlang/usr/lib/libei.a|optional|Erlang's library for C nodes, to compare with
 bench|redis-tools|cmd redis-benchmark|optional|the clients of examples/kv
 bench|redis-server|cmd redis-server|optional|Redis, to compare with
+bench|libpq-dev|module libpq|optional|a library whose calls are measured
+bench|libhiredis-dev|module hiredis|optional|a library whose calls are measured
+bench|libcurl4-openssl-dev|module libcurl|optional|a library whose calls are measured
 bench|golang-go|cmd go|optional|Go, to compare with
 bench|cargo|cmd cargo|optional|builds the benchmarks of Tokio
 bench|librust-tokio-dev|file /usr/share/doc/librust-tokio-dev|optional|Tokio, to compare with
@@ -101,6 +109,9 @@ present() {
         'cmd '*) command -v "${1#cmd }" >/dev/null 2>&1 ;;
         'file '*)
             [ -e "${1#file }" ] || [ -e "/usr/local/include/${1#file /usr/include/}" ] ;;
+        'module '*) pkg-config --exists "${1#module }" 2>/dev/null ;;
+        postgres) # Debian keeps the server's programs out of PATH, in a folder for each version
+            command -v initdb >/dev/null 2>&1 || ls /usr/lib/postgresql/*/bin/initdb >/dev/null 2>&1 ;;
         tsan)
             command -v clang >/dev/null 2>&1 && probe=$(mktemp -d) || return 1
             echo 'int main(void) { return 0; }' >"$probe/a.c"
