@@ -134,6 +134,7 @@ endif
 alias_target('compiler_tests', compiler_test_programs, libengset.get_shared_lib(), libengset.get_static_lib())
 
 subdir('explore')
+subdir('libraries')
 
 if not get_option('tests').disabled() and cc.get_id() == 'gcc' and get_option('b_sanitize') == 'none'
   subdir('toolchain')

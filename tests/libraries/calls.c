@@ -1,0 +1,100 @@
+/* calls.c - many processes call a library at once after es_cooperate(). Each gets its own answer, and none needs a
+ * thread while it waits. */
+#include "callers.h"
+#include "without_watchdog.h"
+
+enum { CALLERS = 100, CALLS = 20, LARGE_BYTES = 16 << 20 };
+
+static enum mock_mode mode;
+
+/* Makes one call that the mock holds back, and then quick ones. No two calls have the same text. */
+static void calls(void)
+{
+    void *connection = connection_open(mode, 0);
+    for (int i = 0; i < CALLS; i++) {
+        char text[64];
+        snprintf(text, sizeof text, "%s %llu %d", i == 0 ? MOCK_HOLD : "call",
+                 (unsigned long long)es_self().id, i);
+        expect_echo(connection, text);
+    }
+}
+
+static void all_callers_wait_at_once(void)
+{
+    es_pid pids[CALLERS];
+    es_ref monitor;
+    cooperate();
+    destructors_run = 0;
+    for (int i = 0; i < CALLERS; i++)
+        pids[i] = es_spawn_monitor(&monitor, calls);
+    EXPECT_SOON(mock_held() == CALLERS);
+    EXPECT_SOON(all_wait(pids, CALLERS));
+    mock_release();
+    expect_ends(CALLERS, es_am_normal);
+    EXPECT_INT(destructors_run, CALLERS);
+}
+
+static void no_scheduler_is_handed_over(void)
+{
+    const int64_t before = node_info().handovers;
+    all_callers_wait_at_once();
+    EXPECT_INT(node_info().handovers, before);
+    EXPECT_INT(node_info().threads, 1);
+}
+
+/* The text is larger than the buffers of the sockets, so the library's write must wait too. */
+static void echoes_a_large_text(void)
+{
+    cooperate();
+    char *text = es_alloc(LARGE_BYTES + 1);
+    for (int i = 0; i < LARGE_BYTES; i++)
+        text[i] = (char)('a' + i % 23);
+    text[LARGE_BYTES] = '\0';
+    expect_echo(connection_open(mode, 0), text);
+}
+
+static void play_plain_and_with_tls(void (*player)(void (*body)(void)), void (*body)(void))
+{
+    need_descriptors_for(CALLERS);
+    mode = MOCK_PLAIN;
+    player(body);
+    mode = MOCK_TLS;
+    if (client->has_tls)
+        player(body);
+}
+
+CASE(each_process_gets_its_own_answers, 1, "")
+{
+    play_plain_and_with_tls(play_real, all_callers_wait_at_once);
+}
+
+/* The watchdog would also take the scheduler from a process that computes for long, as under load. */
+CASE(one_thread_serves_all_callers, 1, "")
+{
+    play_plain_and_with_tls(play_without_watchdog, no_scheduler_is_handed_over);
+}
+
+CASE(a_large_text_arrives_whole, 1, "")
+{
+    play_plain_and_with_tls(play_real, echoes_a_large_text);
+}
+
+CASE(a_thread_outside_the_runtime_calls_the_library_as_before, 1, "")
+{
+    play_real(cooperate);
+    void *connection = client->open(&(struct client_options){.mode = MOCK_PLAIN});
+    assert_true(client->echo(connection, "from a thread"));
+    client->close(connection);
+}
+
+int main(int argc, char **argv)
+{
+    callers_init(argc, argv);
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(each_process_gets_its_own_answers),
+        cmocka_unit_test(one_thread_serves_all_callers),
+        cmocka_unit_test(a_large_text_arrives_whole),
+        cmocka_unit_test(a_thread_outside_the_runtime_calls_the_library_as_before),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
