@@ -51,6 +51,7 @@ else
 	@scripts/bench-cores
 	@scripts/bench-exchange
 	@scripts/bench-kv
+	@scripts/bench-libraries
 	@scripts/bench-upgrade
 	@scripts/moved-lines
 endif

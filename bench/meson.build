@@ -43,6 +43,14 @@ if openssl.found()
   executable('engset-bench-tls', 'tls.c', dependencies: [engset_dep, engset_tls_dep])
 endif
 
+# scripts/bench-libraries
+if has_client_libraries
+  bench_libraries = executable('engset-bench-libraries', 'libraries.c', dependencies: [engset_dep, clients_dep])
+  if get_option('b_sanitize') == 'none' and not get_option('tests').disabled()
+    test('bench/libraries', bench_libraries, args: ['--quick'], suite: 'bench', timeout: 300)
+  endif
+endif
+
 # scripts/bench-upgrade
 executable('engset-bench-upgrade', 'upgrade.c', dependencies: engset_dep, build_by_default: false)
 foreach version : ['1', '2', '3']
