@@ -45,7 +45,7 @@ endforeach
 
 # The end of the names of the shared libraries. Its first number is the soversion, which goes up when programs must be
 # compiled again. So a library never replaces the file of one that older programs still need.
-library_version = '2.1.0'
+library_version = '3.0.0'
 
 version_script = meson.current_source_dir() / 'engset.map'
 libengset = both_libraries('engset',

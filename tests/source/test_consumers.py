@@ -122,7 +122,7 @@ def check_cmake(source, temp, env, libraries):
     must('CMake', 'cmake', '--build', folder / 'b', env=env)
     for program in ('shared', 'static'):
         must(f'CMake {program}', folder / 'b' / program, env=dict(env, LD_LIBRARY_PATH=libraries))
-    if 'libengset.so.2' not in must('ldd', 'ldd', folder / 'b' / 'shared') or \
+    if 'libengset.so.3' not in must('ldd', 'ldd', folder / 'b' / 'shared') or \
             'libengset' in must('ldd', 'ldd', folder / 'b' / 'static'):
         raise Failed('CMake: engset::engset should be the shared library and engset::static the other')
 
