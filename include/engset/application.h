@@ -69,6 +69,9 @@ typedef struct es_application {
      * as by es_fail(), crashes, or takes more than 5 s. After three failures in a row the node goes back to
      * the known good version. A trial ends by itself only while the check passes. NULL: there is none. */
     es_err (*health)(void);
+    /* Raises the node's default stack (es_options.stack_size_bytes) to at least this size, at most 64 MiB, before
+     * the application starts or changes to this version. Processes that have a stack keep it. */
+    size_t stack_size_bytes;
 } es_application;
 
 /* ------------------------ running */

@@ -69,6 +69,7 @@ typedef struct es_listener_spec {
     int64_t drain_ms;
     int64_t message_limit;     /* of each connection, as in es_spawn_options */
     size_t memory_limit_bytes; /* likewise; its input and output count */
+    size_t stack_size_bytes;   /* of each connection, at most 64 MiB; 0: the node's default */
 } es_listener_spec;
 
 /* The function that a listener's process runs. Process only. */

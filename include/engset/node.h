@@ -31,8 +31,8 @@ typedef struct es_options {
      * scheduler is idle. 0: never. Set it only if no other thread or process holds a pointer into the stack
      * of a waiting process: see docs/explanation/scheduling.md. */
     int64_t hibernate_after_ms;
-    /* The stack of each process that asks for no size, rounded up to a power of two; at most 64 MiB. 0: the
-     * variable ES_STACK_KB, or else 64 KiB. */
+    /* The stack of each process that asks for no size, from 64 KiB to 64 MiB, rounded up to a power of two.
+     * 0: the variable ES_STACK_KB, or else 64 KiB. An application may raise it. */
     size_t stack_size_bytes;
     /* How many threads the node may add for processes that block their threads; at most 10,000. 0: the
      * variable ES_SPARE_THREADS, or else 256. */

@@ -29,7 +29,7 @@ typedef struct es_pool_spec {
     int most;                   /* how many there are at most; 0: as .size */
     /* how many callers may wait; 0: none, and a caller is refused while all workers are busy */
     int64_t queue_limit;
-    size_t stack_size_bytes; /* of each worker; 0: the node's default */
+    size_t stack_size_bytes; /* of each worker, at most 64 MiB; 0: the node's default */
 } es_pool_spec;
 
 /* The function that a pool's process runs. Process only. */

@@ -42,7 +42,7 @@ typedef struct es_spawn_options {
     const char *name;
     const char *label; /* a description of the process for reports, cut at 31 bytes: see es_label() */
     es_priority priority;
-    size_t stack_size_bytes; /* address space for the stack, at most 64 MiB; 0: 64 KiB */
+    size_t stack_size_bytes; /* address space for the stack, at most 64 MiB; 0: the node's default */
     /* 0: no limit. The limit counts messages only. It does not count signals, replies, messages of the
      * process to itself, and data that es_active() requested with a count. */
     int64_t message_limit;

@@ -129,6 +129,9 @@ typedef struct es_child_spec {
     /* For a behaviour: its name in a registry (engset/registry.h), as the text of {Registry, Key}. Not for
      * ES_SIMPLE_ONE_FOR_ONE, see es_find_or_start_child(). */
     const char *via;
+    /* The stack of the child's own process, at most 64 MiB; 0: the node's default. It holds as the limits above
+     * do, also with .start. The workers of a pool and the connections of a listener have their own field. */
+    size_t stack_size_bytes;
 } es_child_spec;
 
 /* The flags of a supervisor, and its children. */

@@ -15,6 +15,7 @@
 #include "behaviour/retry.h"
 #include "link/monitor.h"
 #include "platform/clock.h"
+#include "platform/stack.h"
 #include "proc/process/table.h"
 #include "proc/schedule/schedule.h"
 
@@ -131,7 +132,8 @@ static bool add_worker(pool_state *p)
     struct pool_worker *worker = es_alloc(sizeof *worker);
     bool is_needed = p->count < pool_size_of(p);
     esi_reserve_use(is_needed); /* as a supervisor does for a child that it restarts */
-    es_err error = es_try_start(ES_WITH(.link = true), p->spec->worker, p->args, &worker->pid, &why);
+    const es_spawn_options options = {.link = true, .stack_size_bytes = p->spec->stack_size_bytes};
+    es_err error = es_try_start(&options, p->spec->worker, p->args, &worker->pid, &why);
     if (!is_needed && (error == ES_ELIMIT || error == ES_ENOMEM)) {
         es_drop(why);
         es_free(worker);
@@ -348,6 +350,8 @@ static es_answer pool_init(void *self, es_term args)
     esi_list_init(&p->idle);
     esi_list_init(&p->busy);
     esi_list_init(&p->queue);
+    if (p->spec->stack_size_bytes > ESI_STACK_MAX)
+        return esi_stop(es_lend(ES_TUPLE(es_am_badarg, ESI_STACK_TOO_LARGE)));
     if (p->spec->args && es_parse_term(p->spec->args, &p->args) != ES_OK)
         return esi_stop(es_lend(ES_TUPLE(es_am_badarg, es_last_detail())));
     while (p->count < pool_size_of(p))

@@ -40,7 +40,7 @@ static struct {
     es_ref report;
     const es_behaviour *behaviour;
     es_pid conn, child;
-    int64_t message_limit, message_limit_policy, memory_limit_bytes;
+    int64_t message_limit, message_limit_policy, memory_limit_bytes, stack_size_bytes;
     const char *unconfined; /* why it could not be confined; NULL: it is, or need not be */
 } inside;
 
@@ -96,7 +96,8 @@ static bool start_child(es_bin name, es_term args, es_ref *monitor)
     es_err error = es_try_start(ES_WITH(.name = text[0] ? text : NULL, .link = true, .monitor = monitor,
                                         .message_limit = inside.message_limit,
                                         .message_limit_policy = (es_limit_policy)inside.message_limit_policy,
-                                        .memory_limit_bytes = (size_t)inside.memory_limit_bytes),
+                                        .memory_limit_bytes = (size_t)inside.memory_limit_bytes,
+                                        .stack_size_bytes = (size_t)inside.stack_size_bytes),
                                 &begins, args, &inside.child, &reason);
     if (error == ES_OK)
         es_send(inside.report, ES_TUPLE(inside.report, up, es_self()));
@@ -233,7 +234,7 @@ static void isolated_keeper(void *unused)
         !es_match(what, ES_TUPLE(ES_TUPLE(&module, &offset, &behaviour), &name, &inside.report, &node,
                                  &creation, &args,
                                  ES_TUPLE(&inside.message_limit, &inside.message_limit_policy,
-                                          &inside.memory_limit_bytes))))
+                                          &inside.memory_limit_bytes, &inside.stack_size_bytes))))
         es_halt(STATUS);
     snprintf(path, sizeof path, "%.*s", (int)module.size, (const char *)module.data);
     if (inside.unconfined)

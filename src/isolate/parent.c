@@ -32,6 +32,7 @@
 #include "platform/module_address.h"
 #include "platform/program.h"
 #include "proc/process/process.h"
+#include "proc/schedule/default_stack.h"
 #include "term/atom.h"
 
 ES_ATOMS(signal_, frames, go, up, refused, ended, log_, stop, isolated, exit_status);
@@ -95,9 +96,15 @@ static es_err start_program(struct proxy *p)
 {
     int ends[2];
     char program[ESI_PROGRAM_PATH_BYTES];
+    char default_stack[40];
+    snprintf(default_stack, sizeof default_stack, "ES_STACK_KB=%zu", esi_default_stack_bytes() / 1024);
     /* A name without a value is removed: these variables apply to the node alone. */
     const char *const environment[] = {p->limits.confined ? ESI_ISOLATED "=confined" : ESI_ISOLATED "=open",
-                                       "ENGSET_NODE", "ENGSET_READY_FILE", "NOTIFY_SOCKET", NULL};
+                                       default_stack,
+                                       "ENGSET_NODE",
+                                       "ENGSET_READY_FILE",
+                                       "NOTIFY_SOCKET",
+                                       NULL};
     const rlim_t memory = (rlim_t)p->limits.memory_bytes, cpu = (rlim_t)p->limits.cpu_s;
     es_child_limit limits[2];
     int count = 0;

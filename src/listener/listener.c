@@ -10,6 +10,7 @@
 #include "listener/connection.h"
 #include "listener/socket.h"
 #include "platform/platform.h"
+#include "platform/stack.h"
 #include "port/address.h"
 #include "port/stream.h"
 #include "supervise/supervisor.h"
@@ -55,7 +56,8 @@ static bool listener_spawn(struct listener *l, int fd, void (*function)(es_term)
     struct esi_child_list *children = &l->supervisor->children;
     const es_spawn_options options = {.link = true,
                                       .message_limit = l->spec->message_limit,
-                                      .memory_limit_bytes = l->spec->memory_limit_bytes};
+                                      .memory_limit_bytes = l->spec->memory_limit_bytes,
+                                      .stack_size_bytes = l->spec->stack_size_bytes};
     struct esi_child *child = esi_child_list_add(children, &l->child, es_none(), es_nil());
     const es_pid pid = child ? esi_spawn_unmarked(&options, function, start) : ES_NO_PID;
     if (es_pid_is_none(pid)) {
@@ -240,6 +242,8 @@ static es_err listener_check(const es_listener_spec *spec)
     if (spec->max_connections < ES_INFINITY || spec->handshake_ms < ES_INFINITY ||
         spec->linger_ms < ES_INFINITY || spec->drain_ms < ES_INFINITY || spec->message_limit < 0)
         return es_fail(ES_EINVAL, "a limit or a time is negative");
+    if (spec->stack_size_bytes > ESI_STACK_MAX)
+        return es_fail(ES_EINVAL, ESI_STACK_TOO_LARGE);
     return esi_connection_check(spec->server, spec->tls);
 }
 

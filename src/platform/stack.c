@@ -56,7 +56,7 @@ static uint32_t pool_limit(unsigned size_class)
     return between(((size_t)64 << 20) / esi_slab_stack_bytes(size_class), 2, 1024);
 }
 
-static unsigned class_for(size_t size_bytes)
+unsigned esi_stack_class_for(size_t size_bytes)
 {
     size_t page = (size_t)getpagesize();
     unsigned size_class = 0;
@@ -65,8 +65,7 @@ static unsigned class_for(size_t size_bytes)
     return size_class;
 }
 
-/* The frames of a guarded build are larger. No stack has the default size then: the scheduler would take it for
- * one that is large enough. */
+/* The frames of a guarded build are larger. */
 static size_t size_with_red_zones(size_t size_bytes)
 {
     return between(4 * size_bytes, 2 * ESI_STACK_DEFAULT, ESI_STACK_MAX);
@@ -318,7 +317,8 @@ es_err esi_stack_open(struct esi_stack_cache *cache, size_t size_bytes, struct e
         return ES_EINVAL;
     if (esi_fail_is_armed() && esi_fail_injection())
         return ES_ENOMEM;
-    unsigned size_class = class_for(esi_shadow_is_on() ? size_with_red_zones(size_bytes) : size_bytes);
+    unsigned size_class =
+        esi_stack_class_for(esi_shadow_is_on() ? size_with_red_zones(size_bytes) : size_bytes);
     uint32_t got;
     struct esi_stack *stack = cache ? cache_take(cache, size_class) : pool_take(size_class, 1, &got);
     if (!stack) {

@@ -26,6 +26,8 @@
 #define ESI_STACK_MIN     (16u << 10)
 #define ESI_STACK_MAX     (64u << 20)
 
+#define ESI_STACK_TOO_LARGE ".stack_size_bytes is at most 64 MiB"
+
 /* The reserve is whole pages. Below it 64 KiB remain a guard: glibc allocates that much by alloca(). */
 #if defined(__x86_64__)
 #define ESI_STACK_RESERVE (32u << 10)
@@ -34,8 +36,8 @@
 #endif
 #define ESI_STACK_GUARD ((64u << 10) + ESI_STACK_RESERVE)
 
-/* The stack size of a process that does not ask for one. Frames are about four times larger in builds with
- * sanitizers and in unoptimised builds. */
+/* The stack size of a process that does not ask for one, unless the node has a larger default. Frames are about
+ * four times larger in builds with sanitizers and in unoptimised builds. */
 #if ESI_ASAN || ESI_TSAN || !defined(__OPTIMIZE__)
 #define ESI_STACK_DEFAULT (256u << 10)
 #else
@@ -83,6 +85,9 @@ void esi_stack_cache_fini(struct esi_stack_cache *cache);
 
 /* The same, but the cache stays in use. Call from: its owner. */
 void esi_stack_cache_flush(struct esi_stack_cache *cache);
+
+/* Returns the smallest class whose stacks have `size_bytes`, which is at most ESI_STACK_MAX. Any thread. */
+unsigned esi_stack_class_for(size_t size_bytes);
 
 /* Opens a stack of `size_bytes`, rounded up to a class, less at most 2 KiB at its top (an offset that
  * spreads stacks over the lines of the caches). On ES_OK the caller owns `*out`; the memory is

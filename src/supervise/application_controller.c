@@ -32,11 +32,13 @@
 #include "proc/process/memory.h"
 #include "proc/process/process.h"
 #include "proc/process/table.h"
+#include "proc/schedule/default_stack.h"
 #include "proc/schedule/enter.h"
 #include "supervise/application.h"
 
 ES_ATOMS(ended, already_loaded, env, set_env, runs, stop_all, start_up, of, not_running,
-         application_controller, give_up, node_ends, start_failed, top_is_up, go_on, master_of, renew);
+         application_controller, give_up, node_ends, start_failed, top_is_up, go_on, master_of, renew,
+         invalid_limit);
 
 enum app_state {
     APP_LOADED,
@@ -295,6 +297,11 @@ static void controller_begin(controller *c, struct app *app, es_start_type type,
         controller_answer(&app->starter, ES_TUPLE(es_am_error, ES_TUPLE(es_am_not_started, missing)));
         return;
     }
+    if (app->about->stack_size_bytes > ESI_STACK_MAX) {
+        controller_answer(&app->starter, ES_TUPLE(es_am_error, ES_TUPLE(invalid_limit, ESI_STACK_TOO_LARGE)));
+        return;
+    }
+    esi_default_stack_raise(app->about->stack_size_bytes);
     esi_reserve_use(true);
     app->master = es_spawn_monitor(&app->monitor, esi_application_master, ES_TUPLE(app->name, es_self()));
     esi_reserve_use(false);

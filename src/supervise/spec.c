@@ -11,6 +11,7 @@
 #include "behaviour/closed.h"
 #include "behaviour/part.h"
 #include "behaviour/isolated.h"
+#include "platform/stack.h"
 #include "proc/process/memory.h"
 
 ES_ATOMS(supervisor_data, start_spec, duplicate_child_name, bad_start_spec, invalid_via);
@@ -117,6 +118,8 @@ es_term esi_child_fault(const es_supervisor_spec *spec, const es_child_spec *chi
             ES_TUPLE(invalid_limit, ".message_limit_policy is an es_limit_policy, and needs .message_limit"));
     if (child->memory_limit_bytes > INT64_MAX)
         return spec_kept(ES_TUPLE(invalid_limit, ".memory_limit_bytes is negative; 0 sets no limit"));
+    if (child->stack_size_bytes > ESI_STACK_MAX)
+        return spec_kept(ES_TUPLE(invalid_limit, ESI_STACK_TOO_LARGE));
     if (child->significant && spec->auto_shutdown == ES_SHUTDOWN_NEVER)
         return spec_kept(
             ES_TUPLE(bad_combination, ES_LIST(ES_TUPLE(auto_shutdown, never), ES_TUPLE(significant, true))));

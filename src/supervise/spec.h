@@ -14,6 +14,7 @@ static inline void esi_spec_copy_limits(const es_child_spec *child, es_spawn_opt
     options->message_limit = child->message_limit;
     options->message_limit_policy = child->message_limit_policy;
     options->memory_limit_bytes = child->memory_limit_bytes;
+    options->stack_size_bytes = child->stack_size_bytes;
 }
 
 /* Returns es_none() if the flags are valid. Otherwise returns OTP's name of the fault, as a term that the

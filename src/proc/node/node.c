@@ -30,6 +30,7 @@
 #include "proc/node/fork.h"
 #include "proc/node/hooks.h"
 #include "proc/mailbox/quarantine.h"
+#include "proc/schedule/default_stack.h"
 #include "proc/schedule/loop.h"
 #include "proc/node/options.h"
 #include "proc/node/outside.h"
@@ -227,8 +228,10 @@ static es_err node_start(const es_options *options, uint64_t seed)
     if (esi_platform_check(&why) != ES_OK)
         return esi_fail(NULL, ES_EINVAL, "%s", why);
     es_err error = esi_node_options_read(options);
-    if (error == ES_OK)
-        error = start_table(options);
+    if (error != ES_OK)
+        return error;
+    esi_default_stack_init(esi_node_options.stack_size_bytes);
+    error = start_table(options);
     if (error == ES_OK)
         error = esi_pool_init(&esi_node.pool);
     if (error != ES_OK)

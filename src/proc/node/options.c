@@ -12,6 +12,7 @@ struct option_rule {
     const char *field, *variable;
     int64_t unit; /* of the variable, in units of the field */
     int64_t usual, max;
+    int64_t min; /* of a value that is not 0 */
 };
 
 struct esi_node_options esi_node_options = {ESI_STACK_DEFAULT, SPARE_THREADS_DEFAULT,
@@ -28,18 +29,20 @@ static es_err option_read_variable(const struct option_rule *rule, int64_t *out)
     errno = 0;
     const long long number = strtoll(text, &end, 10);
     const long long max = rule->max / rule->unit;
-    if (errno || *end || number < 0 || number > max)
-        return esi_fail(NULL, ES_EINVAL, "%s is \"%.40s\": give a number up to %lld, or 0 for %lld",
-                        rule->variable, text, max, (long long)(rule->usual / rule->unit));
+    const long long min = rule->min / rule->unit;
+    if (errno || *end || (number != 0 && number < min) || number > max)
+        return esi_fail(NULL, ES_EINVAL, "%s is \"%.40s\": give a number from %lld up to %lld, or 0 for %lld",
+                        rule->variable, text, min, max, (long long)(rule->usual / rule->unit));
     *out = number * rule->unit;
     return ES_OK;
 }
 
 static es_err option_read(const struct option_rule *rule, int64_t given, int64_t *out)
 {
-    if (given < 0 || given > rule->max)
-        return esi_fail(NULL, ES_EINVAL, "%s is %lld: give a number up to %lld, or 0 for %lld", rule->field,
-                        (long long)given, (long long)rule->max, (long long)rule->usual);
+    if ((given != 0 && given < rule->min) || given > rule->max)
+        return esi_fail(NULL, ES_EINVAL, "%s is %lld: give a number from %lld up to %lld, or 0 for %lld",
+                        rule->field, (long long)given, (long long)rule->min, (long long)rule->max,
+                        (long long)rule->usual);
     const es_err error = given ? ES_OK : option_read_variable(rule, &given);
     *out = given ? given : rule->usual;
     return error;
@@ -47,7 +50,7 @@ static es_err option_read(const struct option_rule *rule, int64_t given, int64_t
 
 static size_t stack_size_at_least(size_t size_bytes)
 {
-    size_t size = ESI_STACK_MIN;
+    size_t size = ESI_STACK_DEFAULT;
     while (size < size_bytes)
         size *= 2;
     return size;
@@ -56,12 +59,12 @@ static size_t stack_size_at_least(size_t size_bytes)
 es_err esi_node_options_read(const es_options *given)
 {
     static const es_options none;
-    static const struct option_rule stack = {"stack_size_bytes", "ES_STACK_KB", 1024, ESI_STACK_DEFAULT,
-                                             ESI_STACK_MAX};
-    static const struct option_rule spares = {"spare_thread_limit", "ES_SPARE_THREADS", 1,
-                                              SPARE_THREADS_DEFAULT, ESI_THREAD_LIMIT_MAX};
-    static const struct option_rule blocking = {"blocking_thread_limit", "ES_BLOCKING_THREADS", 1,
-                                                BLOCKING_THREADS_DEFAULT, ESI_THREAD_LIMIT_MAX};
+    static const struct option_rule stack = {"stack_size_bytes", "ES_STACK_KB", 1024,
+                                             ESI_STACK_DEFAULT,  ESI_STACK_MAX, ESI_DEFAULT_STACK_MIN};
+    static const struct option_rule spares = {"spare_thread_limit",  "ES_SPARE_THREADS",   1,
+                                              SPARE_THREADS_DEFAULT, ESI_THREAD_LIMIT_MAX, 1};
+    static const struct option_rule blocking = {"blocking_thread_limit",  "ES_BLOCKING_THREADS", 1,
+                                                BLOCKING_THREADS_DEFAULT, ESI_THREAD_LIMIT_MAX,  1};
     if (!given)
         given = &none;
     int64_t stack_bytes, spare_count, blocking_count;

@@ -8,8 +8,11 @@
 
 enum { ESI_THREAD_LIMIT_MAX = 10000 };
 
+/* Supervisors and the runtime's own processes have the default stack too, and are written for this size. */
+enum { ESI_DEFAULT_STACK_MIN = 64 << 10 };
+
 struct esi_node_options {
-    size_t stack_size_bytes;   /* of a process that asks for none; a size that stacks have */
+    size_t stack_size_bytes;   /* the first value of proc/schedule/default_stack.h */
     int spare_thread_limit;    /* worker threads beyond one for each scheduler */
     int blocking_thread_limit; /* calls of es_blocking() that run at once */
 };

@@ -211,7 +211,7 @@ enum { ESI_METADATA_BYTES = 512 };
 struct esi_spawn_limits {
     int64_t messages;
     es_limit_policy policy;
-    size_t memory_bytes;
+    size_t memory_bytes, stack_bytes;
     bool is_used; /* a process has got them */
 };
 

@@ -99,6 +99,8 @@ static __attribute__((noinline)) es_err spawn_replace_limits(struct esi_process 
     }
     if (limits->memory_bytes)
         options.memory_limit_bytes = limits->memory_bytes;
+    if (limits->stack_bytes)
+        options.stack_size_bytes = limits->stack_bytes;
     limits->is_used = true;
     return spawn_apply_limits(p, &options);
 }
@@ -118,6 +120,14 @@ static bool are_valid(const es_spawn_options *o, bool is_process)
     return (unsigned)o->priority <= ES_PRIORITY_MAX && o->message_limit >= 0 &&
            o->message_limit <= INT32_MAX && (unsigned)o->message_limit_policy <= ES_LIMIT_DROP_OLDEST &&
            o->stack_size_bytes <= ESI_STACK_MAX && (is_process || (!o->link && !o->monitor));
+}
+
+static ES_NORETURN __attribute__((cold)) void
+spawn_refuse_options(struct esi_process *self, const char *function, const es_spawn_options *o)
+{
+    if (o->stack_size_bytes > ESI_STACK_MAX)
+        esi_misuse_badarg(self, function, ESI_STACK_TOO_LARGE);
+    esi_badarg(self, function);
 }
 
 /* Frees a process that was not completed and has not run. */
@@ -338,6 +348,8 @@ static es_pid spawn(struct esi_process *self, const es_spawn_options *o, void (*
 static __attribute__((noinline)) es_pid spawn_from_outside(const es_spawn_options *options,
                                                            void (*function)(void), esi_argument argument)
 {
+    if (options && options->stack_size_bytes > ESI_STACK_MAX)
+        return spawn_refuse(NULL, ES_EINVAL, ESI_STACK_TOO_LARGE);
     if (options && !are_valid(options, false))
         return spawn_refuse(NULL, ES_EINVAL,
                             "an option makes no sense, or only in a process (link, monitor)");
@@ -369,7 +381,7 @@ es_pid esi_spawn_serving(struct esi_process *self, const es_spawn_options *optio
                          es_err (*prepare)(struct esi_process *child, void *context), void *context)
 {
     if (options && !are_valid(options, true))
-        esi_badarg(self, "start");
+        spawn_refuse_options(self, "start", options);
     struct born_with with = {.serving = reference, .prepare = prepare, .context = context};
     const esi_argument argument = {2, args.w};
     return spawn(self, options, (void (*)(void))function, marks(self) ? esi_marked(argument) : argument,
@@ -382,7 +394,7 @@ es_pid esi_spawn(const es_spawn_options *options, void (*function)(void), esi_ar
     if (__builtin_expect(!self, 0))
         return spawn_from_outside(options, function, argument);
     if (options && !are_valid(options, true))
-        esi_badarg(self, "spawn");
+        spawn_refuse_options(self, "spawn", options);
     esi_charge(self,
                20); /* first: a kill during a later yield would hide the pid from the caller's destructors */
     es_pid pid = spawn(self, options, function, argument, NULL);

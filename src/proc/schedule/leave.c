@@ -1,6 +1,7 @@
 /* leave.c - a process has left its stack: does what it asked for, and keeps the stack, or gives it back. */
 #include "base/assert.h"
 #include "base/probe.h"
+#include "proc/schedule/default_stack.h"
 #include "proc/schedule/enter.h"
 #include "proc/schedule/hibernate.h"
 #include "proc/schedule/no_stack.h"
@@ -23,27 +24,26 @@ static inline bool is_of_default_size(struct esi_process *p)
 /* A process may end on another stack than it asked for: es_on_big_stack(). */
 static inline bool is_default_stack(const struct esi_stack *stack)
 {
-    const int default_class = __builtin_ctz(ESI_STACK_DEFAULT / ESI_STACK_MIN);
-    return stack->size_class == default_class && !stack->is_reserve_open;
+    return esi_default_stack_fits(stack) && !stack->is_reserve_open;
 }
 
 /* The warning comes thousands of stacks before the limit, so few of them need to pay for the check. */
 enum { OPENS_A_CHECK = 32 };
 static __thread unsigned opened_count __attribute__((tls_model("initial-exec")));
 
-static struct esi_stack *open_stack(struct esi_worker *w, struct esi_process *p)
+/* Closes a kept stack that is too small, since the default has grown. */
+static void close_if_outgrown(struct esi_scheduler *s, struct esi_stack **kept)
 {
-    struct esi_stack *stack = w->scheduler->hot_stack;
-    if (stack && is_of_default_size(p)) {
-        w->scheduler->hot_stack = NULL;
-        return stack;
-    }
-    stack = w->scheduler->second_hot_stack;
-    if (stack && is_of_default_size(p)) {
-        w->scheduler->second_hot_stack = NULL;
-        return stack;
-    }
-    size_t size = is_of_default_size(p) ? ESI_STACK_DEFAULT : p->extra->stack_size_bytes;
+    if (*kept && !esi_default_stack_fits(*kept))
+        esi_stack_close(&s->stacks, kept);
+}
+
+static __attribute__((noinline)) struct esi_stack *open_new_stack(struct esi_worker *w, struct esi_process *p)
+{
+    close_if_outgrown(w->scheduler, &w->scheduler->hot_stack);
+    close_if_outgrown(w->scheduler, &w->scheduler->second_hot_stack);
+    struct esi_stack *stack;
+    const size_t size = is_of_default_size(p) ? esi_default_stack_bytes() : p->extra->stack_size_bytes;
     const es_err error = esi_stack_open(&w->scheduler->stacks, size, &stack);
     if (error != ES_OK) {
         esi_no_stack_note(p, error);
@@ -52,6 +52,23 @@ static struct esi_stack *open_stack(struct esi_worker *w, struct esi_process *p)
     if (++opened_count % OPENS_A_CHECK == 0)
         esi_no_stack_check_guards();
     return stack;
+}
+
+static struct esi_stack *open_stack(struct esi_worker *w, struct esi_process *p)
+{
+    if (!is_of_default_size(p))
+        return open_new_stack(w, p);
+    struct esi_stack *stack = w->scheduler->hot_stack;
+    if (stack && esi_default_stack_fits(stack)) {
+        w->scheduler->hot_stack = NULL;
+        return stack;
+    }
+    stack = w->scheduler->second_hot_stack;
+    if (stack && esi_default_stack_fits(stack)) {
+        w->scheduler->second_hot_stack = NULL;
+        return stack;
+    }
+    return open_new_stack(w, p);
 }
 
 static void give_stack_back(struct esi_worker *w, struct esi_process *p)

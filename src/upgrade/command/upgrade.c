@@ -1,6 +1,7 @@
 /* upgrade.c - the commands `load` and `upgrade`. */
 #include <stdio.h>
 #include "proc/process/process.h"
+#include "proc/schedule/default_stack.h"
 #include "supervise/application.h"
 #include "upgrade/command/change_version.h"
 #include "upgrade/command/commands.h"
@@ -71,6 +72,7 @@ static es_err upgrade_prepare_record(const char *version)
 static es_err upgrade_by_proxy(struct esi_version *to, const struct esi_release_request *request)
 {
     char reason[ESI_DETAIL_BYTES];
+    esi_default_stack_raise(to->application->stack_size_bytes);
     esi_change_version_begin_count(to);
     es_err error = esi_canary_run(request, to);
     if (error == ES_OK)

@@ -5,6 +5,7 @@
 
 #include <engset/blocking.h>
 #include <engset/logger.h>
+#include <engset/pool.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -14,6 +15,7 @@
 #include "upgrade/convert/deferred_free.h"
 #include "upgrade/load/try_in_child.h"
 #include "proc/process/process.h"
+#include "proc/schedule/default_stack.h"
 #include "proc/schedule/worker.h"
 
 static struct esi_version *_Atomic loading;
@@ -96,6 +98,7 @@ void esi_version_make_current(struct esi_version *version)
     for (int i = 0; i < ESI_VERSIONS; i++)
         if (esi_versions[i].end)
             version_point_at(&esi_versions[i], version);
+    esi_default_stack_raise(version->application->stack_size_bytes);
     esi_version_current = version;
 }
 
@@ -156,6 +159,27 @@ void esi_version_declares(void)
     struct esi_version *version = loading;
     if (version && !version->end)
         version_set_span(version, esi_module_span(version->is_builtin ? NULL : &version->loaded));
+}
+
+static es_err version_check_default_stack(const es_application *application)
+{
+    if (application->stack_size_bytes > ESI_STACK_MAX)
+        return es_fail(ES_EINVAL, "application %s: " ESI_STACK_TOO_LARGE, application->name);
+    return ES_OK;
+}
+
+/* Supervisors and listeners check their own sizes before they change over. */
+static es_err version_check_stacks(const struct esi_version *version)
+{
+    for (size_t i = 0; i < version->part_count; i++) {
+        const struct esi_part *part = version->parts[i];
+        if (part->kind != ESI_PART_POOL)
+            continue;
+        const es_pool_spec *spec = ((const es_behaviour *)part->what)->calls;
+        if (spec->stack_size_bytes > ESI_STACK_MAX)
+            return es_fail(ES_EINVAL, "pool %s: " ESI_STACK_TOO_LARGE, part->name);
+    }
+    return version_check_default_stack(version->application);
 }
 
 static es_err version_list_parts(struct esi_version *version)
@@ -224,6 +248,8 @@ static es_err job_load(struct job *job)
     if (error == ES_OK)
         error = version_list_parts(version);
     if (error == ES_OK)
+        error = version_check_stacks(version);
+    if (error == ES_OK)
         esi_deferred_free_install(version->loaded.objects.handles[job->files.count - 1]);
     else
         (void)job_unload(job);
@@ -263,7 +289,9 @@ static es_err version_take_slot(const char *name, struct esi_version **out)
 
 static es_err version_load_builtin(const es_application *application, struct esi_version **out)
 {
-    es_err error = version_take_slot(application->version, out);
+    es_err error = version_check_default_stack(application);
+    if (error == ES_OK)
+        error = version_take_slot(application->version, out);
     if (error != ES_OK)
         return error;
     struct esi_version *version = *out;
