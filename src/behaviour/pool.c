@@ -16,6 +16,7 @@
 #include "link/monitor.h"
 #include "platform/clock.h"
 #include "platform/stack.h"
+#include "proc/fault/stack_hint.h"
 #include "proc/process/table.h"
 #include "proc/schedule/schedule.h"
 
@@ -344,6 +345,7 @@ static es_answer pool_init(void *self, es_term args)
     pool_state *p = self;
     (void)args;
     esi_gen_heeds(esi_gen_self());
+    esi_stack_hint_declare(ESI_STACK_BY_POOL_SPEC);
     es_trap_exit(true);
     p->spec = ((const struct pool_server *)esi_gen_self()->behaviour)->spec;
     p->args = es_nil();

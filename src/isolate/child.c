@@ -25,6 +25,7 @@
 #include "behaviour/part.h"
 #include "platform/module_address.h"
 #include "port/descriptor.h"
+#include "proc/fault/stack_hint.h"
 #include "proc/node/attach.h"
 #include "proc/node/hooks.h"
 #include "proc/node/node.h"
@@ -93,6 +94,7 @@ static bool start_child(es_bin name, es_term args, es_ref *monitor)
     char text[256];
     es_term reason = es_none();
     snprintf(text, sizeof text, "%.*s", (int)name.size, (const char *)name.data);
+    esi_stack_hint_declare(ESI_STACK_BY_CHILD_SPEC);
     es_err error = es_try_start(ES_WITH(.name = text[0] ? text : NULL, .link = true, .monitor = monitor,
                                         .message_limit = inside.message_limit,
                                         .message_limit_policy = (es_limit_policy)inside.message_limit_policy,

@@ -13,6 +13,7 @@
 #include "platform/stack.h"
 #include "port/address.h"
 #include "port/stream.h"
+#include "proc/fault/stack_hint.h"
 #include "supervise/supervisor.h"
 #include "upgrade/restart/successor.h"
 
@@ -317,6 +318,7 @@ ES_NORETURN void esi_listener_main(const es_behaviour *listener, es_term args)
         esi_gen_not_up(gen, ES_TUPLE(es_am_error, reason), reason);
     }
     es_trap_exit(true);
+    esi_stack_hint_declare(ESI_STACK_BY_LISTENER_SPEC);
     l->supervisor = esi_sup_open(gen, ESI_NO_PARTITION, args);
     listener_describe(l, gen->behaviour);
     l->notifier = esi_notifier_open(l->socket.fd, NULL);

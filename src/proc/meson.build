@@ -16,7 +16,7 @@ module_sources = files(
   'fault/decide.c', 'fault/report_text.c', 'fault/dump.c', 'fault/fault.c', 'fault/fault_rules.c', 'fault/leaf.c', 'fault/loader.c', 'fault/module_kind.c', 'fault/wrong_free.c',
   'fault/crash_history.c', 'fault/fortify.c', 'fault/libc_code.c', 'fault/cxx_runtime.c', 'fault/uncaught.c',
   'fault/panic.c', 'fault/place.c', 'fault/sampler.c', 'fault/report.c', 'fault/error_trace.c', 'fault/where.c', 'fault/mark.c',
-  'fault/call_site.c', 'fault/guarded.c', 'fault/exit_call.c', 'fault/facts.c', 'fault/overflow.c', 'fault/unlocked.c',
+  'fault/call_site.c', 'fault/guarded.c', 'fault/exit_call.c', 'fault/facts.c', 'fault/overflow.c', 'fault/stack_hint.c', 'fault/unlocked.c',
   # what a module calls in place of functions of libc
   'libc/aborts.c', 'libc/format_checks.c', 'libc/free_checks.c', 'libc/sort.c', 'libc/stdio_checks.c',
   'libc/locks.c', 'libc/lookups.c', 'libc/results.c', 'libc/texts.c', 'libc/times.c', 'libc/tokens.c',

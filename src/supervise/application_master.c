@@ -17,6 +17,7 @@
 #include "behaviour/say.h"
 #include "link/monitor.h"
 #include "proc/process/memory.h"
+#include "proc/fault/stack_hint.h"
 #include "proc/process/process.h"
 #include "proc/process/table.h"
 #include "supervise/application.h"
@@ -256,6 +257,7 @@ void esi_application_master(es_term args)
     es_label("application %.16s", es_atom_text(m.name));
     es_set_group_leader(es_self(), es_self());
     esi_start_marks(false); /* the tree is the program's */
+    esi_stack_hint_declare(ESI_STACK_BY_NODE);
     m.controller_watch = es_monitor(m.controller);
     m.top = start_top(application_of(m.name));
     ESI_RETRY(es_cast(m.controller, ES_TUPLE(top_is_up, m.name)));

@@ -8,6 +8,7 @@
 #include <string.h>
 #include "behaviour/answer.h"
 #include "behaviour/say.h"
+#include "proc/fault/stack_hint.h"
 #include "proc/mailbox/message.h"
 #include "proc/process/memory.h"
 #include "proc/process/misuse.h"
@@ -181,6 +182,7 @@ static void admit_all(struct esi_supervisor *s, const es_behaviour *behaviour)
     es_term fault = es_none();
     if (esi_sup_is_on_top(&s->spec, s->partition)) {
         s->spec.strategy = ES_ONE_FOR_ONE;
+        esi_stack_hint_declare(ESI_STACK_BY_NODE);
         if (!esi_partitions_admit(s, behaviour, &partition_spec))
             supervisor_not_up(es_from_atom(es_am_system_limit));
         return;

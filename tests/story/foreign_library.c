@@ -12,3 +12,10 @@ int call_back_locked(pthread_mutex_t *lock, int (*callback)(void *), void *argum
     const int result = callback(argument);
     return pthread_mutex_unlock(lock) == 0 ? result : -1;
 }
+
+long recurse_in_library(long bytes)
+{
+    volatile char frame[1024];
+    frame[0] = 1;
+    return bytes <= 0 ? 0 : recurse_in_library(bytes - (long)sizeof frame) + frame[0];
+}

@@ -11,4 +11,7 @@ __attribute__((visibility("default"))) int call_back(int (*callback)(void *), vo
 __attribute__((visibility("default"))) int call_back_locked(pthread_mutex_t *lock, int (*callback)(void *),
                                                             void *argument);
 
+/* Uses at least `bytes` of stack. */
+__attribute__((visibility("default"))) long recurse_in_library(long bytes);
+
 #endif

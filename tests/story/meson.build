@@ -28,6 +28,10 @@ retire_program = executable('test_story_retire', 'retire.c',
   link_with: foreign_library)
 test('story/retire', retire_program, suite: ['story', 'compiler'], env: test_env, timeout: test_timeout)
 compiler_test_programs += retire_program
+foreach name : ['stack_size', 'stack_hint']
+  module_tests += name
+  module_needs += {name: declare_dependency(link_with: foreign_library)}
+endforeach
 
 # Results of libc, in a program with three kinds of code that does not include engset.h.
 results_plugin = shared_module('test_results_plugin', 'libc_results_plain.c', c_args: '-DNAME=cut_in_plugin')

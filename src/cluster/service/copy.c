@@ -8,6 +8,7 @@
 #include "behaviour/retry.h"
 #include "link/monitor.h"
 #include "platform/clock.h"
+#include "proc/fault/stack_hint.h"
 #include "proc/process/kin.h"
 #include "proc/process/process.h"
 #include "proc/process/table.h"
@@ -72,6 +73,7 @@ static __attribute__((noinline)) es_pid parent_start(es_atom application, es_ter
     es_atom name;
     int64_t address;
     es_err error;
+    esi_stack_hint_declare(ESI_STACK_BY_NODE);
     esi_reserve_use(true);
     if (es_match(child, ES_TUPLE(&address, &name, &args)) && address) {
         const es_spawn_options options = {

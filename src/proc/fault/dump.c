@@ -23,6 +23,7 @@
 #include "platform/fiber.h"
 #include "platform/thread.h"
 #include "proc/fault/dump.h"
+#include "proc/fault/stack_hint.h"
 #include "proc/libc/check.h"
 #include "proc/node/hooks.h"
 #include "proc/process/label.h"
@@ -149,6 +150,18 @@ static void put_touched(const struct esi_dump_cause *cause)
     end_line();
 }
 
+static struct esi_process *current_process(void)
+{
+    struct esi_worker *w = esi_worker_self();
+    return w ? atomic_load_explicit(&w->current, memory_order_relaxed) : NULL;
+}
+
+/* NULL: the cause is not the overflow of a process's stack. */
+static struct esi_process *dump_overflowed_process(const struct esi_dump_cause *cause)
+{
+    return cause->is_overflow ? current_process() : NULL;
+}
+
 static void put_cause(const struct esi_dump_cause *cause)
 {
     struct esi_text *line = dump_begin("cause: ");
@@ -170,6 +183,11 @@ static void put_cause(const struct esi_dump_cause *cause)
     dump_put_hex("sp: ", cause->at.sp);
     dump_put_hex("fp: ", cause->at.fp);
     dump_put_number("thread: ", esi_thread_id());
+    struct esi_process *overflowed = dump_overflowed_process(cause);
+    if (overflowed) {
+        esi_stack_hint_append(dump_begin("hint: "), overflowed);
+        end_line();
+    }
 }
 
 static void put_who(const char *key, struct esi_process *p)
@@ -190,12 +208,6 @@ static void put_who(const char *key, struct esi_process *p)
     esi_text_str(line, " function ");
     dump_append_place(line, (uintptr_t)p->function);
     end_line();
-}
-
-static struct esi_process *current_process(void)
-{
-    struct esi_worker *w = esi_worker_self();
-    return w ? atomic_load_explicit(&w->current, memory_order_relaxed) : NULL;
 }
 
 static void put_process(const struct esi_dump_cause *cause)
@@ -423,6 +435,11 @@ static void dump_say(const struct esi_dump_cause *cause)
         esi_text_str(line, " (");
         esi_text_str(line, esi_fault_rule_text(cause->rule));
         esi_text_char(line, ')');
+    }
+    struct esi_process *overflowed = dump_overflowed_process(cause);
+    if (overflowed) {
+        esi_text_str(line, "; hint: ");
+        esi_stack_hint_append(line, overflowed);
     }
     if (dump.program_pc) {
         esi_text_str(line, "; the program was at ");

@@ -16,6 +16,7 @@ struct esi_dump_cause {
     const char *file; /* of the invariant; NULL: a signal */
     int line;
     enum esi_fault_rule rule;
+    bool is_overflow; /* the process that runs has used up its stack */
     int signo, code;
     uintptr_t address;
     struct esi_frame at;

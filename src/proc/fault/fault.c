@@ -160,6 +160,7 @@ static void fault_end_node(const siginfo_t *info, const void *context, const str
     const bool is_overflow_in_runtime = found->facts.is_overflow && verdict->rule == ESI_RULE_RUNTIME;
     struct esi_dump_cause cause = {.text = signal_name(info->si_signo),
                                    .rule = is_overflow_in_runtime ? ESI_RULE_OVERFLOW : verdict->rule,
+                                   .is_overflow = found->facts.is_overflow,
                                    .signo = info->si_signo,
                                    .code = info->si_code,
                                    .address = found->address,

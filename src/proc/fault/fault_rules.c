@@ -118,7 +118,7 @@ const char *esi_fault_rule_text(enum esi_fault_rule rule)
     case ESI_RULE_STATIC:
         return "rule 7: glibc is linked statically and cannot be told from other code; link without -static";
     case ESI_RULE_OVERFLOW:
-        return "rule 7: stack overflow in code that may hold locks; raise .stack_size_bytes";
+        return "rule 7: stack overflow in code that may hold locks";
     default:
         return "no rule";
     }

@@ -12,6 +12,7 @@
 #include "proc/fault/lock_wait.h"
 #include "proc/fault/module_kind.h"
 #include "proc/fault/report_text.h"
+#include "proc/fault/stack_hint.h"
 #include "proc/fault/error_trace.h"
 #include "proc/libc/check.h"
 #include "proc/node/hooks.h"
@@ -317,16 +318,11 @@ static void add_relatives(struct esi_report_text *r, struct esi_process *p)
     add_ancestors(r, p);
 }
 
-static size_t stack_bytes_of(const struct esi_process *p)
-{
-    return p->fiber.stack ? (size_t)ESI_STACK_MIN << p->fiber.stack->size_class : ESI_STACK_DEFAULT;
-}
-
 static void add_overflow(struct esi_report_text *r, struct esi_process *p)
 {
     append_process(&r->heading, p);
     esi_text_str(&r->heading, " overflowed its ");
-    esi_text_u64(&r->heading, stack_bytes_of(p) / 1024);
+    esi_text_u64(&r->heading, esi_stack_bytes_of(p) / 1024);
     esi_text_str(&r->heading, " KiB stack");
 }
 
@@ -457,10 +453,7 @@ static const char *hint_for_kind(enum esi_fault_kind kind)
 static void add_fault_hint(struct esi_report_text *r, struct esi_process *p, const struct esi_fault *fault)
 {
     if (fault->kind == ESI_FAULT_STACK_OVERFLOW) {
-        struct esi_text *text = esi_report_text_field(r);
-        esi_text_str(text, "spawn it with ES_WITH(.stack_size_bytes = ");
-        esi_text_u64(text, 4 * stack_bytes_of(p));
-        esi_text_str(text, "), keep large arrays off the stack, or use es_on_big_stack()");
+        esi_stack_hint_append(esi_report_text_field(r), p);
         esi_report_text_finish(r, "hint");
         return;
     }

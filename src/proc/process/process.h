@@ -58,10 +58,14 @@ enum esi_flag {
 };
 enum { ESI_FLAG_TIMERS_BITS = 15 };
 
-/* The bits of esi_process.origin. es_spawn() in the library's code sets both. */
+/* The bits of esi_process.origin. es_spawn() in the library's code sets the first two. */
 enum {
-    ESI_ORIGIN_MARKED = 1, /* the library has started it for its own work: isolate/message_policy.c */
-    ESI_ORIGIN_MARKS = 2,  /* a process that it starts with es_start() gets both bits */
+    ESI_ORIGIN_MARKED = 1,     /* the library has started it for its own work: isolate/message_policy.c */
+    ESI_ORIGIN_MARKS = 2,      /* a process that it starts with es_start() gets both bits */
+    ESI_ORIGIN_NO_OPTIONS = 4, /* it runs the program's code, but the program could give it no options */
+    /* Three bits: what sets the stacks of its children, an enum esi_stack_setting of fault/stack_hint.h. */
+    ESI_ORIGIN_CHILD_STACKS_SHIFT = 3,
+    ESI_ORIGIN_CHILD_STACKS = 7 << ESI_ORIGIN_CHILD_STACKS_SHIFT,
 };
 
 /* What a process asks of its worker thread when it switches away from its stack. */
@@ -233,6 +237,7 @@ struct esi_process_extra {
     /* Its metadata for the log: a block of ESI_METADATA_BYTES, or NULL. Written by log/. */
     char *metadata;
     uint32_t metadata_size;
+    bool is_on_big_stack;                /* in es_on_big_stack() or es_uninterrupted() */
     struct esi_chan_waiter *chan_waiter; /* of chan/; NULL: it uses no channels */
     struct esi_par *pars;                /* of chan/: those that run, innermost first */
     /* Not NULL: it had a fault, and this runs at the top of its stack when its branches have ended. */
@@ -395,8 +400,17 @@ es_pid esi_spawn_serving(struct esi_process *self, const es_spawn_options *optio
                          es_term args, uint64_t reference,
                          es_err (*prepare)(struct esi_process *child, void *context), void *context);
 
+/* A bit of esi_argument.kind beside ESI_KIND_MARKED: the process gets ESI_ORIGIN_NO_OPTIONS. */
+enum { ESI_KIND_NO_OPTIONS = 2 * ESI_KIND_MARKED };
+
+static inline esi_argument esi_without_options(esi_argument argument)
+{
+    argument.kind |= ESI_KIND_NO_OPTIONS;
+    return argument;
+}
+
 /* As es_spawn_opt(), for a process that runs the program's code or stands for such a process. */
-#define esi_spawn_unmarked(options, ...) ESI_SPAWN_AS(ESI_UNMARKED, (options), __VA_ARGS__)
+#define esi_spawn_unmarked(options, ...) ESI_SPAWN_AS(esi_without_options, (options), __VA_ARGS__)
 
 /* Sets or clears ESI_ORIGIN_MARKS of the caller, and returns what it was. Process only, outside the
  * runtime. */

@@ -274,6 +274,13 @@ static __attribute__((noinline)) void spawn_note_watched(void (*function)(void),
         esi_watched_code.spawns++;
 }
 
+static inline uint8_t spawn_origin_of(esi_argument argument)
+{
+    if (__builtin_expect(argument.kind < ESI_KIND_MARKED, 1))
+        return 0;
+    return argument.kind & ESI_KIND_MARKED ? ESI_ORIGIN_MARKED | ESI_ORIGIN_MARKS : ESI_ORIGIN_NO_OPTIONS;
+}
+
 /* `with` (may be NULL) is set up before the process runs. */
 static es_pid spawn(struct esi_process *self, const es_spawn_options *o, void (*function)(void),
                     esi_argument argument, const struct born_with *with)
@@ -291,9 +298,7 @@ static es_pid spawn(struct esi_process *self, const es_spawn_options *o, void (*
                             "as many processes exist as may (es_options.process_limit, ES_PROCESS_LIMIT)");
     init(p, function, 0);
     /* relaxed: esi_inbox_open() publishes it. */
-    atomic_store_explicit(&p->origin,
-                          argument.kind & ESI_KIND_MARKED ? ESI_ORIGIN_MARKED | ESI_ORIGIN_MARKS : 0,
-                          memory_order_relaxed);
+    atomic_store_explicit(&p->origin, spawn_origin_of(argument), memory_order_relaxed);
     argument.kind = (uint8_t)argument.kind;
     if (__builtin_expect(atomic_load_explicit(&esi_watched_code.size, memory_order_relaxed) != 0, 0))
         spawn_note_watched(function, argument);
@@ -373,7 +378,7 @@ es_pid esi_spawn_branch(struct esi_process *self, void (*function)(void), esi_ar
                         es_err (*prepare)(struct esi_process *child, void *context), void *context)
 {
     struct born_with with = {.attachment = attachment, .kind = kind, .prepare = prepare, .context = context};
-    return spawn(self, NULL, function, argument, &with);
+    return spawn(self, NULL, function, esi_without_options(argument), &with);
 }
 
 es_pid esi_spawn_serving(struct esi_process *self, const es_spawn_options *options, void (*function)(es_term),

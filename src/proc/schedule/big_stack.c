@@ -73,12 +73,15 @@ free_visit:
 
 static void go_and_return(struct esi_process *self, struct visit *visit, struct esi_stack *stack)
 {
+    const bool was_on_big_stack = self->extra->is_on_big_stack; /* esi_own() has made `extra` */
+    self->extra->is_on_big_stack = true;
     visit->home = self->fiber;
     esi_fiber_make(&self->fiber, stack, visit_main, visit);
     esi_fiber_switch(&visit->home, &self->fiber);
     /* Back on the original stack, perhaps on another thread. */
     stack = self->fiber.stack;
     self->fiber = visit->home;
+    self->extra->is_on_big_stack = was_on_big_stack;
     esi_stack_close(own_cache(), &stack);
 }
 
