@@ -38,7 +38,9 @@ static void close_if_outgrown(struct esi_scheduler *s, struct esi_stack **kept)
         esi_stack_close(&s->stacks, kept);
 }
 
-static __attribute__((noinline)) struct esi_stack *open_new_stack(struct esi_worker *w, struct esi_process *p)
+/* Not inlined: esi_has_stack() then saves no registers. */
+static __attribute__((noinline)) bool give_new_stack(struct esi_worker *w, struct esi_process *p,
+                                                     esi_fiber_entry *entry)
 {
     close_if_outgrown(w->scheduler, &w->scheduler->hot_stack);
     close_if_outgrown(w->scheduler, &w->scheduler->second_hot_stack);
@@ -47,17 +49,17 @@ static __attribute__((noinline)) struct esi_stack *open_new_stack(struct esi_wor
     const es_err error = esi_stack_open(&w->scheduler->stacks, size, &stack);
     if (error != ES_OK) {
         esi_no_stack_note(p, error);
-        return NULL;
+        return false;
     }
     if (++opened_count % OPENS_A_CHECK == 0)
         esi_no_stack_check_guards();
-    return stack;
+    esi_fiber_make(&p->fiber, stack, entry, p);
+    return true;
 }
 
-static struct esi_stack *open_stack(struct esi_worker *w, struct esi_process *p)
+/* NULL: the scheduler keeps no stack of the default size. */
+static struct esi_stack *take_hot_stack(struct esi_worker *w)
 {
-    if (!is_of_default_size(p))
-        return open_new_stack(w, p);
     struct esi_stack *stack = w->scheduler->hot_stack;
     if (stack && esi_default_stack_fits(stack)) {
         w->scheduler->hot_stack = NULL;
@@ -68,7 +70,7 @@ static struct esi_stack *open_stack(struct esi_worker *w, struct esi_process *p)
         w->scheduler->second_hot_stack = NULL;
         return stack;
     }
-    return open_new_stack(w, p);
+    return NULL;
 }
 
 static void give_stack_back(struct esi_worker *w, struct esi_process *p)
@@ -91,9 +93,9 @@ bool esi_has_stack(struct esi_worker *w, struct esi_process *p, esi_fiber_entry 
         esi_hibernate_restore(p);
         return true;
     }
-    struct esi_stack *stack = open_stack(w, p);
+    struct esi_stack *stack = is_of_default_size(p) ? take_hot_stack(w) : NULL;
     if (!stack)
-        return false;
+        return give_new_stack(w, p, entry);
     esi_fiber_make(&p->fiber, stack, entry, p);
     return true;
 }
