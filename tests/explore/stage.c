@@ -8,6 +8,7 @@
 #include "proc/fault/fault.h"
 #include "proc/node/node.h"
 #include "proc/node/outside.h"
+#include "proc/schedule/default_stack.h"
 #include "proc/process/table.h"
 #include "proc/schedule/scheduler.h"
 
@@ -36,6 +37,7 @@ static struct esi_worker *open_worker(int number)
 
 void stage_open(int schedulers, int count)
 {
+    esi_default_stack_init(ESI_STACK_DEFAULT);
     setenv("ES_POOL", "malloc", 1); /* so that what was freed is known to be */
     esi_platform_start();
     es_err error = esi_table_start(PROCESSES, false);
