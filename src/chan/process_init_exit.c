@@ -86,8 +86,8 @@ static void leave_end(struct esi_chan_waiter *waiter, const void *handle, es_ter
 static void waiter_ended(struct esi_process *self, struct esi_attachment *attachment, es_term reason)
 {
     struct esi_chan_waiter *waiter = (struct esi_chan_waiter *)(void *)attachment;
-    (void)self;
-    stop_waiting(waiter); /* wait_left() is not called for a process without a stack */
+    self->extra->chan_waiter = NULL; /* a stranded process ends a second time */
+    stop_waiting(waiter);            /* wait_left() is not called for a process without a stack */
     esi_assert(waiter->count == 0);
     esi_assert(!waiter->watches);
     for (uint32_t i = 0; i < waiter->end_capacity; i++)

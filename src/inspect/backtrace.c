@@ -14,6 +14,7 @@
 #include "backtrace/search.h"
 #include "proc/libc/check.h"
 #include "proc/schedule/hibernate.h"
+#include "proc/schedule/stranded.h"
 
 enum { SAMPLE_PERIOD_NS = 100000, WAIT_MS = 2000, WAIT_IN_PROCESS_MS = 200 };
 
@@ -101,7 +102,7 @@ static __attribute__((noinline)) void reading_visit(const struct esi_held *held,
         reading->is_done = reading_blocked(reading, held);
 }
 
-/* False: the process has gone. A stranded one needs no holding: its stack is kept for ever. */
+/* False: the process has gone. A stranded one is held by esi_stranded_lock(). */
 static bool reading_try(struct reading *reading, es_pid pid, int64_t *steps)
 {
     if (!reading->stranded)
@@ -217,14 +218,23 @@ bool esi_process_locate(es_pid pid, struct esi_source_frame *out)
 bool esi_stranded_locate(es_pid pid, struct esi_source_frame *out)
 {
     const struct esi_process *p = esi_process_slot(pid.id);
-    /* The closing of the inbox publishes the other fields, which never change again. */
-    if (p->state != ES_STATE_STRANDED || p->inbox != ESI_INBOX_CLOSED || !esi_inspect_enter())
+    struct reading reading = {.system_call = -1, .stranded = p};
+    if (!esi_inspect_enter())
         return false;
-    struct reading reading = {.system_call = -1, .stranded = p, .is_done = !p->fiber.stack};
-    struct esi_source_stack stack;
-    reading_run(&reading, pid);
-    esi_backtrace_resolve(&reading.backtrace, (const void *)p->function, &stack);
+    esi_stranded_lock();
+    /* The closing of the inbox publishes the other fields. */
+    const bool is_stranded = p->state == ES_STATE_STRANDED && p->inbox == ESI_INBOX_CLOSED && p->id == pid.id;
+    if (is_stranded) {
+        reading.function = (const void *)p->function;
+        reading.is_done = !p->fiber.stack;
+        reading_run(&reading, pid);
+    }
+    esi_stranded_unlock();
+    if (is_stranded) {
+        struct esi_source_stack stack;
+        esi_backtrace_resolve(&reading.backtrace, reading.function, &stack);
+        *out = stack.frames[stack.location];
+    }
     esi_inspect_leave();
-    *out = stack.frames[stack.location];
-    return true;
+    return is_stranded;
 }

@@ -18,7 +18,8 @@ static inline struct esi_process *esi_known_alive(uint64_t id)
     if (!p || !esi_process_is(p, id))
         return NULL;
     atomic_fetch_or_explicit(&p->flags, ESI_FLAG_KNOWN, memory_order_seq_cst);
-    if (atomic_load_explicit(&p->inbox, memory_order_seq_cst) == ESI_INBOX_CLOSED)
+    if (atomic_load_explicit(&p->inbox, memory_order_seq_cst) == ESI_INBOX_CLOSED ||
+        esi_process_was_stranded(p))
         return NULL;
     /* Ids are never used twice: if the slot still has `id`, the inbox was that process's own. A flag set on
      * another process does no harm. */

@@ -2,6 +2,7 @@
  *
  * An iteration keeps only its last key, and searches the next entry from there. The table so knows nothing of it. */
 #include "proc/mailbox/block.h"
+#include "proc/process/own.h"
 #include "table/write.h"
 
 /* ---- the copies into which the variables of patterns point ---- */
@@ -17,17 +18,32 @@ struct loans {
     bool newest_buffer;
 };
 
-static void loans_ended(struct esi_process *self, struct esi_attachment *attachment, es_term reason)
+static void loans_free(struct loans *loans)
 {
-    (void)reason;
-    struct loans *loans = (struct loans *)attachment;
-    if (self->state == ES_STATE_STRANDED) /* its code still runs */
-        return;
     if (loans->newest)
         esi_message_free(loans->newest);
     if (loans->former)
         esi_message_free(loans->former);
     esi_attachment_free(loans, sizeof *loans);
+}
+
+static void loans_destroy(void *loans)
+{
+    esi_enter();
+    loans_free(loans);
+    esi_leave();
+}
+
+static void loans_ended(struct esi_process *self, struct esi_attachment *attachment, es_term reason)
+{
+    (void)reason;
+    if (self->state != ES_STATE_STRANDED) {
+        loans_free((struct loans *)attachment);
+        return;
+    }
+    /* Its code still runs. Without memory the values are never freed. */
+    const es_err error = esi_own_last(self, attachment, loans_destroy);
+    (void)error;
 }
 
 static struct loans *loans_search(struct esi_process *self)

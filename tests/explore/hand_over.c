@@ -143,12 +143,13 @@ static void push(void)
     pushed = esi_inbox_push(&p->inbox, block) != ESI_PUSH_CLOSED;
 }
 
-static void ended_once_or_came_back(void)
+static void came_back_to_end(void)
 {
-    explore_expect(was_stranded + was_lost <= 1);
-    explore_expect(was_stranded == (esi_node.stranded_count == 1));
-    explore_expect((p->inbox == ESI_INBOX_CLOSED) == was_stranded);
-    explore_expect(was_stranded || was_lost);
+    explore_expect(was_lost);
+    explore_expect(was_stranded == esi_process_was_stranded(p));
+    explore_expect(esi_node.stranded_count == 0);
+    explore_expect(!stage_worker(0)->is_stranded);
+    explore_expect(p->inbox != ESI_INBOX_CLOSED);
     if (pushed && !was_stranded)
         explore_expect(esi_inbox_has_any(&p->inbox) || p->taken == block);
 }
@@ -201,10 +202,10 @@ static const struct explore_script scripts[] = {
      {compute, take_away, steal},
      waits_in_one_place,
      0},
-    {"who is stranded ends once; who came back in time does not",
+    {"a process that comes back is queued, whether it was stranded or not",
      set_up_lost,
      {come_back, strand, push},
-     ended_once_or_came_back,
+     came_back_to_end,
      1},
     {"the end of a turn hides no hand-over",
      set_up,

@@ -32,6 +32,13 @@ foreach name : ['stack_size', 'stack_hint']
   module_tests += name
   module_needs += {name: declare_dependency(link_with: foreign_library)}
 endforeach
+stranded_program = executable('test_story_stranded', 'stranded.c',
+  include_directories: [source_include, test_support_include],
+  dependencies: [module_dependencies[module_names[-1]], cmocka],
+  c_args: consumer_cflags,
+  link_with: foreign_library)
+test('story/stranded', stranded_program, suite: ['story', 'threads'], env: test_env, timeout: test_timeout)
+thread_test_programs += stranded_program
 
 # Results of libc, in a program with three kinds of code that does not include engset.h.
 results_plugin = shared_module('test_results_plugin', 'libc_results_plain.c', c_args: '-DNAME=cut_in_plugin')

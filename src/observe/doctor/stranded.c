@@ -33,7 +33,7 @@ void esi_doctor_report_stranded(struct esi_finding *finding)
     for (size_t i = 0; i < count && i < ESI_CULPRITS_MAX; i++)
         stranded_print(finding, running[i].id);
     esi_finding_end(finding, count,
-                    "Thread and memory are lost until the node ends (E0121). Give the call a timeout, or use "
-                    "es_blocking().",
+                    "It keeps its thread and its resources until its call returns (E0121). "
+                    "Give the call a timeout, or use es_cooperate() or es_blocking().",
                     "log", "--level error");
 }

@@ -67,7 +67,8 @@ static bool is_plainly_alive(struct esi_process *p, uint64_t id)
 static bool is_there(struct esi_process *p, es_pid pid)
 {
     return p && esi_process_is(p, pid.id) &&
-           atomic_load_explicit(&p->inbox, memory_order_relaxed) != ESI_INBOX_CLOSED;
+           atomic_load_explicit(&p->inbox, memory_order_acquire) != ESI_INBOX_CLOSED &&
+           !esi_process_was_stranded(p);
 }
 
 static bool is_there_from_outside(es_pid pid)

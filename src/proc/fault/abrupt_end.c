@@ -40,7 +40,7 @@ static inline void end_keep(const struct esi_process *p, const struct esi_worker
 static void end_pin(struct esi_process *p, struct esi_worker *w)
 {
     pthread_spin_lock(&w->pinned_lock);
-    if (!w->is_retired && !w->never_comes_back) {
+    if (!w->is_retired && !w->is_stranded) {
         p->last_worker = w;
         p->extra->is_pinned_for_end = true;
         esi_pin_begin(p);

@@ -98,7 +98,7 @@ void esi_call_site_find(const void *record, struct esi_call_site *out)
     const struct esi_process *self = esi_fault_process_of(w);
     struct esi_frame frame = frame_first(record);
     *out = (struct esi_call_site){.pcs = {esi_without_signature(((const uintptr_t *)record)[1])}};
-    /* A stranded thread outlives its process, and the table of modules. */
+    /* A stranded thread may outlive its node, and the table of modules. */
     if (!self || atomic_load_explicit(&w->lost, memory_order_relaxed) == ESI_LOST_STRANDED)
         return;
     out->process = self->id;

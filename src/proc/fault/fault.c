@@ -249,16 +249,31 @@ static bool must_leave(struct esi_process *p, const void *context)
     return esi_kill_may_leave(p, context); /* if false, the watchdog tries again */
 }
 
+/* No process waits for the end of a stranded one. So a library that has called back may first finish its work,
+ * and release its locks. acquire: pairs with esi_worker_strand(). */
+static void try_to_leave_stranded(struct esi_worker *w, const struct esi_process *p, const void *context)
+{
+    const struct esi_frame at = esi_frame_of_context(context);
+    if (!atomic_load_explicit(&w->may_leave_stranded, memory_order_acquire) ||
+        !esi_kill_may_leave(p, context) || esi_library_frame_find(&at, esi_span_of(p)))
+        return;
+    w->fault->library = 0;
+    w->fault->signo = 0;
+    fault_leave(w);
+}
+
 static void try_to_leave(struct esi_worker *w, struct esi_process *p, const void *context)
 {
     atomic_store_explicit(&w->in_runtime, 1, memory_order_relaxed);
     esi_asymmetric_light();
-    /* If the watchdog has stranded this worker thread, or is about to, the process must not be touched. A
+    /* If the watchdog has stranded this worker thread, or is about to, the process must not be changed. A
      * worker thread that lost only its scheduler still runs its process. */
     /* acquire: pairs with the release in esi_worker_answer_for(): the watchdog may have taken the inbox. */
     bool is_ours = atomic_load_explicit(&w->lost, memory_order_acquire) != ESI_LOST_STRANDED;
     /* relaxed: values for the watchdog, which asks for them repeatedly */
     bool wants_place = atomic_exchange_explicit(&w->want_place, 0, memory_order_relaxed);
+    if (!is_ours)
+        try_to_leave_stranded(w, p, context);
     if (is_ours && !wants_place && must_leave(p, context)) {
         const struct esi_frame at = esi_frame_of_context(context);
         w->fault->library = esi_library_frame_find(&at, esi_span_of(p));

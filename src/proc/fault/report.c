@@ -722,7 +722,7 @@ void esi_report_stranded(const struct esi_long_run *run)
     esi_text_i64(&r->heading, run->ran_ms);
     esi_text_str(&r->heading, " ms and counts as ended");
     add_whereabouts(r, run);
-    esi_report_text_say(r, "its thread", "stays apart and runs nothing else; its memory is kept");
+    esi_report_text_say(r, "its thread", "serves again when the call returns; the destructors run then");
     esi_report_text_say(
         r, "hint", "code that cannot be interrupted needs a time-out of its own, or a program of its own");
     esi_report_text_publish(r);

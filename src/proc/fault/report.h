@@ -64,7 +64,7 @@ struct esi_long_run {
 /* Reports E0120, a warning. Call from: the watchdog's thread. */
 void esi_report_long_run(const struct esi_long_run *run);
 
-/* Reports E0121: the process could not be ended and counts as ended; its thread runs nothing else. Call from:
+/* Reports E0121: the process could not be ended and counts as ended; it keeps its thread for now. Call from:
  * the watchdog's thread. */
 void esi_report_stranded(const struct esi_long_run *run);
 

@@ -35,6 +35,7 @@
 #include "proc/node/options.h"
 #include "proc/node/outside.h"
 #include "proc/schedule/scheduler.h"
+#include "proc/schedule/stranded.h"
 #include "proc/node/stop_signal.h"
 #include "proc/schedule/quiet.h"
 #include "proc/node/waiter.h"
@@ -305,7 +306,9 @@ static bool drive_until_nobody(int64_t time_ms, int64_t stranded)
  * again after 50 ms without a post. A fence in every end would cost more. */
 static bool wait_until_nobody(int64_t time_ms)
 {
+    pthread_mutex_lock(&esi_node.lock); /* no process comes back after this: proc/schedule/stranded.c */
     int64_t stranded = atomic_load_explicit(&esi_node.stranded_count, memory_order_relaxed);
+    pthread_mutex_unlock(&esi_node.lock);
     if (esi_node.is_driven)
         return drive_until_nobody(time_ms, stranded);
     for (int64_t waited_ms = 0; esi_table_count() > stranded && waited_ms < time_ms;) {
@@ -332,12 +335,8 @@ static void stop_workers(void)
         if (!worker)
             continue;
         esi_park_wake(&worker->park);
-        pthread_rwlock_wrlock(&esi_workers_lock); /* a reader may set this value for a moment */
-        const bool is_stranded =
-            atomic_load_explicit(&worker->lost, memory_order_acquire) == ESI_LOST_STRANDED;
-        pthread_rwlock_unlock(&esi_workers_lock);
-        if (is_stranded || worker->never_comes_back)
-            continue; /* its thread is in code that does not return; the end of the OS process ends it */
+        if (esi_stranded_abandon(worker))
+            continue; /* the end of the OS process ends its thread */
         if (worker->has_thread)
             esi_thread_join(&worker->thread);
         is_over[i] = true;

@@ -78,7 +78,7 @@ void esi_worker_replace(struct esi_worker *worker);
 void esi_worker_lend_to_wanting(struct esi_worker *worker);
 
 /* The thread of `worker` is gone: frees the processes that wait to run there. `*why` is the worker's
- * is_retired or never_comes_back, and is set. */
+ * is_retired or is_stranded, and is set. */
 void esi_worker_orphan_pinned(struct esi_worker *worker, bool *why);
 
 /* Asks a worker that holds a scheduler to give it to a spare one that has pinned processes to run. Any
@@ -99,8 +99,8 @@ void esi_unpin_for_end(struct esi_process *p);
  * acknowledged. The worker thread, in the runtime. */
 enum esi_lost esi_lost_settle(struct esi_worker *worker);
 
-/* Does not return: the process on this thread counts as ended, and so does the thread. The worker thread. */
-ES_NORETURN void esi_worker_stay_stranded(struct esi_worker *worker);
+/* As esi_lost_settle(), but a stranded worker comes back (stranded.h): it has only lost its scheduler. */
+enum esi_lost esi_lost_recover(struct esi_worker *worker);
 
 /* Takes the scheduler of `worker` away and gives it to a spare thread. Returns true if it did so; false if
  * `worker` is in the runtime at this moment, or if there is no spare thread. The watchdog. */
@@ -113,6 +113,10 @@ void esi_worker_lower_priority(struct esi_worker *worker);
  * cannot enter the runtime meanwhile, so the process and its stack stay. `look` must be short. The
  * watchdog. */
 bool esi_worker_look_at(struct esi_worker *worker, void (*look)(struct esi_worker *, void *), void *argument);
+
+/* Calls send(worker) and returns true if `worker` is still in its turn number `slice`. That turn cannot end
+ * meanwhile, so a signal that `send` sends reaches no other process. The watchdog. */
+bool esi_worker_interrupt(struct esi_worker *worker, uint32_t slice, void (*send)(struct esi_worker *));
 
 /* Processes may wait to go on in the thread of `worker` while another process occupies it. Those that were
  * told to end meanwhile end in another thread: their code does not go on. This does not apply to a process

@@ -361,13 +361,30 @@ static void release_rest(struct esi_process *self)
     }
 }
 
+/* The rest of the end must not report or count anything a second time. */
+static void end_forget_told(struct esi_process *p)
+{
+    p->is_faulted = false;
+    p->ends_itself = false;
+    p->has_room_waiters = false;
+    esi_error_trace_free(p);
+    if (es_is_none(p->reason)) /* esi_reason_take() */
+        p->reason = es_from_atom(es_am_killed);
+    atomic_store_explicit(&p->links, 0, memory_order_relaxed);
+    atomic_store_explicit(&p->monitors, 0, memory_order_relaxed);
+    atomic_store_explicit(&p->monitored_by, 0, memory_order_relaxed);
+}
+
 void esi_end_for_others(struct esi_process *p)
 {
+    const bool was_ending = p->is_ending;
     p->is_ending = true;
     if (p->frame_refs)
-        (void)esi_branches_end_hook(p); /* nobody waits for them: its stack stays */
+        (void)esi_branches_end_hook(p); /* it waits for them when it comes back */
     end_for_others(p, false, true);
     answer_rest(p, false);
+    end_forget_told(p);
+    p->is_ending = was_ending;
 }
 
 static void end_end(struct esi_process *self)

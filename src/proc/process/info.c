@@ -24,7 +24,8 @@ static bool is_open(struct esi_process *p, uint64_t id)
 {
     /* acquire: pairs with esi_inbox_open(): this thread sees the fields that were filled in before. The id
      * is then that of the process or of a later one. */
-    return atomic_load_explicit(&p->inbox, memory_order_acquire) != ESI_INBOX_CLOSED && esi_process_is(p, id);
+    return atomic_load_explicit(&p->inbox, memory_order_acquire) != ESI_INBOX_CLOSED &&
+           !esi_process_was_stranded(p) && esi_process_is(p, id);
 }
 
 static AS_THEY_ARE void info_read_plain(const struct esi_process *p, es_info *out)

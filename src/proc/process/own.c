@@ -26,6 +26,14 @@ es_err esi_own(struct esi_process *self, void *resource, void (*destructor)(void
     return ES_OK;
 }
 
+es_err esi_own_last(struct esi_process *self, void *resource, void (*destructor)(void *))
+{
+    const es_err error = esi_own(self, resource, destructor);
+    if (error == ES_OK)
+        esi_list_push_back(&self->extra->owned, esi_list_pop_front(&self->extra->owned));
+    return error;
+}
+
 static struct esi_owned *find_owned(struct esi_process *self, const void *resource,
                                     void (*destructor)(void *))
 {

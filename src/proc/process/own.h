@@ -8,6 +8,9 @@
 /* `destructor(resource)` runs in user mode when `self` ends. ES_ENOMEM. On behalf of `self`. */
 ES_CHECKED es_err esi_own(struct esi_process *self, void *resource, void (*destructor)(void *));
 
+/* The same, but `destructor` runs after all others. */
+ES_CHECKED es_err esi_own_last(struct esi_process *self, void *resource, void (*destructor)(void *));
+
 /* Removes the newest record of this resource and destructor; false: there is none. On behalf of `self`. */
 bool esi_disown(struct esi_process *self, void *resource, void (*destructor)(void *));
 

@@ -66,6 +66,8 @@ enum {
     /* Three bits: what sets the stacks of its children, an enum esi_stack_setting of fault/stack_hint.h. */
     ESI_ORIGIN_CHILD_STACKS_SHIFT = 3,
     ESI_ORIGIN_CHILD_STACKS = 7 << ESI_ORIGIN_CHILD_STACKS_SHIFT,
+    /* It was stranded, and has ended for the others. Its inbox is open again for its destructors. */
+    ESI_ORIGIN_STRANDED = 64,
 };
 
 /* What a process asks of its worker thread when it switches away from its stack. */
@@ -320,7 +322,7 @@ static inline bool esi_process_may_become(unsigned from, unsigned to)
     case ES_STATE_RUNNABLE:
         return from != ES_STATE_STRANDED;
     case ES_STATE_RUNNING:
-        return from == ES_STATE_RUNNABLE;
+        return from == ES_STATE_RUNNABLE || from == ES_STATE_STRANDED;
     default:
         return from == ES_STATE_RUNNING || from == ES_STATE_EXITING;
     }
@@ -346,6 +348,12 @@ static inline bool esi_process_has_ended(uint64_t id)
 {
     struct esi_process *p = esi_process_slot(id);
     return !p || !esi_process_is(p, id);
+}
+
+/* Has `p` come back after it was stranded? relaxed: the caller has seen its inbox open. Any thread. */
+static inline bool esi_process_was_stranded(const struct esi_process *p)
+{
+    return atomic_load_explicit(&p->origin, memory_order_relaxed) & ESI_ORIGIN_STRANDED;
 }
 
 /* Has `p`, which waits without a stack, something to do? relaxed: esi_wake() orders the flag. On behalf of

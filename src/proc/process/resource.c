@@ -1,5 +1,8 @@
 /* resource.c - es_own(), es_own_fd(), es_close() and es_defer(): the functions that a process calls to have a
- * resource freed. own.c frees them. */
+ * resource freed. own.c frees them.
+ *
+ * A process may be killed in the blocking call that makes or frees a resource. It records the resource, or
+ * forgets it, before it ends. */
 #include "proc/process/own.h"
 
 #include <errno.h>
@@ -14,26 +17,26 @@
 
 es_err es_own(void *resource, void (*destructor)(void *resource))
 {
-    struct esi_process *self = esi_enter();
+    struct esi_process *self = esi_enter_unscheduled();
     if (!self)
         return ES_ENOPROC;
     if (!destructor)
-        esi_badarg(self, "own");
+        esi_badarg(esi_enter(), "own");
     es_err error = esi_own(self, resource, destructor);
     if (error != ES_OK)
         esi_fail(self, error, "own: %s", es_strerror(error));
-    esi_leave();
+    esi_leave_unscheduled();
     return error;
 }
 
 es_err es_disown(void *resource)
 {
-    struct esi_process *self = esi_enter();
+    struct esi_process *self = esi_enter_unscheduled();
     if (!self)
         return ES_ENOPROC;
     es_err error =
         esi_disown(self, resource, NULL) ? ES_OK : esi_fail(self, ES_ENOTFOUND, "disown: it is not owned");
-    esi_leave();
+    esi_leave_unscheduled();
     return error;
 }
 
@@ -75,17 +78,17 @@ int esi_owned_fd(const struct esi_owned *owned)
 
 es_err es_own_fd(int fd)
 {
-    struct esi_process *self = esi_enter();
+    struct esi_process *self = esi_enter_unscheduled();
     if (!self)
         return ES_ENOPROC;
     if (fd < 0)
-        esi_badarg(self, "own_fd");
+        esi_badarg(esi_enter(), "own_fd");
     bool is_open = fcntl(fd, F_GETFD) >= 0;
     es_err error = is_open ? esi_own_fd(self, fd) : ES_EINVAL;
     if (error != ES_OK)
         esi_fail(self, error, "own_fd: descriptor %d: %s", fd,
                  is_open ? es_strerror(error) : "it is not open");
-    esi_leave();
+    esi_leave_unscheduled();
     return error;
 }
 

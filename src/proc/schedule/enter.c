@@ -6,6 +6,7 @@
 #include "proc/node/node.h"
 #include "proc/schedule/rules.h"
 #include "proc/schedule/schedule.h"
+#include "proc/schedule/stranded.h"
 
 /* ------------------------------------------------------- entering and leaving the runtime */
 
@@ -19,13 +20,13 @@ enum esi_lost esi_lost_settle(struct esi_worker *w)
     return lost;
 }
 
-ES_NORETURN void esi_worker_stay_stranded(struct esi_worker *w)
+enum esi_lost esi_lost_recover(struct esi_worker *w)
 {
-    (void)w;
-    /* The code of the stranded process came back. Its memory, stack and control block are kept: other code
-     * may still use pointers that the process gave away. */
-    for (;;)
-        pause();
+    const enum esi_lost lost = esi_lost_settle(w);
+    if (lost != ESI_LOST_STRANDED)
+        return lost;
+    esi_stranded_come_back(w);
+    return esi_lost_settle(w);
 }
 
 /* The process gives way at its next reduction. The reductions that it has left do not count as used. */
@@ -57,11 +58,9 @@ struct esi_process *esi_enter_lost(struct esi_worker *w, struct esi_process *sel
             enter_end_turn(w, self);
         return self;
     }
-    enum esi_lost lost = esi_lost_settle(w);
+    enum esi_lost lost = esi_lost_recover(w);
     if (lost == ESI_LOST_SIMULATED && !self->is_ending && !self->is_deferring && !self->is_doomed)
         esi_rules->at_call(self);
-    if (lost == ESI_LOST_STRANDED)
-        esi_worker_stay_stranded(w);
     if (lost == ESI_LOST_SCHEDULER) {
         enter_end_turn(w, self);
         enter_keep_thread(self);
@@ -73,6 +72,33 @@ struct esi_process *esi_enter_lost(struct esi_worker *w, struct esi_process *sel
 struct esi_process *esi_enter(void)
 {
     return esi_enter_here();
+}
+
+struct esi_process *esi_enter_unscheduled(void)
+{
+    struct esi_worker *w = esi_worker_now();
+    struct esi_process *self = w ? atomic_load_explicit(&w->current, memory_order_relaxed) : NULL;
+    if (!self || esi_node.is_sim)
+        return esi_enter();
+    /* As in esi_enter_here(). */
+    atomic_store_explicit(&w->in_runtime, 1, memory_order_relaxed);
+    esi_asymmetric_light();
+    if (atomic_load_explicit(&w->lost, memory_order_acquire) == ESI_LOST_NOT)
+        return self;
+    esi_fork_check();
+    pthread_mutex_lock(&w->handover); /* waits for the watchdog's decision */
+    const bool is_stranded = atomic_load_explicit(&w->lost, memory_order_relaxed) == ESI_LOST_STRANDED;
+    pthread_mutex_unlock(&w->handover);
+    if (is_stranded)
+        esi_stranded_come_back(w);
+    return self;
+}
+
+void esi_leave_unscheduled(void)
+{
+    if (!esi_node.is_sim)
+        esi_enter();
+    esi_leave();
 }
 
 void esi_leave(void)

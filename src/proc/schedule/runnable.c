@@ -115,12 +115,14 @@ void esi_want_a_scheduler(void)
  * other thread may run its code, and the one that takes it ends it (esi_has_lost_its_thread()). */
 static void unpin_lost(struct esi_process *p)
 {
+    if (p->pin_count) /* a stranded thread may come back, and must then be able to end */
+        esi_pin_end(p);
     p->is_pinned = false;
     p->last_worker = NULL;
     esi_make_runnable(p, false);
 }
 
-/* `*why` is the worker's is_retired or never_comes_back. */
+/* `*why` is the worker's is_retired or is_stranded. */
 void esi_worker_orphan_pinned(struct esi_worker *w, bool *why)
 {
     for (;;) {
@@ -140,7 +142,7 @@ void esi_make_runnable_pinned(struct esi_process *p)
 {
     struct esi_worker *w = p->last_worker;
     pthread_spin_lock(&w->pinned_lock);
-    if (w->is_retired || w->never_comes_back) {
+    if (w->is_retired || w->is_stranded) {
         pthread_spin_unlock(&w->pinned_lock);
         unpin_lost(p);
         return;

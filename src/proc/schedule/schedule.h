@@ -12,6 +12,11 @@
 struct esi_process *esi_enter(void);
 void esi_leave(void);
 
+/* For a short step that must be done even if the process was killed while it had no scheduler. Such a process
+ * gets a scheduler, or ends, only when it leaves. In between it must not wait. */
+struct esi_process *esi_enter_unscheduled(void);
+void esi_leave_unscheduled(void);
+
 /* Waits until a message, a signal, esi_wake(), or the clock at `deadline_ns` (UINT64_MAX: never) wakes the
  * process. The wake-up may be spurious: the caller checks its condition. Takes the signals from the inbox
  * before it returns. Does not return if the process is doomed meanwhile. The process itself, in the

@@ -29,8 +29,6 @@ void esi_thread_settings_off(struct esi_process *p)
 void esi_thread_settings_end(struct esi_process *p)
 {
     struct esi_worker *w = esi_worker_self();
-    /* The watchdog ends a stranded process. The thread of that process is another one, and runs no process
-     * any more. */
     if (w && atomic_load_explicit(&w->current, memory_order_relaxed) == p)
         esi_thread_settings_off(p);
     p->has_thread_settings = false;

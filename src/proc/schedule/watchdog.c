@@ -15,7 +15,8 @@
  *   a signal that may end it has waited 10 ms:
  *                  the thread gets the kill signal, in bursts, each tick, until its handler finds it in code
  *                  that can be left (fault.c)
- *   1 s after that its process counts as ended: stranded (worker_threads.c)
+ *   1 s after that its process counts as ended: stranded (worker_threads.c). When its call returns, it ends
+ *                  (stranded.h)
  *   another process asks whether it is alive, and it has computed for 5 ms since, or sleeps in the kernel:
  *                  the watchdog answers for it (proc/call/alive.c)
  *   others wait to continue in its thread, because foreign code is on their stacks, and a signal that ends
@@ -34,6 +35,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
@@ -52,6 +54,7 @@
 #include "proc/schedule/active_time.h"
 #include "proc/schedule/placement.h"
 #include "proc/schedule/scheduler.h"
+#include "proc/schedule/stranded.h"
 
 /* SOON_NS: after a check that found a blocked process the next one comes soon. Where one process blocks,
  * others follow, each on the scheduler that the one before had. */
@@ -63,6 +66,7 @@ enum {
     ANSWER_AFTER_NS = 5000000,
     KILL_AFTER_NS = 10000000,
     STRAND_AFTER_NS = 1000000000,
+    STRANDED_CHECK_NS = 500000000,
     REAL_TICK_NS = 100000000, /* beside a simulated world */
     LOOK_COUNTS_NS = 20000000,
     LOCK_CHECK_NS = 1000000000,
@@ -91,7 +95,8 @@ static struct {
     uint64_t tick_ns; /* of the last one that did */
     uint64_t looked_at_ns, lived_ns;
     uint64_t report_locks_at_ns; /* 0: no report is due */
-    uint32_t seen_polls;         /* at the last check */
+    uint64_t check_stranded_at_ns;
+    uint32_t seen_polls; /* at the last check */
     struct esi_random random;
 } dog;
 
@@ -135,6 +140,13 @@ static uint64_t running_for(struct esi_worker *w)
         atomic_store_explicit(&w->interrupted_at, 0, memory_order_relaxed);
     }
     return dog.lived_ns - w->seen_since_ns;
+}
+
+/* Returns the processor time of the thread `tid`. Where the kernel does not tell it, all time counts. */
+static uint64_t used_ns(pid_t tid)
+{
+    const int64_t used = esi_thread_cpu_ns(tid);
+    return used < 0 ? dog.looked_at_ns : (uint64_t)used;
 }
 
 static void send_kill(struct esi_worker *w)
@@ -258,8 +270,12 @@ static void strand(struct esi_worker *w, uint64_t ran_ns)
     struct esi_text place;
     esi_text_init(&place, bytes, sizeof bytes);
     struct esi_long_run run;
-    if (watchdog_describe(w, ran_ns, &run, label, &place) && esi_worker_strand(w, w->seen_slice))
-        esi_report_stranded(&run);
+    if (!watchdog_describe(w, ran_ns, &run, label, &place) || !esi_worker_strand(w, w->seen_slice))
+        return;
+    w->is_reported = true;
+    w->used_at_kill_ns = used_ns(w->tid);
+    dog.check_stranded_at_ns = 0;
+    esi_report_stranded(&run);
 }
 
 static void look_at_kill(struct esi_worker *w, struct esi_process *p, uint64_t ran_ns)
@@ -278,7 +294,7 @@ static void look_at_kill(struct esi_worker *w, struct esi_process *p, uint64_t r
     if (waited > KILL_AFTER_NS + STRAND_AFTER_NS && !atomic_load_explicit(&w->holds, memory_order_relaxed))
         strand(w, ran_ns);
     else
-        send_kill(w);
+        esi_worker_interrupt(w, w->seen_slice, send_kill);
 }
 
 /* Call when the process has not come back since the last check: does its thread sleep in the kernel now? */
@@ -299,13 +315,6 @@ static bool has_had_its_time(struct esi_scheduler *scheduler, uint64_t ran_ns)
         return true;
     return ran_ns >= HANDOVER_NS ||
            (ran_ns >= HANDOVER_FROM_A_QUEUE_NS && esi_scheduler_has_backlog(scheduler));
-}
-
-/* Returns the processor time of the thread `tid`. Where the kernel does not tell it, all time counts. */
-static uint64_t used_ns(pid_t tid)
-{
-    const int64_t used = esi_thread_cpu_ns(tid);
-    return used < 0 ? dog.looked_at_ns : (uint64_t)used;
 }
 
 /* Another process waits for the answer whether the process of `w` is alive. A thread that only waits for a
@@ -362,7 +371,8 @@ static void watchdog_count_tick(struct esi_worker *w, struct esi_scheduler *sche
 /* Checks one worker. True: it runs a process. */
 static bool watchdog_look_at(struct esi_worker *w, uint64_t now)
 {
-    if (w->never_comes_back)
+    if (atomic_load_explicit(&w->lost, memory_order_relaxed) == ESI_LOST_STRANDED &&
+        esi_worker_is_stranded(w))
         return false;
     if (atomic_load_explicit(&w->wants_successor, memory_order_seq_cst))
         esi_worker_replace(w);
@@ -389,9 +399,31 @@ static bool watchdog_look_at(struct esi_worker *w, uint64_t now)
     if (ran_ns >= TICK_NS && atomic_load_explicit(&w->pinned_count, memory_order_relaxed))
         esi_worker_free_killed(w, ran_ns >= STRAND_AFTER_NS);
     watchdog_check_lock(w, ran_ns, now);
-    if (ran_ns >= report_after_ns() && !w->is_reported && !w->never_comes_back)
+    if (ran_ns >= report_after_ns() && !w->is_reported)
         report_long_run(w, ran_ns);
     return true;
+}
+
+/* The code of a stranded process may never call the runtime again. So its thread gets the kill signal each time
+ * that it has computed for a while. A thread that is still blocked gets none. */
+static void watchdog_check_stranded(uint64_t now)
+{
+    if (now < dog.check_stranded_at_ns)
+        return;
+    uint64_t next_ns = ESI_NO_DEADLINE;
+    for (int i = 0; i < ESI_WORKERS_MAX; i++) {
+        struct esi_worker *w = atomic_load_explicit(&esi_node.workers[i], memory_order_acquire);
+        if (!w || !atomic_load_explicit(&w->may_leave_stranded, memory_order_relaxed))
+            continue;
+        const uint64_t used = used_ns(w->tid);
+        const bool has_computed = used - w->used_at_kill_ns >= KILL_AFTER_NS;
+        next_ns = MIN(next_ns, now + (has_computed ? 2 * KILL_AFTER_NS : STRANDED_CHECK_NS));
+        if (!has_computed)
+            continue;
+        w->used_at_kill_ns = used;
+        esi_worker_interrupt(w, w->seen_slice, send_kill);
+    }
+    dog.check_stranded_at_ns = next_ns;
 }
 
 /* Wakes a sleeping scheduler if a queue is not empty: the holder of that queue cannot see its backlog while
@@ -454,6 +486,7 @@ static bool look_at_all(void)
             is_busy = true;
     }
     watchdog_report_locks(now);
+    watchdog_check_stranded(now);
     return is_busy;
 }
 
@@ -468,12 +501,14 @@ static uint64_t watchdog_check_cycles(bool has_run)
     return esi_cycle_hooks.tick ? esi_cycle_hooks.tick(esi_clock_now_ns(), has_run) : ESI_NO_DEADLINE;
 }
 
-/* Sleeps until a worker wakes the watchdog. The check for cycles that is still due interrupts the sleep. */
+/* Sleeps until a worker wakes the watchdog. The checks for cycles and of stranded processes interrupt the sleep. */
 static void watchdog_sleep(uint64_t check_ns)
 {
-    while (!esi_park_wait(&dog.park, esi_active_promise(check_ns)))
+    while (!esi_park_wait(&dog.park, esi_active_promise(MIN(check_ns, dog.check_stranded_at_ns)))) {
         if (esi_clock_now_ns() >= check_ns)
             check_ns = watchdog_check_cycles(false);
+        watchdog_check_stranded(esi_clock_now_ns());
+    }
     esi_active_promise(0);
 }
 

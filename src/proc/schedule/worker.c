@@ -246,9 +246,7 @@ static void landed(struct esi_worker *w)
 {
     struct esi_process *p = atomic_load_explicit(&w->current, memory_order_relaxed);
     esi_fiber_after_longjmp(&w->fiber);
-    /* The process already counts as ended: this thread must not touch it. */
-    if (esi_lost_settle(w) == ESI_LOST_STRANDED)
-        esi_worker_stay_stranded(w);
+    esi_lost_recover(w);
     if (p->has_thread_settings)
         esi_thread_settings_off(p);
     esi_fault_landed(w, p);

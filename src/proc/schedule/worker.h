@@ -151,6 +151,7 @@ struct esi_worker {
     uint64_t seen_since_ns, kill_since_ns, place_since_ns; /* in the watchdog's own time: watchdog.c */
     /* processor time; 0: no process asked in this slice whether the running one is alive */
     uint64_t used_when_asked_ns;
+    uint64_t used_at_kill_ns;      /* processor time at the last check for a kill */
     uint64_t used_at_tick_ns;      /* processor time at the last tick that counted for a turn */
     uint64_t used_when_seen_ns;    /* and when this slice was first seen */
     uint64_t check_priority_at_ns; /* counted from then */
@@ -176,8 +177,10 @@ struct esi_worker {
     bool was_pinned;
     /* its thread ends, or it has none; guarded by both the node's lock and pinned_lock */
     bool is_retired;
-    _Atomic(bool) is_retiring; /* retire.h; written under pinned_lock */
-    bool never_comes_back;     /* it is stranded; written by the watchdog, under pinned_lock */
+    _Atomic(bool) is_retiring;        /* retire.h; written under pinned_lock */
+    bool is_stranded;                 /* stranded.h; guarded by pinned_lock, as is the next one */
+    bool is_abandoned;                /* it was stranded when its node stopped */
+    _Atomic(bool) may_leave_stranded; /* the kill signal may end the code of its stranded process */
 };
 
 /* Returns the calling worker; NULL: the thread is not one. A caller must not keep the result over a wait. */
@@ -276,7 +279,7 @@ struct esi_node {
 enum esi_node_state { ESI_NODE_DOWN, ESI_NODE_UP, ESI_NODE_STOPPING, ESI_NODE_STOPPED, ESI_NODE_FORKED };
 extern struct esi_node esi_node;
 
-/* es_pin() had pinned `p` to a thread that never comes back: `p` ends. */
+/* es_pin() had pinned `p` to a thread that is stranded or gone: `p` ends. */
 static inline bool esi_has_lost_its_thread(const struct esi_process *p)
 {
     return p->pin_count && !p->is_pinned;

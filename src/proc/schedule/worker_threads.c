@@ -413,6 +413,23 @@ bool esi_worker_look_at(struct esi_worker *w, void (*look)(struct esi_worker *, 
     return is_caught;
 }
 
+bool esi_worker_interrupt(struct esi_worker *w, uint32_t slice, void (*send)(struct esi_worker *))
+{
+    pthread_mutex_lock(&w->handover);
+    const uint32_t before = atomic_load_explicit(&w->lost, memory_order_relaxed);
+    const bool is_lost = before == ESI_LOST_SCHEDULER || before == ESI_LOST_STRANDED;
+    /* Not STRANDED: the handler of the signal must act. */
+    const bool is_caught = !is_lost && catch_outside(w, ESI_LOST_SCHEDULER);
+    const bool sends =
+        (is_lost || is_caught) && atomic_load_explicit(&w->slice, memory_order_relaxed) == slice;
+    if (sends)
+        send(w);
+    if (is_caught)
+        atomic_store_explicit(&w->lost, before, memory_order_release); /* as in esi_worker_look_at() */
+    pthread_mutex_unlock(&w->handover);
+    return sends;
+}
+
 void esi_worker_answer_for(struct esi_worker *w)
 {
     pthread_mutex_lock(&w->handover);
@@ -502,10 +519,12 @@ bool esi_worker_strand(struct esi_worker *w, uint32_t slice)
             atomic_load_explicit(&w->slice, memory_order_relaxed) == slice && must_end(p)) {
             atomic_fetch_add_explicit(&esi_node.stranded_count, 1, memory_order_relaxed);
             atomic_fetch_sub_explicit(&esi_node.worker_count, 1, memory_order_relaxed);
-            esi_worker_orphan_pinned(w, &w->never_comes_back);
+            esi_worker_orphan_pinned(w, &w->is_stranded);
             bool was_first = esi_node_is_first(p);
             worker_end_for_others(p);
             esi_node_process_gone(was_first, 1);
+            /* release: pairs with the handler of the kill signal. As ever, it does not interrupt a destructor. */
+            atomic_store_explicit(&w->may_leave_stranded, !p->is_ending, memory_order_release);
             done = true;
         } else {
             /* A worker without a scheduler must see that when it enters the runtime. */

@@ -84,7 +84,7 @@ static es_err purge_check_stranded(const char *name, struct esi_span span)
         return ES_OK;
     esi_print_whom(process, sizeof process, es_lend(pid));
     esi_release_reply("  %s could not be ended (E0121), and its thread may still run its code", process);
-    return es_fail(ES_EBUSY, "version %s stays loaded until this OS process ends, as by upgrade --restart",
+    return es_fail(ES_EBUSY, "version %s stays loaded until that call returns, or until upgrade --restart",
                    name);
 }
 

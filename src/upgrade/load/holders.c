@@ -17,6 +17,7 @@
 #include "proc/node/hooks.h"
 #include "proc/schedule/hibernate.h"
 #include "proc/schedule/schedule.h"
+#include "proc/schedule/stranded.h"
 
 enum { POLL_NS = ESI_NS_PER_MS, FRAMES_MAX = 1 << 16 };
 
@@ -287,18 +288,39 @@ int64_t esi_holders_find(struct esi_span span, int64_t wait_ms, esi_holder_found
     return s.count;
 }
 
-/* The stack pointer of such a thread is not known, so each word of the stack counts. */
+/* The watchdog changes the resources of a process until it has stranded it, under `handover`. */
+static bool stranded_resources_hold(const struct esi_process *p, struct esi_span span)
+{
+    pthread_mutex_lock(&p->last_worker->handover);
+    const enum esi_hold hold = resources_hold(p, span);
+    pthread_mutex_unlock(&p->last_worker->handover);
+    return hold != ESI_HOLD_NONE;
+}
+
+/* The stack pointer of such a thread is not known, so each word of the stack counts. Under esi_stranded_lock(). */
+static bool stranded_holds(const struct esi_process *p, struct esi_span span)
+{
+    if (esi_process_was_stranded(p)) /* its destructors run, and esi_holders_find() may have missed it */
+        return true;
+    /* The closing of the inbox publishes the other fields. */
+    if (p->state != ES_STATE_STRANDED || p->inbox != ESI_INBOX_CLOSED)
+        return false;
+    const struct esi_stack *stack = p->fiber.stack;
+    return !stack || esi_span_has(span, (uintptr_t)p->function) ||
+           words_point(stack->low, (uintptr_t)stack->high - (uintptr_t)stack->low, span) ||
+           stranded_resources_hold(p, span);
+}
+
 es_pid esi_holders_find_stranded(struct esi_span span)
 {
+    es_pid found = ES_NO_PID;
     uint64_t index = 0;
-    for (struct esi_process *p; (p = esi_table_next(&index));) {
-        /* The closing of the inbox publishes the other fields, which never change again. */
-        if (p->state != ES_STATE_STRANDED || p->inbox != ESI_INBOX_CLOSED)
-            continue;
-        const struct esi_stack *stack = p->fiber.stack;
-        if (!stack || esi_span_has(span, (uintptr_t)p->function) ||
-            words_point(stack->low, (uintptr_t)stack->high - (uintptr_t)stack->low, span))
-            return esi_process_pid(p);
-    }
-    return ES_NO_PID;
+    esi_enter();
+    esi_stranded_lock();
+    for (struct esi_process *p; es_pid_is_none(found) && (p = esi_table_next(&index));)
+        if (stranded_holds(p, span))
+            found = esi_process_pid(p);
+    esi_stranded_unlock();
+    esi_leave();
+    return found;
 }

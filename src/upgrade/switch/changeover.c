@@ -68,11 +68,12 @@ static struct esi_member *first_in(enum esi_member_state state)
     return change->count[state] ? member_at(change->in_state[state].next) : NULL;
 }
 
-/* A stranded process keeps its slot, but never comes back into the runtime. */
+/* A stranded process keeps its slot until it has come back, and then runs only its destructors. */
 static bool member_has_ended(const struct esi_member *member)
 {
     const uint64_t id = esi_member_id(member);
-    return esi_process_has_ended(id) || esi_process_slot(id)->state == ES_STATE_STRANDED;
+    const struct esi_process *p = esi_process_slot(id);
+    return esi_process_has_ended(id) || p->state == ES_STATE_STRANDED || esi_process_was_stranded(p);
 }
 
 /* ---- members that wait for others ---- */

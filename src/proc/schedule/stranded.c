@@ -1,0 +1,84 @@
+/* proc/schedule/stranded.c - see stranded.h. */
+#include "proc/schedule/stranded.h"
+
+#include <unistd.h>
+#include "base/assert.h"
+
+/* A worker's `handover` and the node's lock are taken under it. */
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+
+void esi_stranded_lock(void)
+{
+    pthread_mutex_lock(&lock);
+}
+
+void esi_stranded_unlock(void)
+{
+    pthread_mutex_unlock(&lock);
+}
+
+bool esi_worker_is_stranded(struct esi_worker *w)
+{
+    pthread_spin_lock(&w->pinned_lock);
+    const bool is_stranded = w->is_stranded;
+    pthread_spin_unlock(&w->pinned_lock);
+    return is_stranded;
+}
+
+bool esi_stranded_abandon(struct esi_worker *w)
+{
+    pthread_spin_lock(&w->pinned_lock);
+    const bool is_stranded = w->is_stranded;
+    w->is_abandoned = is_stranded;
+    pthread_spin_unlock(&w->pinned_lock);
+    atomic_store_explicit(&w->may_leave_stranded, false, memory_order_relaxed);
+    return is_stranded;
+}
+
+/* A node that stops reads stranded_count under its lock, and then waits for all other processes. */
+static bool stranded_rejoin_node(struct esi_worker *w)
+{
+    pthread_mutex_lock(&esi_node.lock);
+    /* acquire: a thread that sees a later node up sees that its own one has abandoned it. */
+    const bool is_up = atomic_load_explicit(&esi_node.state, memory_order_acquire) == ESI_NODE_UP;
+    pthread_spin_lock(&w->pinned_lock);
+    esi_assert(w->is_stranded);
+    const bool rejoins = is_up && !w->is_abandoned;
+    w->is_stranded = !rejoins;
+    pthread_spin_unlock(&w->pinned_lock);
+    if (rejoins) {
+        atomic_fetch_sub_explicit(&esi_node.stranded_count, 1, memory_order_relaxed);
+        atomic_fetch_add_explicit(&esi_node.worker_count, 1, memory_order_relaxed);
+    }
+    pthread_mutex_unlock(&esi_node.lock);
+    return rejoins;
+}
+
+/* A process sleeps and is woken through its inbox. The signals that arrive are answered at its end. */
+static void stranded_reopen(struct esi_process *p)
+{
+    esi_assert(p->is_doomed);
+    /* relaxed: esi_inbox_open() publishes both. The watchdog must not interrupt the destructors. */
+    atomic_fetch_or_explicit(&p->origin, ESI_ORIGIN_STRANDED, memory_order_relaxed);
+    atomic_fetch_and_explicit(&p->flags, ~(uint32_t)ESI_FLAG_EXIT_SENT, memory_order_relaxed);
+    esi_process_show(p, ES_STATE_RUNNING);
+    esi_inbox_open(&p->inbox);
+}
+
+void esi_stranded_come_back(struct esi_worker *w)
+{
+    pthread_mutex_lock(&lock);
+    pthread_mutex_lock(&w->handover);
+    const bool rejoins = stranded_rejoin_node(w);
+    /* relaxed: others read `lost` again under `handover`. */
+    atomic_store_explicit(&w->may_leave_stranded, false, memory_order_relaxed);
+    if (rejoins) {
+        stranded_reopen(atomic_load_explicit(&w->current, memory_order_relaxed));
+        atomic_store_explicit(&w->lost, ESI_LOST_SCHEDULER, memory_order_relaxed);
+    }
+    pthread_mutex_unlock(&w->handover);
+    pthread_mutex_unlock(&lock);
+    /* The pools and queues that the end of a process needs are gone, or about to go. */
+    while (!rejoins)
+        pause();
+}
