@@ -71,13 +71,21 @@ static long system_call_find(pid_t tid, struct esi_frame *out)
     return call.number;
 }
 
+/* A thread whose system call is hidden has no registers to read, and gives no sample while it is blocked. */
+static bool reading_gives_up(struct reading *reading, pid_t tid)
+{
+    const bool is_hidden = reading->system_call == ESI_SYSTEM_CALL_HIDDEN;
+    reading->system_call = -1;
+    return is_hidden && esi_thread_state_of(tid) == ESI_THREAD_BLOCKED;
+}
+
 /* False: the thread is not blocked, or has gone on meanwhile. */
 static bool reading_blocked(struct reading *reading, const struct esi_held *held)
 {
     struct esi_frame frame, after;
     reading->system_call = system_call_find(held->worker->tid, &frame);
     if (reading->system_call < 0)
-        return false;
+        return reading_gives_up(reading, held->worker->tid);
     reading_unwind(reading, held->process, frame);
     /* In the runtime the thread waits only for this reader. */
     if (system_call_find(held->worker->tid, &after) == reading->system_call && after.sp == frame.sp &&
@@ -108,9 +116,10 @@ static bool reading_try(struct reading *reading, es_pid pid, int64_t *steps)
     if (!reading->stranded)
         return esi_hold_try(pid, steps, reading_visit, reading) != ESI_HOLD_GONE;
     struct esi_frame frame;
-    reading->system_call = system_call_find(esi_running_thread(pid), &frame);
-    reading->is_done = reading->system_call >= 0;
-    if (reading->is_done)
+    const pid_t tid = esi_running_thread(pid);
+    reading->system_call = system_call_find(tid, &frame);
+    reading->is_done = reading->system_call >= 0 || reading_gives_up(reading, tid);
+    if (reading->system_call >= 0)
         reading_unwind(reading, reading->stranded, frame);
     return true;
 }

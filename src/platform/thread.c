@@ -233,19 +233,34 @@ pid_t esi_thread_id(void)
     return (pid_t)syscall(SYS_gettid);
 }
 
-/* "TID (name) S ...": the letter behind the last ')'. */
-bool esi_thread_is_blocked(pid_t tid)
+enum { LINE_BYTES = 128 };
+
+static bool thread_read_file(pid_t tid, const char *name, char line[static LINE_BYTES])
 {
-    char path[64], line[128];
-    snprintf(path, sizeof path, "/proc/self/task/%d/stat", (int)tid);
+    char path[64];
+    snprintf(path, sizeof path, "/proc/self/task/%d/%s", (int)tid, name);
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
         return false;
-    ssize_t length = read(fd, line, sizeof line - 1);
+    ssize_t length = read(fd, line, LINE_BYTES - 1);
     close(fd);
-    if (length <= 0)
-        return false;
-    line[length] = 0;
-    const char *end = strrchr(line, ')');
-    return end && (end[2] == 'S' || end[2] == 'D');
+    line[length > 0 ? length : 0] = 0;
+    return length > 0;
+}
+
+/* "TID (name) S ...": the letter behind the last ')'. */
+enum esi_thread_state esi_thread_state_of(pid_t tid)
+{
+    char line[LINE_BYTES];
+    const char *end = thread_read_file(tid, "stat", line) ? strrchr(line, ')') : NULL;
+    if (!end)
+        return ESI_THREAD_UNKNOWN;
+    return end[2] == 'S' || end[2] == 'D' ? ESI_THREAD_BLOCKED : ESI_THREAD_RUNNABLE;
+}
+
+/* The file names the kernel's function: futex_wait_queue, futex_do_wait and the like. */
+bool esi_thread_waits_in_futex(pid_t tid)
+{
+    char line[LINE_BYTES];
+    return thread_read_file(tid, "wchan", line) && strstr(line, "futex");
 }

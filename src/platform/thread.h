@@ -62,8 +62,15 @@ extern void (*esi_thread_on_loss)(void);
 /* Undoes install, in the same thread and not on that stack. */
 void esi_thread_altstack_remove(struct esi_altstack *altstack);
 
-/* Does the thread `tid` of this OS process sleep in the kernel now? Reads /proc, which takes some
- * microseconds. False also if this cannot be found out. */
-bool esi_thread_is_blocked(pid_t tid);
+/* RUNNABLE: it runs, or waits for a core. UNKNOWN: /proc is not mounted, no descriptor is free, or the thread
+ * has ended. */
+enum esi_thread_state { ESI_THREAD_UNKNOWN, ESI_THREAD_RUNNABLE, ESI_THREAD_BLOCKED };
+
+/* Returns the state of the thread `tid` of this OS process. Reads /proc, which takes some microseconds. */
+enum esi_thread_state esi_thread_state_of(pid_t tid);
+
+/* Does that thread sleep in futex(2)? A program that is not dumpable may read this, but not the arguments of
+ * the call. False also if this cannot be found out. */
+bool esi_thread_waits_in_futex(pid_t tid);
 
 #endif

@@ -195,7 +195,7 @@ static void test_a_thread_with_another_policy_is_left_alone(void **state)
 
 static void asks_about_itself(void *is_blocked)
 {
-    *(bool *)is_blocked = esi_thread_is_blocked(esi_thread_id());
+    *(bool *)is_blocked = esi_thread_state_of(esi_thread_id()) != ESI_THREAD_RUNNABLE;
 }
 
 static void test_a_thread_that_runs_is_not_blocked_whatever_its_name(void **state)
@@ -206,7 +206,7 @@ static void test_a_thread_that_runs_is_not_blocked_whatever_its_name(void **stat
     assert_int_equal(esi_thread_open(asks_about_itself, &is_blocked, "a) S (b", NULL, &thread), ES_OK);
     esi_thread_join(&thread);
     assert_false(is_blocked);
-    assert_false(esi_thread_is_blocked(-1));
+    assert_int_equal(esi_thread_state_of(-1), ESI_THREAD_UNKNOWN);
 }
 
 int main(void)

@@ -42,7 +42,8 @@ static es_pid start_partner_on(struct esi_scheduler *there)
     esi_runq_push(there, here->next);
     here->next = NULL;
     esi_scheduler_rouse(there);
-    while (!partner_scheduler || !there->is_idle || !esi_thread_is_blocked(there->holder->tid))
+    while (!partner_scheduler || !there->is_idle ||
+           esi_thread_state_of(there->holder->tid) != ESI_THREAD_BLOCKED)
         sched_yield();
     return partner;
 }

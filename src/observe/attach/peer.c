@@ -36,21 +36,25 @@ static bool uid_is_ambiguous(uid_t uid)
 
 /* Isolated children descend from a child server of this node (port/child_server.c), which also adopts their
  * orphans. A peer that has ended may have been one. `pid` is 0 outside the node's pid namespace. */
-static bool peer_may_be_child(pid_t pid)
+static const char *peer_refuse_child(pid_t pid)
 {
+    static const char refusal[] = "the node's isolated children and child programs may not attach";
     char path[TEXT_BYTES], text[TEXT_BYTES];
     for (int i = 0; i < ANCESTORS_MAX; i++) {
         if (pid <= 1)
-            return false;
+            return NULL;
         (void)snprintf(path, sizeof path, "/proc/%d/stat", (int)pid);
+        errno = 0;
         const char *name_end = file_read_start(path, text) ? strrchr(text, ')') : NULL;
+        if (errno == EMFILE || errno == ENFILE || errno == ENOMEM)
+            return "the node has no descriptor or no memory to check who attaches: try again";
         if (!name_end) /* /proc may hide other users */
-            return kill(pid, 0) != 0 && errno == ESRCH;
+            return kill(pid, 0) != 0 && errno == ESRCH ? refusal : NULL;
         pid = (pid_t)strtol(name_end + strlen(") S"), NULL, 10);
         if (pid == getpid())
-            return strstr(text, "(engset-children)");
+            return strstr(text, "(engset-children)") ? refusal : NULL;
     }
-    return true;
+    return refusal;
 }
 
 const char *esi_attach_refusal(const struct ucred *peer)
@@ -60,8 +64,7 @@ const char *esi_attach_refusal(const struct ucred *peer)
     if (uid_is_ambiguous(peer->uid))
         return "the node runs as `nobody` in a user namespace, and cannot distinguish that user from those "
                "outside: attach as root of that namespace";
-    return peer_may_be_child(peer->pid) ? "the node's isolated children and child programs may not attach"
-                                        : NULL;
+    return peer_refuse_child(peer->pid);
 }
 
 const char *esi_attach_restriction(void)

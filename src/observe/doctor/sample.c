@@ -118,7 +118,7 @@ struct history {
     struct reading first;
     const void *oldest;
     int64_t turn; /* its reductions when it was last seen running */
-    int64_t first_cpu_ns;
+    int64_t first_cpu_ns, last_cpu_ns;
 };
 
 struct sampler {
@@ -226,15 +226,15 @@ static struct reading suspect_probe(struct esi_suspect *suspect, struct history 
 
 struct thread_state {
     pid_t tid;
-    bool is_blocked;
+    enum esi_thread_state state;
     struct esi_suspect *suspect; /* gets the name of the system call */
 };
 
 static void thread_state_read(void *context)
 {
     struct thread_state *state = context;
-    state->is_blocked = esi_thread_is_blocked(state->tid);
-    if (state->is_blocked && !state->suspect->system_call[0]) {
+    state->state = esi_thread_state_of(state->tid);
+    if (state->state == ESI_THREAD_BLOCKED && !state->suspect->system_call[0]) {
         struct esi_text text;
         esi_text_init(&text, state->suspect->system_call, sizeof state->suspect->system_call);
         esi_place_of(state->tid, (struct esi_stack_span){0, 0}, NULL, &text);
@@ -248,10 +248,14 @@ static void suspect_sample_thread(struct esi_suspect *suspect, struct history *h
         return;
     struct thread_state state = {.tid = tid, .suspect = suspect};
     esi_proc_files_read(thread_state_read, &state);
-    suspect->blocked_samples += state.is_blocked;
+    const int64_t cpu_ns = esi_thread_cpu_ns(tid);
+    if (state.state == ESI_THREAD_UNKNOWN)
+        suspect->blocked_samples += cpu_ns >= 0 && cpu_ns == history->last_cpu_ns;
+    else
+        suspect->blocked_samples += state.state == ESI_THREAD_BLOCKED;
+    history->last_cpu_ns = cpu_ns;
     if (!is_first_turn)
         return;
-    const int64_t cpu_ns = esi_thread_cpu_ns(tid);
     if (history->first_cpu_ns <= 0)
         history->first_cpu_ns = cpu_ns;
     suspect->cpu_ns = cpu_ns - history->first_cpu_ns;

@@ -1,5 +1,6 @@
 /* process.c - the query `process`: copies the details while it holds the process, and writes them afterwards. */
 #include <engset/match.h>
+#include <fcntl.h>
 #include <netdb.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -243,7 +244,7 @@ static void descriptor_put(struct esi_query *query, int fd)
     if (socket_describe(fd, false, &text))
         socket_describe(fd, true, &text);
     else if (readlink(path, description, sizeof description - 1) < 0)
-        esi_text_str(&text, "closed");
+        esi_text_str(&text, fcntl(fd, F_GETFD) < 0 ? "closed" : "unknown");
     esi_put_object(query, NULL);
     esi_put_int(query, "fd", fd);
     esi_put_text(query, "description", description);

@@ -283,7 +283,6 @@ static void try_to_leave(struct esi_worker *w, struct esi_process *p, const void
     /* The place of a kill that failed is for the report of a stranded process. */
     if (is_ours && (wants_place || !atomic_load_explicit(&w->interrupted_at, memory_order_relaxed))) {
         uintptr_t place = esi_place_of_running(esi_frame_of_context(context), esi_span_of(p), p->function);
-        atomic_store_explicit(&w->awaited_lock, esi_lock_of_context(context), memory_order_relaxed);
         atomic_store_explicit(&w->interrupted_at, place, memory_order_relaxed);
     }
     /* release: as esi_leave() */

@@ -6,12 +6,13 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/syscall.h>
-#include <ucontext.h>
 #include <unistd.h>
 #include "backtrace/search.h"
 #include "proc/fault/libc_code.h"
 #include "proc/fault/module_kind.h"
 #include "proc/fault/place.h"
+
+enum { LOCK_UNKNOWN = 1 }; /* in place of an address */
 
 /* The other functions of libc that wait for a lock. Their locks do not tell the holder. */
 static struct esi_libc_set lock_functions;
@@ -34,32 +35,6 @@ static bool futex_is_for_lock(uintptr_t operation, uintptr_t value)
     return ((int)operation & FUTEX_CMD_MASK) == FUTEX_WAIT && (uint32_t)value == CONTENDED;
 }
 
-uintptr_t esi_lock_of_context(const void *context)
-{
-    const mcontext_t *registers = &((const ucontext_t *)context)->uc_mcontext;
-    const uintptr_t pc = esi_frame_of_context(context).pc;
-    if (esi_module_kind_of(pc - 4) != ESI_MODULE_LIBC)
-        return 0;
-#if defined(__x86_64__)
-    const greg_t *r = registers->gregs;
-    const bool is_after_call = memcmp((const void *)(pc - 2), "\x0f\x05", 2) == 0;
-    /* The result has replaced the number of the system call, so all other arguments must fit. */
-    const bool waits_for_lock = is_after_call && (r[REG_RSI] & ~FUTEX_PRIVATE_FLAG) == FUTEX_WAIT &&
-                                !r[REG_R10] &&
-                                futex_is_for_lock((uintptr_t)r[REG_RSI], (uintptr_t)r[REG_RDX]);
-    return waits_for_lock ? (uintptr_t)r[REG_RDI] : 0;
-#elif defined(__aarch64__)
-    const bool is_after_call = *(const uint32_t *)(pc - 4) == 0xd4000001;
-    return is_after_call && registers->regs[8] == SYS_futex &&
-                   futex_is_for_lock(registers->regs[1], registers->regs[2])
-               ? ESI_LOCK_UNKNOWN
-               : 0;
-#else
-    (void)registers;
-    return 0;
-#endif
-}
-
 static bool frame_is_in_lock_function(struct esi_frame frame, struct esi_stack_span stack)
 {
     for (int i = 0; i < ESI_LIBC_CALL_FRAMES && esi_module_kind_of(frame.pc - 1) == ESI_MODULE_LIBC; i++) {
@@ -71,22 +46,20 @@ static bool frame_is_in_lock_function(struct esi_frame frame, struct esi_stack_s
     return false;
 }
 
-/* Returns as esi_lock_of_context(). A program that is not dumpable may not read its threads' system calls.
- * There the answer comes from the watchdog's signal for the report of a long run. */
+/* Returns the address of the lock for which the thread waits, or LOCK_UNKNOWN; 0: none. Where the arguments of
+ * system calls are hidden, each wait in futex(2) may be one for a lock. */
 static uintptr_t lock_of_thread(const struct esi_worker *w, struct esi_stack_span stack)
 {
     struct esi_frame frame;
     uintptr_t arguments[ESI_SYSTEM_CALL_ARGUMENTS];
     const long number = esi_system_call_read(w->tid, &frame, arguments);
-    if (number < 0) {
-        const uintptr_t address = atomic_load_explicit(&w->awaited_lock, memory_order_relaxed);
-        return address && esi_thread_is_blocked(w->tid) ? address : 0;
-    }
+    if (number == ESI_SYSTEM_CALL_HIDDEN)
+        return esi_thread_waits_in_futex(w->tid) ? LOCK_UNKNOWN : 0;
     if (number != SYS_futex)
         return 0;
     if (futex_is_for_lock(arguments[1], arguments[2]))
         return arguments[0];
-    return frame_is_in_lock_function(frame, stack) ? ESI_LOCK_UNKNOWN : 0;
+    return frame_is_in_lock_function(frame, stack) ? LOCK_UNKNOWN : 0;
 }
 
 /* ---- its holder ---- */
@@ -105,7 +78,7 @@ static union holder holder_read(uintptr_t address)
 {
     union holder holder = {0};
     int ends[2];
-    if (address == ESI_LOCK_UNKNOWN || pipe2(ends, O_CLOEXEC) != 0)
+    if (address == LOCK_UNKNOWN || pipe2(ends, O_CLOEXEC) != 0)
         return holder;
     if (syscall(SYS_write, ends[1], address + sizeof holder, sizeof holder) != sizeof holder ||
         read(ends[0], &holder, sizeof holder) != sizeof holder)

@@ -31,11 +31,6 @@ struct esi_runner {
 /* Forgets all waits and ends. Call it after esi_module_kinds_start(), while no process runs. */
 void esi_lock_waits_start(void);
 
-/* Returns the address of the lock for which a thread waited when a signal interrupted it; 0: none. Where the
- * address is lost, it is ESI_LOCK_UNKNOWN. Async-signal-safe. */
-enum { ESI_LOCK_UNKNOWN = 1 };
-uintptr_t esi_lock_of_context(const void *context);
-
 /* Checks `runner`, which has not come back for long. True: it waits for such a lock. Call from: the watchdog. */
 bool esi_lock_wait_check(struct esi_worker *worker, const struct esi_runner *runner);
 

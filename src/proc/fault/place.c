@@ -7,6 +7,7 @@
 #include <unistd.h>
 #include "backtrace/search.h"
 #include "backtrace/symbol.h"
+#include "platform/thread.h"
 #include "proc/fault/module_kind.h"
 #include "proc/libc/check.h"
 #include "proc/fault/place.h"
@@ -139,8 +140,10 @@ long esi_system_call_read(pid_t tid, struct esi_frame *frame,
                           uintptr_t arguments[static ESI_SYSTEM_CALL_ARGUMENTS])
 {
     char bytes[256], *rest;
+    if (!read_state(tid, bytes, sizeof bytes))
+        return ESI_SYSTEM_CALL_HIDDEN;
     /* "-1": blocked, but not in a system call: for example in a page fault */
-    if (!read_state(tid, bytes, sizeof bytes) || bytes[0] < '0' || bytes[0] > '9')
+    if (bytes[0] < '0' || bytes[0] > '9')
         return -1;
     long number = strtol(bytes, &rest, 10);
     for (int i = 0; i < ESI_SYSTEM_CALL_ARGUMENTS; i++)
@@ -156,10 +159,27 @@ long esi_system_call_of(pid_t tid, struct esi_frame *frame)
     return esi_system_call_read(tid, frame, arguments);
 }
 
+/* The function of the process stands for the place. */
+static bool place_of_hidden(pid_t tid, void (*function)(void), struct esi_text *out)
+{
+    if (esi_thread_state_of(tid) != ESI_THREAD_BLOCKED)
+        return false;
+    esi_text_str(out, "in the kernel");
+    if (function) {
+        struct esi_symbol symbol;
+        esi_text_str(out, ", below ");
+        esi_symbol_find_outer((uintptr_t)function, &symbol);
+        esi_symbol_text_and_line(&symbol, (uintptr_t)function, out);
+    }
+    return true;
+}
+
 bool esi_place_of(pid_t tid, struct esi_stack_span stack, void (*function)(void), struct esi_text *out)
 {
     struct esi_frame frame = {0};
     long number = esi_system_call_of(tid, &frame);
+    if (number == ESI_SYSTEM_CALL_HIDDEN)
+        return place_of_hidden(tid, function, out);
     if (number < 0)
         return false;
     const char *name = esi_system_call_name(number);

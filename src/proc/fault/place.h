@@ -8,8 +8,8 @@
 
 /* If the thread `tid` of this OS process is blocked in a system call, appends "in fsync(2), called at
  * flush+0x1c in kv". The caller is found in marked code on `stack`. `function` is named instead if its own
- * frame no longer exists. False, and nothing is appended: the thread runs, or its place is unknown. Reads
- * /proc: not for signal handlers. */
+ * frame no longer exists, or if the system call is hidden: "in the kernel, below kv_main". False, and nothing
+ * is appended: the thread runs, or its state is unknown. Reads /proc: not for signal handlers. */
 bool esi_place_of(pid_t tid, struct esi_stack_span stack, void (*function)(void), struct esi_text *out);
 
 /* Returns the innermost place in marked code of a process that a signal has interrupted at `frame`. `function`:
@@ -20,7 +20,8 @@ uintptr_t esi_place_of_running(struct esi_frame frame, struct esi_stack_span sta
 const char *esi_system_call_name(long number);
 
 /* Returns the number of the system call in which the thread is blocked, and writes its pc and sp. -1: there is
- * none, or it is unknown. Reads /proc. */
+ * none. ESI_SYSTEM_CALL_HIDDEN: /proc does not tell, as in a program that is not dumpable after setuid(). */
+enum { ESI_SYSTEM_CALL_HIDDEN = -2 };
 long esi_system_call_of(pid_t tid, struct esi_frame *frame);
 
 /* The same, and writes the arguments of the call. */

@@ -706,7 +706,8 @@ void esi_report_long_run(const struct esi_long_run *run)
             ? "the program's loop and all processes wait for it; es_yield(), es_wait_fd() and their like let "
               "them run"
         : run->place && run->place[0] ? "nothing is broken; es_wait_fd() and its like wait without a thread"
-                                      : "nothing is broken; es_yield() in the loop keeps it on one thread");
+        : run->pc                     ? "nothing is broken; es_yield() in the loop keeps it on one thread"
+                                      : "nothing is broken; whether it computes or is blocked is not known");
     esi_report_text_publish(r);
 }
 

@@ -114,6 +114,10 @@ void esi_worker_lower_priority(struct esi_worker *worker);
  * watchdog. */
 bool esi_worker_look_at(struct esi_worker *worker, void (*look)(struct esi_worker *, void *), void *argument);
 
+/* Does a signal wait that ends the process of `worker`? Clears ESI_FLAG_EXIT_SENT if none does. False also if
+ * `worker` is in the runtime. The watchdog. */
+bool esi_worker_must_end(struct esi_worker *worker);
+
 /* Calls send(worker) and returns true if `worker` is still in its turn number `slice`. That turn cannot end
  * meanwhile, so a signal that `send` sends reaches no other process. The watchdog. */
 bool esi_worker_interrupt(struct esi_worker *worker, uint32_t slice, void (*send)(struct esi_worker *));

@@ -12,7 +12,7 @@
  *                  stays in that thread: there the report comes after 100 ms, and nothing else happens
  *   it has waited for a second for a lock that an ended process may have held:
  *                  a report names the waiters and that process (proc/fault/lock_wait.h)
- *   a signal that may end it has waited 10 ms:
+ *   a signal that ends it has waited 10 ms:
  *                  the thread gets the kill signal, in bursts, each tick, until its handler finds it in code
  *                  that can be left (fault.c)
  *   1 s after that its process counts as ended: stranded (worker_threads.c). When its call returns, it ends
@@ -64,6 +64,7 @@ enum {
     HANDOVER_NS = 10000000,
     HANDOVER_FROM_A_QUEUE_NS = 4000000,
     ANSWER_AFTER_NS = 5000000,
+    PLACE_AFTER_NS = 1000000, /* of processor time */
     KILL_AFTER_NS = 10000000,
     STRAND_AFTER_NS = 1000000000,
     STRANDED_CHECK_NS = 500000000,
@@ -136,7 +137,6 @@ static uint64_t running_for(struct esi_worker *w)
         w->kill_since_ns = w->place_since_ns = w->used_when_asked_ns = w->check_priority_at_ns = 0;
         w->check_lock_at_ns = LOCK_CHECK_NS;
         w->is_reported = false;
-        atomic_store_explicit(&w->awaited_lock, 0, memory_order_relaxed);
         atomic_store_explicit(&w->interrupted_at, 0, memory_order_relaxed);
     }
     return dog.lived_ns - w->seen_since_ns;
@@ -147,6 +147,22 @@ static uint64_t used_ns(pid_t tid)
 {
     const int64_t used = esi_thread_cpu_ns(tid);
     return used < 0 ? dog.looked_at_ns : (uint64_t)used;
+}
+
+/* Does the thread sleep in the kernel? Without /proc: has it used no processor time since it was last checked?
+ * That also holds for a thread that waits for a core, so the answer must not decide about a signal or a report. */
+static bool seems_blocked(struct esi_worker *w)
+{
+    const enum esi_thread_state state = esi_thread_state_of(w->tid);
+    if (state != ESI_THREAD_UNKNOWN)
+        return state == ESI_THREAD_BLOCKED;
+    if (w->checked_at_ns != dog.looked_at_ns) {
+        const uint64_t used = used_ns(w->tid);
+        w->has_computed = used != w->used_at_check_ns;
+        w->used_at_check_ns = used;
+        w->checked_at_ns = dog.looked_at_ns;
+    }
+    return !w->has_computed;
 }
 
 static void send_kill(struct esi_worker *w)
@@ -202,16 +218,36 @@ static uint64_t report_after_ns(void)
     return esi_node.is_driven && !esi_node.is_sim ? REPORT_DRIVEN_AFTER_NS : REPORT_AFTER_NS;
 }
 
-/* Asks a running thread for its place in the code. True: the answer is there, or the watchdog has waited long
- * enough. */
+/* A signal makes a blocking call fail with EINTR, also one that is over and only waits for a core. So the thread
+ * must have computed since the report became due, and must still do so. Without /proc its clock must run now. */
+static bool surely_computes(struct esi_worker *w)
+{
+    if (used_ns(w->tid) - w->used_at_place_ns < PLACE_AFTER_NS)
+        return false;
+    const enum esi_thread_state state = esi_thread_state_of(w->tid);
+    if (state != ESI_THREAD_UNKNOWN)
+        return state == ESI_THREAD_RUNNABLE;
+    const int64_t before_ns = esi_thread_cpu_ns(w->tid);
+    return esi_thread_cpu_ns(w->tid) > before_ns;
+}
+
+/* Asks a thread that computes for its place in the code. True: the answer is there, or the watchdog has waited
+ * long enough. */
 static bool has_told_its_place(struct esi_worker *w)
 {
     if (!w->place_since_ns) {
         w->place_since_ns = dog.lived_ns;
+        w->used_at_place_ns = used_ns(w->tid);
+        w->is_asked_for_place = false;
         atomic_store_explicit(&w->interrupted_at, 0, memory_order_relaxed);
     }
     if (w->interrupted_at || dog.lived_ns - w->place_since_ns >= PLACE_WAIT_NS)
         return true;
+    if (!surely_computes(w))
+        return false;
+    if (!w->is_asked_for_place) /* it needs a core once more */
+        w->place_since_ns = dog.lived_ns;
+    w->is_asked_for_place = true;
     /* A signal that cannot be sent (ulimit -i) is sent at the next tick. want_place is only a request: no
      * other data depends on its order. */
     if (!atomic_exchange_explicit(&w->want_place, 1, memory_order_release) &&
@@ -286,10 +322,15 @@ static void look_at_kill(struct esi_worker *w, struct esi_process *p, uint64_t r
     }
     if (!w->kill_since_ns) {
         w->kill_since_ns = dog.lived_ns;
+        w->must_end = false;
         atomic_store_explicit(&w->interrupted_at, 0, memory_order_relaxed);
     }
     uint64_t waited = dog.lived_ns - w->kill_since_ns;
     if (waited < KILL_AFTER_NS)
+        return;
+    /* An exit signal that is trapped or ignored must not interrupt a call. */
+    w->must_end = w->must_end || esi_worker_must_end(w);
+    if (!w->must_end)
         return;
     if (waited > KILL_AFTER_NS + STRAND_AFTER_NS && !atomic_load_explicit(&w->holds, memory_order_relaxed))
         strand(w, ran_ns);
@@ -300,7 +341,7 @@ static void look_at_kill(struct esi_worker *w, struct esi_process *p, uint64_t r
 /* Call when the process has not come back since the last check: does its thread sleep in the kernel now? */
 static bool is_blocked(struct esi_worker *w)
 {
-    if (atomic_load_explicit(&w->in_runtime, memory_order_relaxed) || !esi_thread_is_blocked(w->tid))
+    if (atomic_load_explicit(&w->in_runtime, memory_order_relaxed) || !seems_blocked(w))
         return false;
     dog.saw_blocked = true;
     return true;
@@ -325,8 +366,7 @@ static void look_at_question(struct esi_worker *w, uint64_t ran_ns)
     uint64_t used = used_ns(w->tid);
     if (!w->used_when_asked_ns)
         w->used_when_asked_ns = used;
-    if (used - w->used_when_asked_ns >= ANSWER_AFTER_NS ||
-        (ran_ns >= HANDOVER_NS && esi_thread_is_blocked(w->tid)))
+    if (used - w->used_when_asked_ns >= ANSWER_AFTER_NS || (ran_ns >= HANDOVER_NS && seems_blocked(w)))
         esi_worker_answer_for(w);
 }
 
@@ -357,8 +397,7 @@ static void watchdog_lower_priority(struct esi_worker *w, uint64_t ran_ns)
 static void watchdog_count_tick(struct esi_worker *w, struct esi_scheduler *scheduler, uint64_t used)
 {
     uint32_t ticks = atomic_load_explicit(&scheduler->turn_ticks, memory_order_relaxed);
-    if (ticks + 1 == ESI_TICKS_A_TURN && used - w->used_at_tick_ns < ESI_TURN_NS / 2 &&
-        !esi_thread_is_blocked(w->tid))
+    if (ticks + 1 == ESI_TICKS_A_TURN && used - w->used_at_tick_ns < ESI_TURN_NS / 2 && !seems_blocked(w))
         return;
     w->used_at_tick_ns = used;
     /* It fails if another turn has begun. */

@@ -141,7 +141,6 @@ struct esi_worker {
     bool may_be_lowered; /* from a hand-over until it is a spare; guarded by `handover` */
     bool is_sleeping;
     uint32_t quiet_slice; /* only the worker uses it: `slice` when it last reported what it ran (quiet.c) */
-    _Atomic(uintptr_t) awaited_lock; /* by esi_lock_of_context(), where the handler gave the place; relaxed */
     /* retire.c; only the worker uses them */
     int retire_tries;
     uint64_t retire_retry_ns, retire_wait_ns;
@@ -156,6 +155,12 @@ struct esi_worker {
     uint64_t used_when_seen_ns;    /* and when this slice was first seen */
     uint64_t check_priority_at_ns; /* counted from then */
     uint64_t check_lock_at_ns;     /* counted from then */
+    uint64_t used_at_place_ns;     /* processor time when the report of a long run became due */
+    /* without /proc: the processor time at the check of that time, and whether it had grown */
+    uint64_t used_at_check_ns, checked_at_ns;
+    bool has_computed;
+    bool must_end; /* the signal that waits since `kill_since_ns` ends the process */
+    bool is_asked_for_place;
     bool is_reported;
     /* The following fields keep their values when the memory is used for another thread. A process that ran
      * on the earlier worker, or a thread that wakes such a process, may have a pointer to it and may use one

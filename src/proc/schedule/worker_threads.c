@@ -470,6 +470,22 @@ static bool must_end(struct esi_process *p)
     return esi_signals_must_end(p);
 }
 
+static void see_must_end(struct esi_worker *w, void *answer)
+{
+    struct esi_process *p = atomic_load_explicit(&w->current, memory_order_relaxed);
+    if (!p || atomic_load_explicit(&w->slice, memory_order_relaxed) != w->seen_slice || !must_end(p))
+        return;
+    atomic_fetch_or_explicit(&p->flags, ESI_FLAG_EXIT_SENT, memory_order_seq_cst);
+    *(bool *)answer = true;
+}
+
+bool esi_worker_must_end(struct esi_worker *w)
+{
+    bool answer = false;
+    esi_worker_look_at(w, see_must_end, &answer);
+    return answer;
+}
+
 /* Takes a process that must end off the list of those that wait for the thread of `w`; NULL: there is none. A
  * process pinned by es_pin() stays: its resources may belong to that thread. */
 static struct esi_process *take_killed(struct esi_worker *w, bool is_stuck)

@@ -77,7 +77,7 @@ static int objects_find_unchecked(struct dl_phdr_info *info, size_t size, void *
         path + length + 1);
 }
 
-/* Returns a number that grows with the number of threads. */
+/* Returns a number that grows with the number of threads. 0: it is not known. */
 static nlink_t probe_count_tasks(void)
 {
     struct stat status;
@@ -104,7 +104,7 @@ static es_err probe_try(const char *variable)
         error = (es_err)dl_iterate_phdr(objects_find_unchecked, &objects);
     if (error == ES_OK)
         error = esi_probe_application(&loaded, version, &application);
-    if (error == ES_OK && probe_count_tasks() == tasks) { /* a new thread would lose its code */
+    if (error == ES_OK && tasks && probe_count_tasks() == tasks) { /* a new thread would lose its code */
         esi_module_retire(&loaded);
         (void)esi_module_unload(&loaded.objects);
     }
