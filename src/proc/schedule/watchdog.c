@@ -5,8 +5,8 @@
  * every 2 ms, and sleeps while none does. Its ticks end turns. What it does about a worker whose process has not
  * come back:
  *
- *   blocked in the kernel at two checks in a row, or a tick after its turn while a timer is due, or for 4 ms while
- *   others wait in its queue, or for 10 ms:
+ *   blocked in the kernel after 2 ms, or a tick after its turn while a timer is due, or for 4 ms while others wait
+ *   in its queue, or for 10 ms:
  *                  its scheduler goes to a spare thread (worker_threads.c). A second later a report names the
  *                  process, its place in the code, and how long it ran. A node that the program's loop drives
  *                  stays in that thread: there the report comes after 100 ms, and nothing else happens
@@ -22,6 +22,9 @@
  *   others wait to continue in its thread, because foreign code is on their stacks, and a signal that ends
  *   them has arrived:
  *                  they end in another thread
+ *
+ * While it finds blocked threads and processes wait in a queue, it checks the holders of the schedulers between its
+ * ticks too, and a thread that is blocked at such a check loses its scheduler.
  *
  * The watchdog also ensures that a worker reads the poller while others compute, it finds a successor for a
  * thread that retires (retire.h), and it checks for cycles of waiting processes after a process has run.
@@ -56,11 +59,13 @@
 #include "proc/schedule/scheduler.h"
 #include "proc/schedule/stranded.h"
 
-/* SOON_NS: after a check that found a blocked process the next one comes soon. Where one process blocks,
- * others follow, each on the scheduler that the one before had. */
+/* Where one process blocks, others follow, each on the scheduler that the one before had. So after the hand-over
+ * from a blocked thread, QUICK_CHECKS quick checks follow. The kernel adds its timer slack of 50 us to QUICK_NS. */
 enum {
     TICK_NS = 2000000,
-    SOON_NS = 200000,
+    QUICK_NS = 10000,
+    QUICK_CHECKS = 32,
+    EAGER_CHECKS = 16, /* the first of them, which need to see a blocked thread only once */
     HANDOVER_NS = 10000000,
     HANDOVER_FROM_A_QUEUE_NS = 4000000,
     ANSWER_AFTER_NS = 5000000,
@@ -90,8 +95,7 @@ static struct {
     _Atomic(pid_t) tid;
     bool is_started;
     bool has_short_slices;
-    bool saw_blocked; /* in the current check */
-    bool is_soon;     /* the check before saw that, so this one is early */
+    int quick_checks; /* that are left */
     bool is_tick;     /* this check counts for turns */
     uint64_t tick_ns; /* of the last one that did */
     uint64_t looked_at_ns, lived_ns;
@@ -338,13 +342,10 @@ static void look_at_kill(struct esi_worker *w, struct esi_process *p, uint64_t r
         esi_worker_interrupt(w, w->seen_slice, send_kill);
 }
 
-/* Call when the process has not come back since the last check: does its thread sleep in the kernel now? */
+/* Is the code of the process blocked, and not the runtime? */
 static bool is_blocked(struct esi_worker *w)
 {
-    if (atomic_load_explicit(&w->in_runtime, memory_order_relaxed) || !seems_blocked(w))
-        return false;
-    dog.saw_blocked = true;
-    return true;
+    return !atomic_load_explicit(&w->in_runtime, memory_order_relaxed) && seems_blocked(w);
 }
 
 /* The process computes: must it give its scheduler up now? The more such processes come one after the other,
@@ -372,12 +373,51 @@ static void look_at_question(struct esi_worker *w, uint64_t ran_ns)
 
 /* From the first hand-over on, more threads may compute than there are cores. With the usual time slices the
  * watchdog would wait behind several of them, for a tick of the kernel each. */
-static void watchdog_hand_over(struct esi_worker *w)
+static bool watchdog_hand_over(struct esi_worker *w)
 {
-    if (!esi_worker_hand_over(w) || dog.has_short_slices)
-        return;
-    esi_thread_set_short_slices(true);
+    if (!esi_worker_hand_over(w))
+        return false;
+    if (!dog.has_short_slices)
+        esi_thread_set_short_slices(true);
     dog.has_short_slices = true;
+    return true;
+}
+
+/* A scheduler with an empty queue would steal from another one. */
+static bool some_process_waits(void)
+{
+    for (int i = 0; i < esi_node.scheduler_count; i++)
+        if (esi_scheduler_waiting(&esi_node.schedulers[i]))
+            return true;
+    return false;
+}
+
+/* `is_confirmed`: an earlier check has seen the same turn. Short waits for a lock are seldom seen twice, so they do
+ * not keep the quick checks going. */
+static void watchdog_hand_over_blocked(struct esi_worker *w, bool is_confirmed)
+{
+    const bool is_awaited = some_process_waits();
+    if (watchdog_hand_over(w) && is_confirmed && is_awaited)
+        dog.quick_checks = QUICK_CHECKS;
+}
+
+/* No two ticks see the same call of a millisecond or less. So a quick check follows if the thread has mostly not
+ * computed since the last tick, and is blocked now. */
+static void watchdog_suspect(struct esi_worker *w, struct esi_scheduler *scheduler, uint64_t used)
+{
+    if (!dog.quick_checks && used - w->used_at_tick_ns < ESI_TURN_NS / 2 &&
+        esi_scheduler_waiting(scheduler) > 0 && is_blocked(w))
+        dog.quick_checks = 1;
+}
+
+/* Takes the scheduler of `w` away if its process has kept it for too long. */
+static void watchdog_check_holder(struct esi_worker *w, struct esi_scheduler *scheduler, uint64_t ran_ns)
+{
+    const bool is_due = has_had_its_time(scheduler, ran_ns);
+    if ((is_due || ran_ns >= TICK_NS) && is_blocked(w))
+        watchdog_hand_over_blocked(w, true);
+    else if (is_due)
+        watchdog_hand_over(w);
 }
 
 /* Only a thread that has computed gets a lower priority. One that has waited for a core would then wait ten times
@@ -419,16 +459,18 @@ static bool watchdog_look_at(struct esi_worker *w, uint64_t now)
     struct esi_process *p = atomic_load_explicit(&w->current, memory_order_relaxed);
     if (!p)
         return false;
-    /* A driven node stays in its driver's thread, even if other processes wait. */
     struct esi_scheduler *scheduler = atomic_load_explicit(&w->holds, memory_order_relaxed);
     const uint64_t used = scheduler ? used_ns(w->tid) : 0;
     if (!ran_ns)
         w->used_when_seen_ns = used;
+    /* A driven node stays in its driver's thread, even if other processes wait. */
+    const bool may_hand_over = scheduler && !esi_node.is_driven;
+    if (may_hand_over && ran_ns < TICK_NS)
+        watchdog_suspect(w, scheduler, used);
     if (scheduler && dog.is_tick)
         watchdog_count_tick(w, scheduler, used);
-    if (ran_ns && !esi_node.is_driven && scheduler &&
-        (has_had_its_time(scheduler, ran_ns) || ((ran_ns >= TICK_NS || dog.is_soon) && is_blocked(w))))
-        watchdog_hand_over(w);
+    if (may_hand_over && ran_ns)
+        watchdog_check_holder(w, scheduler, ran_ns);
     if (ran_ns && !atomic_load_explicit(&w->holds, memory_order_relaxed))
         watchdog_lower_priority(w, ran_ns);
     if (ran_ns && (atomic_load_explicit(&p->flags, memory_order_relaxed) & ESI_FLAG_ASKED))
@@ -511,8 +553,6 @@ static bool look_at_all(void)
 {
     uint64_t now = esi_clock_now_ns();
     live_on(now, LOOK_COUNTS_NS);
-    dog.is_soon = dog.saw_blocked;
-    dog.saw_blocked = false;
     dog.is_tick = now - dog.tick_ns >= ESI_TURN_NS;
     if (dog.is_tick)
         dog.tick_ns = now;
@@ -527,6 +567,37 @@ static bool look_at_all(void)
     watchdog_report_locks(now);
     watchdog_check_stranded(now);
     return is_busy;
+}
+
+static void watchdog_check_quickly(void)
+{
+    const bool is_eager = dog.quick_checks > QUICK_CHECKS - EAGER_CHECKS;
+    live_on(esi_clock_now_ns(), LOOK_COUNTS_NS);
+    dog.quick_checks--;
+    if (!some_process_waits())
+        return;
+    for (int i = 0; i < esi_node.scheduler_count; i++) {
+        struct esi_worker *w = atomic_load_explicit(&esi_node.schedulers[i].holder, memory_order_acquire);
+        if (!w || !atomic_load_explicit(&w->holds, memory_order_relaxed))
+            continue;
+        const bool was_seen = running_for(w) > 0;
+        if (!was_seen)
+            w->used_when_seen_ns = used_ns(w->tid);
+        if ((was_seen || is_eager) && is_blocked(w))
+            watchdog_hand_over_blocked(w, was_seen);
+    }
+}
+
+/* Waits until the next tick, or until another thread wakes the watchdog. */
+static void watchdog_pause(uint64_t pause_ns)
+{
+    const uint64_t tick_ns = esi_active_promise(esi_clock_now_ns() + pause_ns);
+    while (dog.quick_checks && esi_clock_now_ns() < tick_ns) {
+        if (esi_park_wait(&dog.park, esi_clock_now_ns() + QUICK_NS))
+            return;
+        watchdog_check_quickly();
+    }
+    esi_park_wait(&dog.park, tick_ns);
 }
 
 /* Is a scheduler awake? Then its worker may begin to run a process after the check. */
@@ -574,6 +645,7 @@ static void watchdog_main(void *argument)
     int quiet = 0;
     dog.tid = esi_thread_id();
     dog.has_short_slices = false;
+    dog.quick_checks = 0;
     while (!atomic_load_explicit(&dog.is_stopping, memory_order_acquire)) {
         if (atomic_exchange(&dog.wants_update, false) && dog.attach)
             dog.attach->update(atomic_exchange(&dog.is_signalled, false));
@@ -584,9 +656,7 @@ static void watchdog_main(void *argument)
             quiet++;
         const uint64_t check_ns = watchdog_check_cycles(true);
         if (quiet < QUIET_TICKS) {
-            const uint64_t pause_ns = is_busy ? ESI_TURN_NS : TICK_NS;
-            const uint64_t wake_ns = esi_clock_now_ns() + (dog.saw_blocked ? SOON_NS : pause_ns);
-            esi_park_wait(&dog.park, esi_active_promise(wake_ns));
+            watchdog_pause(is_busy ? ESI_TURN_NS : TICK_NS);
             continue;
         }
         /* seq_cst: is_asleep is set before the watchdog reads which schedulers are awake; a worker first
