@@ -5,6 +5,7 @@ module_sources = files(
   'attach/relay.c',
   'attach/session.c',
   'descriptors.c',
+  'doctor/blocks_often.c',
   'doctor/crash_loops.c',
   'doctor/diagnose.c',
   'doctor/doctor.c',

@@ -8,7 +8,8 @@ module_thread_tests = ['sessions']
 observe_python = import('python').find_installation()
 observe_fixture = {'dependencies': engset_dep, 'c_args': '-g', 'override_options': unoptimized}
 observe_test = {'suite': 'observe', 'env': test_env, 'timeout': test_timeout}
-troubled = executable('troubled', 'fixtures/troubled.c', kwargs: observe_fixture)
+observe_client = shared_library('test_client', 'fixtures/client.c')
+troubled = executable('troubled', 'fixtures/troubled.c', link_with: observe_client, kwargs: observe_fixture)
 inspected = executable('inspected', 'fixtures/inspected.c', kwargs: observe_fixture)
 
 test('observe/processes', observe_python, args: [files('test_processes.py'), inspected], kwargs: observe_test)

@@ -94,6 +94,19 @@ class Doctor(unittest.TestCase):
         with start('yielder poller ticker') as node:
             self.expect(node, at('spinning', 'yielder'), at('spinning', 'poller'))
 
+    def test_a_function_that_blocks_often_is_named_with_its_cure(self):
+        with start('napper=8 client=8 ticker') as node:
+            def found():
+                findings = node.query('doctor', duration_ms=1000)['findings']
+                return {each['processes'][0]['name']: each for each in findings if each['kind'] == 'blocking'}
+            often = support.soon(lambda: len(seen := found()) >= 2 and seen)
+        self.assertEqual(set(often), {'napper', 'client'})
+        for name, finding in often.items():
+            self.assertRegex(finding['text'], rf'troubled\.c:{LINES[name]} \({name}_main\).* \d+ times a second')
+        self.assertIn('in read(2) of libtest_client.so', often['client']['text'])
+        self.assertIn('es_cooperate("libtest_client.so")', often['client']['hint'])
+        self.assertRegex(often['napper']['hint'], r'^Use ES_BLOCKING \{ \} .* \.blocks = true')
+
     def test_it_answers_while_all_schedulers_are_stuck(self):
         with start('hoarder ticker stuck=300') as node:
             support.soon(lambda: 258 in [each['count'] for each in node.query('doctor', duration_ms=500)['findings']])

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <sys/param.h>
+#include "observe/doctor/blocks_often.h"
 #include "observe/doctor/crash_loops.h"
 #include "observe/doctor/lock_waits.h"
 #include "observe/doctor/node_limits.h"
@@ -95,7 +96,8 @@ static const struct {
     const char *kind, *advice;
 } diagnoses[] = {
     [ESI_DIAGNOSIS_BLOCKED] =
-        {"blocked", "It holds a thread. Use Engset's sockets, files and mutexes, or es_blocking()."},
+        {"blocked",
+         "It holds a thread. Use Engset's sockets, files and mutexes, es_cooperate() or es_blocking()."},
     [ESI_DIAGNOSIS_SPINNING] =
         {"spinning", "Unless it is meant to compute for so long, look for a loop that does not end."},
     [ESI_DIAGNOSIS_MESSAGE_LIMIT] = {"limit", "At .message_limit, its .message_limit_policy applies."},
@@ -225,6 +227,7 @@ void esi_answer_doctor(struct esi_query *query)
     cycles_report(&finding, sampling->cycles, sampling->cycle_count);
     esi_doctor_report_lock_waits(&finding, sampling);
     suspects_report(&finding, sampling);
+    esi_doctor_report_blocks_often(&finding, &sampling->blocked, duration_ms);
     esi_doctor_report_stranded(&finding);
     esi_doctor_report_crash_loops(&finding);
     esi_doctor_report_limits(&finding);

@@ -387,7 +387,10 @@ struct esi_sampling *esi_sampling_new(struct esi_query *query, int64_t duration_
     }
     sampler->out = sampling;
     sampler->processes_min = INT64_MAX;
-    if (!sampler_run(sampler, query, duration_ms))
+    esi_blocked_tally_open(&sampling->blocked);
+    const bool is_done = sampler_run(sampler, query, duration_ms);
+    esi_blocked_tally_close(&sampling->blocked);
+    if (!is_done)
         esi_sampling_free(&sampling);
     free(sampler->candidates);
     free(sampler);

@@ -5,6 +5,7 @@
 #include "deadlock/report_text.h"
 #include "observe/doctor/diagnose.h"
 #include "observe/query.h"
+#include "proc/schedule/blocked_calls.h"
 
 enum { ESI_SUSPECTS_MAX = 1000, ESI_SAMPLED_CYCLES_MAX = 1000 };
 
@@ -16,6 +17,7 @@ struct esi_sampling {
     bool is_cut; /* there were more suspects */
     struct esi_suspect suspects[ESI_SUSPECTS_MAX];
     struct esi_cycle *cycles[ESI_SAMPLED_CYCLES_MAX];
+    struct esi_blocked_tally blocked;
 };
 
 /* Takes `duration_ms`. NULL: the query has failed. */

@@ -119,6 +119,12 @@ uintptr_t esi_place_of_running(struct esi_frame frame, struct esi_stack_span sta
     return esi_place_for_people(pc, function);
 }
 
+uintptr_t esi_place_of_blocked(struct esi_frame frame, struct esi_stack_span stack, void (*function)(void))
+{
+    const uintptr_t pc = place_unwind(frame, stack, true);
+    return pc ? esi_place_for_people(pc, function) : frame.pc;
+}
+
 static bool read_state(pid_t tid, char *bytes, size_t size)
 {
     char path_bytes[64];

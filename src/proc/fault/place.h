@@ -16,6 +16,9 @@ bool esi_place_of(pid_t tid, struct esi_stack_span stack, void (*function)(void)
  * as above. For a process without marked code it is the place of the interruption. Async-signal-safe. */
 uintptr_t esi_place_of_running(struct esi_frame frame, struct esi_stack_span stack, void (*function)(void));
 
+/* The same for a thread that is blocked at `frame`. */
+uintptr_t esi_place_of_blocked(struct esi_frame frame, struct esi_stack_span stack, void (*function)(void));
+
 /* The name of a system call, or NULL. */
 const char *esi_system_call_name(long number);
 

@@ -55,6 +55,7 @@
 #include "proc/fault/place.h"
 #include "proc/fault/report.h"
 #include "proc/schedule/active_time.h"
+#include "proc/schedule/blocked_calls.h"
 #include "proc/schedule/placement.h"
 #include "proc/schedule/scheduler.h"
 #include "proc/schedule/stranded.h"
@@ -397,7 +398,13 @@ static bool some_process_waits(void)
 static void watchdog_hand_over_blocked(struct esi_worker *w, bool is_confirmed)
 {
     const bool is_awaited = some_process_waits();
-    if (watchdog_hand_over(w) && is_confirmed && is_awaited)
+    struct esi_blocked_call call;
+    const bool is_counted = esi_blocked_call_find(w, &call);
+    if (!watchdog_hand_over(w))
+        return;
+    if (is_counted)
+        esi_blocked_call_count(&call);
+    if (is_confirmed && is_awaited)
         dog.quick_checks = QUICK_CHECKS;
 }
 

@@ -1,0 +1,42 @@
+/* proc/schedule/blocked_calls.h - counts the calls in which blocked threads lose their schedulers.
+ *
+ * The watchdog finds the place of such a call only while a tally is open. */
+#ifndef PROC_SCHEDULE_BLOCKED_CALLS_H
+#define PROC_SCHEDULE_BLOCKED_CALLS_H
+
+#include "proc/process/label.h"
+#include "proc/schedule/worker.h"
+
+enum { ESI_BLOCKED_PLACES_MAX = 256 };
+
+struct esi_blocked_call {
+    uintptr_t place;  /* in marked code; the function of the process if the system call is hidden */
+    long system_call; /* or ESI_SYSTEM_CALL_HIDDEN */
+    /* the library that waits there for a socket, and that es_cooperate() can serve; or "" */
+    char socket_library[48];
+    uint64_t id, name; /* of the process */
+    char label[ESI_LABEL_BYTES];
+};
+
+/* Keeps the first call of each place. When it is full, new places are not counted. */
+struct esi_blocked_tally {
+    struct esi_list in_open;
+    size_t place_count;
+    struct esi_blocked_place {
+        struct esi_blocked_call call;
+        int64_t count;
+    } places[ESI_BLOCKED_PLACES_MAX];
+};
+
+/* The caller may read `tally` after it has closed it. Call from: a thread outside the runtime. */
+void esi_blocked_tally_open(struct esi_blocked_tally *tally);
+void esi_blocked_tally_close(struct esi_blocked_tally *tally);
+
+/* Finds the call in which `worker` is blocked. False: no tally is open, or the thread is in no system call. Call
+ * from: the watchdog. */
+bool esi_blocked_call_find(struct esi_worker *worker, struct esi_blocked_call *out);
+
+/* Counts `call` in all open tallies. Call from: the watchdog. */
+void esi_blocked_call_count(const struct esi_blocked_call *call);
+
+#endif
