@@ -118,9 +118,10 @@ bool esi_worker_look_at(struct esi_worker *worker, void (*look)(struct esi_worke
  * `worker` is in the runtime. The watchdog. */
 bool esi_worker_must_end(struct esi_worker *worker);
 
-/* Calls send(worker) and returns true if `worker` is still in its turn number `slice`. That turn cannot end
- * meanwhile, so a signal that `send` sends reaches no other process. The watchdog. */
-bool esi_worker_interrupt(struct esi_worker *worker, uint32_t slice, void (*send)(struct esi_worker *));
+/* Calls send_signal(worker) and returns true if `worker` is still in its turn number `slice`. That turn cannot end
+ * meanwhile, so the signal reaches no other process. The watchdog. */
+bool esi_worker_interrupt(struct esi_worker *worker, uint32_t slice,
+                          void (*send_signal)(struct esi_worker *));
 
 /* Processes may wait to go on in the thread of `worker` while another process occupies it. Those that were
  * told to end meanwhile end in another thread: their code does not go on. This does not apply to a process

@@ -413,7 +413,7 @@ bool esi_worker_look_at(struct esi_worker *w, void (*look)(struct esi_worker *, 
     return is_caught;
 }
 
-bool esi_worker_interrupt(struct esi_worker *w, uint32_t slice, void (*send)(struct esi_worker *))
+bool esi_worker_interrupt(struct esi_worker *w, uint32_t slice, void (*send_signal)(struct esi_worker *))
 {
     pthread_mutex_lock(&w->handover);
     const uint32_t before = atomic_load_explicit(&w->lost, memory_order_relaxed);
@@ -423,7 +423,7 @@ bool esi_worker_interrupt(struct esi_worker *w, uint32_t slice, void (*send)(str
     const bool sends =
         (is_lost || is_caught) && atomic_load_explicit(&w->slice, memory_order_relaxed) == slice;
     if (sends)
-        send(w);
+        send_signal(w);
     if (is_caught)
         atomic_store_explicit(&w->lost, before, memory_order_release); /* as in esi_worker_look_at() */
     pthread_mutex_unlock(&w->handover);
