@@ -155,6 +155,34 @@ LIBRARY_STORY(messages_and_trapped_exits_do_not_disturb_the_call)
     EXPECT(has_outlived_a_wait);
 }
 
+static _Atomic(bool) is_in_call;
+
+static void blocks_and_then_reads(void)
+{
+    EXPECT(es_own(pair, destructor) == ES_OK);
+    is_in_call = true;
+    library_unnamed()->insist(pair[0]);
+    LIB.ask(pair[0]);
+    has_returned = true;
+}
+
+LIBRARY_STORY(a_stranded_process_ends_in_its_next_call_of_the_library)
+{
+    destructor_count = 0;
+    has_returned = is_in_call = false;
+    pair_open();
+    const es_pid pid = es_spawn(blocks_and_then_reads);
+    while (!is_in_call)
+        es_yield();
+    es_send_exit(pid, es_am_kill);
+    wait_for_end(pid);
+    pair_answer();
+    for (const int64_t deadline_ns = soon(); destructor_count == 0 && es_now_ns() < deadline_ns;)
+        es_sleep(1);
+    EXPECT(destructor_count == 1);
+    EXPECT(!has_returned);
+}
+
 enum { CROWD = 200 };
 
 static void calls_for_ever(void)
@@ -192,6 +220,7 @@ int main(void)
         cmocka_unit_test(the_reason_stays_that_of_the_kill),
         cmocka_unit_test(a_suspended_process_is_killed_too),
         cmocka_unit_test(messages_and_trapped_exits_do_not_disturb_the_call),
+        cmocka_unit_test(a_stranded_process_ends_in_its_next_call_of_the_library),
         cmocka_unit_test(a_crowd_that_is_killed_at_any_moment_leaves_nothing),
     };
     return cmocka_run_group_tests(tests, name_libraries, NULL);

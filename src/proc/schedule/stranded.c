@@ -61,6 +61,7 @@ static void stranded_reopen(struct esi_process *p)
     /* relaxed: esi_inbox_open() publishes both. The watchdog must not interrupt the destructors. */
     atomic_fetch_or_explicit(&p->origin, ESI_ORIGIN_STRANDED, memory_order_relaxed);
     atomic_fetch_and_explicit(&p->flags, ~(uint32_t)ESI_FLAG_EXIT_SENT, memory_order_relaxed);
+    p->waits_in_library = false; /* it has ended for the others: its code must not go on */
     esi_process_show(p, ES_STATE_RUNNING);
     esi_inbox_open(&p->inbox);
 }
