@@ -1,6 +1,7 @@
 /* cooperate.c - proves which libraries es_cooperate() takes, and in which thread they wait and go on. */
 #include <dlfcn.h>
 #include "cooperating.h"
+#include "proc/schedule/schedule.h"
 
 static int (*volatile asking)(int fd);
 static _Atomic(int) answer, thread_before, thread_after;
@@ -83,6 +84,26 @@ LIBRARY_STORY(a_named_library_waits_and_another_one_blocks)
     expect_it_waits(LIB.ask);
     expect_it_waits(LIB.ask_fortified);
     expect_it_blocks(library_unnamed()->ask);
+}
+
+static _Atomic(bool) has_others_run;
+
+static void notes_that_it_runs(void)
+{
+    has_others_run = true;
+}
+
+/* Without a turn for others it would take the watchdog to let them run, and a second thread. */
+LIBRARY_STORY(calls_that_never_have_to_wait_let_other_processes_run)
+{
+    char byte;
+    pair_open();
+    pair_answer();
+    has_others_run = false;
+    es_spawn(notes_that_it_runs);
+    for (int i = 0; i < ESI_BUDGET / 5; i++)
+        EXPECT(LIB.recv(pair[0], &byte, 1, MSG_PEEK) == 1);
+    EXPECT(has_others_run);
 }
 
 /* ---- locks ---- */
@@ -244,6 +265,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_what_cannot_cooperate_is_refused_with_the_cause),
         cmocka_unit_test(a_named_library_waits_and_another_one_blocks),
+        cmocka_unit_test(calls_that_never_have_to_wait_let_other_processes_run),
         cmocka_unit_test(a_wait_blocks_the_thread_only_while_the_process_holds_a_lock),
         cmocka_unit_test(a_library_that_waits_under_its_own_mutex_finishes_all_its_calls),
         cmocka_unit_test(after_a_forced_move_a_timeout_is_in_the_errno_that_the_library_reads),

@@ -4,46 +4,46 @@
 #include <sys/socket.h>
 #include "port/cooperate/wait.h"
 
-/* connect(2) has no flag against blocking. Returns 0 or errno. */
-static int connect_begin(int fd, const struct sockaddr *address, socklen_t size)
+/* The socket has O_NONBLOCK. A later call gives the result of the first, and leaves the socket as a blocking call
+ * would. Returns 0 or errno. */
+static int connect_try(int fd, const struct sockaddr *address, socklen_t size)
 {
-    const int flags = fcntl(fd, F_GETFL);
-    if (flags < 0 || fcntl(fd, F_SETFL, flags | O_NONBLOCK) != 0)
-        return *es_errno();
-    const int code = connect(fd, address, size) == 0 ? 0 : *es_errno();
-    (void)fcntl(fd, F_SETFL, flags); /* it fails only if `fd` was closed */
+    return connect(fd, address, size) == 0 ? 0 : *es_errno();
+}
+
+static int connect_until_done(int fd, const struct sockaddr *address, socklen_t size)
+{
+    int code = connect_try(fd, address, size);
+    if (code == EINPROGRESS) /* on loopback it is done by now */
+        code = connect_try(fd, address, size);
+    const bool is_queue_full = code == EAGAIN && address->sa_family == AF_UNIX;
+    if (code != EALREADY && !is_queue_full)
+        return code;
+    const uint64_t until_ns = esi_cooperate_socket_until(fd, SO_SNDTIMEO);
+    for (const int pending = code; code == pending; code = connect_try(fd, address, size)) {
+        if (esi_clock_now_ns() >= until_ns)
+            return is_queue_full ? EAGAIN : EINPROGRESS;
+        /* No event tells when the queue of a Unix socket has space again. */
+        code = is_queue_full ? esi_cooperate_wait(NULL, 0, MIN(until_ns, esi_clock_now_ns() + ESI_NS_PER_MS))
+                             : esi_cooperate_wait(&(struct pollfd){.fd = fd, .events = POLLOUT}, 1, until_ns);
+        if (code == ECONNRESET)
+            break;
+    }
     return code;
 }
 
-static int connect_finish(int fd, const struct sockaddr *address, socklen_t size, uint64_t until_ns)
-{
-    const int code = esi_cooperate_wait_ready(fd, POLLOUT, until_ns);
-    if (code != 0)
-        return code == EAGAIN ? EINPROGRESS : code;
-    /* A second call gives the result of the first, and leaves the socket as a blocking call would. */
-    const int result = connect_begin(fd, address, size);
-    return result == EISCONN ? 0 : result;
-}
-
+/* connect(2) has no flag against blocking. */
 static int connection_connect(int fd, const struct sockaddr *address, socklen_t size)
 {
     const enum esi_library_mode mode = esi_library_mode();
     if (mode == ESI_LIBRARY_FAILS)
         return esi_cooperate_fail(ECONNRESET);
-    if (mode == ESI_LIBRARY_BLOCKS || !esi_cooperate_is_blocking(fd))
-        return connect(fd, address, size);
     const int saved_errno = *es_errno();
-    const uint64_t until_ns = esi_cooperate_socket_until(fd, SO_SNDTIMEO);
-    int code = connect_begin(fd, address, size);
-
-    /* No event tells when the queue of a Unix socket has space again. */
-    while (code == EAGAIN && address->sa_family == AF_UNIX && esi_clock_now_ns() < until_ns) {
-        code = esi_cooperate_wait(NULL, 0, MIN(until_ns, esi_clock_now_ns() + ESI_NS_PER_MS));
-        if (code != ECONNRESET)
-            code = connect_begin(fd, address, size);
-    }
-    if (code == EINPROGRESS || code == EALREADY)
-        code = connect_finish(fd, address, size, until_ns);
+    const int flags = mode == ESI_LIBRARY_WAITS ? fcntl(fd, F_GETFL) : -1;
+    if (flags < 0 || (flags & O_NONBLOCK) || fcntl(fd, F_SETFL, flags | O_NONBLOCK) != 0)
+        return connect(fd, address, size);
+    const int code = connect_until_done(fd, address, size);
+    (void)fcntl(fd, F_SETFL, flags); /* it fails only if `fd` was closed */
     *es_errno() = code ? code : saved_errno;
     return code ? -1 : 0;
 }
@@ -55,13 +55,27 @@ static bool is_listening(int fd)
     return getsockopt(fd, SOL_SOCKET, SO_ACCEPTCONN, &value, &size) == 0 && value;
 }
 
+/* Returns 0 when accept(2) will not block, or errno. */
+static int accept_wait(int fd)
+{
+    struct pollfd one = {.fd = fd, .events = POLLIN};
+    int code = esi_cooperate_charge(fd);
+    if (code != 0 || poll(&one, 1, 0) > 0 || !esi_cooperate_is_blocking(fd) || !is_listening(fd))
+        return code;
+    const uint64_t until_ns = esi_cooperate_socket_until(fd, SO_RCVTIMEO);
+    do
+        code = esi_cooperate_wait(&one, 1, until_ns);
+    while (code == 0 && poll(&one, 1, 0) <= 0);
+    return code;
+}
+
 /* Others may share the socket, so its flags stay. If one of them takes the connection first, the thread blocks. */
 static int connection_accept4(int fd, struct sockaddr *address, socklen_t *size, int flags)
 {
     const enum esi_library_mode mode = esi_library_mode();
-    int code = mode == ESI_LIBRARY_FAILS ? ECONNRESET : 0;
-    if (mode == ESI_LIBRARY_WAITS && esi_cooperate_is_blocking(fd) && is_listening(fd))
-        code = esi_cooperate_wait_ready(fd, POLLIN, esi_cooperate_socket_until(fd, SO_RCVTIMEO));
+    if (mode == ESI_LIBRARY_FAILS)
+        return esi_cooperate_fail(ECONNRESET);
+    const int code = mode == ESI_LIBRARY_WAITS ? accept_wait(fd) : 0;
     return code ? esi_cooperate_fail(code) : accept4(fd, address, size, flags);
 }
 

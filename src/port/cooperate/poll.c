@@ -18,6 +18,12 @@ static const struct timespec *duration_of_ms(int time_ms, struct timespec *out)
     return time_ms < 0 ? NULL : out;
 }
 
+/* A poll without time to wait is no wait for the library. Returns 0 or ECONNRESET. */
+static int poll_charge(const struct timespec *limit)
+{
+    return limit && !limit->tv_sec && !limit->tv_nsec ? 0 : esi_cooperate_charge(-1);
+}
+
 /* ---- poll ---- */
 
 /* The library then reads or writes, and that call fails. */
@@ -37,9 +43,10 @@ static int poll_ppoll(struct pollfd *fds, nfds_t count, const struct timespec *l
     if (mode == ESI_LIBRARY_BLOCKS || mask || (limit && !esi_duration_is_valid(limit)))
         return ppoll(fds, count, limit, mask);
     const uint64_t until_ns = esi_cooperate_until(limit);
+    const bool is_killed = mode == ESI_LIBRARY_FAILS || poll_charge(limit) != 0;
     for (;;) {
         const int ready = poll(fds, count, 0);
-        if (ready >= 0 && mode == ESI_LIBRARY_FAILS)
+        if (ready >= 0 && is_killed)
             return poll_hang_up(fds, count);
         if (ready != 0)
             return ready;
@@ -132,6 +139,8 @@ static int select_pselect(int count, fd_set *in, fd_set *out, fd_set *urgent, co
     if (mode == ESI_LIBRARY_BLOCKS || mask || count < 0 || count > FD_SETSIZE ||
         (limit && !esi_duration_is_valid(limit)))
         return pselect(count, in, out, urgent, limit, mask);
+    if (poll_charge(limit) != 0)
+        return esi_cooperate_fail(ECONNRESET);
     return select_select_sets(count, (fd_set *[SETS]){in, out, urgent}, limit);
 }
 
@@ -163,6 +172,8 @@ static int epoll_epoll_pwait(int fd, struct epoll_event *events, int count, int 
         return epoll_pwait(fd, events, count, limit_ms, mask);
     struct timespec limit;
     const uint64_t until_ns = esi_cooperate_until(duration_of_ms(limit_ms, &limit));
+    if (limit_ms != 0 && esi_cooperate_charge(-1) != 0)
+        return esi_cooperate_fail(ECONNRESET);
     for (;;) {
         const int ready = epoll_wait(fd, events, count, 0);
         if (ready != 0)

@@ -88,7 +88,7 @@ static ssize_t transfer_run(struct transfer *t)
     const int saved_errno = *es_errno();
     const struct pollfd one = {.fd = t->fd, .events = t->is_write ? POLLOUT : POLLIN};
     uint64_t until_ns = 0; /* 0: it has not had to wait */
-    int code = 0;
+    int code = esi_cooperate_charge(t->fd);
     while (code == 0) {
         const ssize_t count = transfer_try(t);
         code = count < 0 ? *es_errno() : 0;

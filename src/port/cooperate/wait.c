@@ -5,6 +5,7 @@
 #include <sys/param.h>
 #include <sys/socket.h>
 #include "port/fd.h"
+#include "proc/schedule/schedule.h"
 
 int esi_cooperate_wait(const struct pollfd *fds, size_t count, uint64_t until_ns)
 {
@@ -23,13 +24,15 @@ int esi_cooperate_wait(const struct pollfd *fds, size_t count, uint64_t until_ns
     return is_alive ? 0 : ECONNRESET;
 }
 
-int esi_cooperate_wait_ready(int fd, short events, uint64_t until_ns)
+int esi_cooperate_charge(int fd)
 {
-    struct pollfd one = {.fd = fd, .events = events};
-    int code = 0;
-    while (code == 0 && poll(&one, 1, 0) <= 0)
-        code = esi_cooperate_wait(&one, 1, until_ns);
-    return code;
+    if (esi_library_charge() || (fd >= 0 && !esi_cooperate_is_blocking(fd)))
+        return 0;
+    struct esi_library_wait wait;
+    esi_library_wait_begin(&wait);
+    if (!wait.self->is_doomed)
+        esi_yield(wait.self);
+    return esi_library_wait_end(&wait) ? 0 : ECONNRESET;
 }
 
 uint64_t esi_cooperate_until(const struct timespec *duration)

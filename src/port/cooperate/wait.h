@@ -27,8 +27,9 @@ extern const struct esi_import esi_connection_imports[], esi_poll_imports[], esi
  *   ECONNRESET  the process is killed */
 int esi_cooperate_wait(const struct pollfd *fds, size_t count, uint64_t until_ns);
 
-/* Waits until poll(2) finds `fd` ready for `events`, or in error. Results as above. */
-int esi_cooperate_wait_ready(int fd, short events, uint64_t until_ns);
+/* For a call that may wait, and perhaps need not: lets other processes run if the turn of this one is over. A call
+ * for a descriptor with O_NONBLOCK is no wait for the library, and does not; `fd` may be -1. Returns 0 or ECONNRESET. */
+int esi_cooperate_charge(int fd);
 
 /* The time that lies `duration` ahead; NULL: none does. */
 uint64_t esi_cooperate_until(const struct timespec *duration);

@@ -18,6 +18,8 @@
 /* libcurl makes up to ten calls before it gives up. */
 enum { FAILURES_MAX = 32 };
 
+enum { REDUCTIONS_A_CALL = 10 };
+
 /* The process goes on as a killed one. If it computes for long, the watchdog ends it. relaxed: the watchdog reads
  * the flag again at each check. */
 static void library_note_kill(struct esi_process *self)
@@ -61,6 +63,17 @@ enum esi_library_mode esi_library_mode(void)
         return ESI_LIBRARY_WAITS;
     library_count_failure(self);
     return ESI_LIBRARY_FAILS;
+}
+
+/* relaxed: `lost` and `flags` are hints here. */
+bool esi_library_charge(void)
+{
+    struct esi_worker *w = esi_worker_now();
+    struct esi_process *self = atomic_load_explicit(&w->current, memory_order_relaxed);
+    if (self->budget > 0)
+        self->budget -= REDUCTIONS_A_CALL;
+    return self->budget > 0 && atomic_load_explicit(&w->lost, memory_order_relaxed) == ESI_LOST_NOT &&
+           !(atomic_load_explicit(&self->flags, memory_order_relaxed) & ESI_FLAG_EXIT_SENT);
 }
 
 __attribute__((noinline)) void esi_library_wait_begin(struct esi_library_wait *wait)

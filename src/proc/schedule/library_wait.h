@@ -17,6 +17,9 @@ enum esi_library_mode {
  * killed loses its frames: then this function does not return. Any thread. */
 enum esi_library_mode esi_library_mode(void);
 
+/* Counts a call against the turn of the process. False: the turn is over. Call it only after ESI_LIBRARY_WAITS. */
+bool esi_library_charge(void);
+
 struct esi_library_wait {
     struct esi_process *self;
     uintptr_t errno_address; /* of the thread in which the wait began */
