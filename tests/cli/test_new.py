@@ -79,18 +79,18 @@ class Installed(unittest.TestCase):
             return prompt in output and 'takes commands' in output and self.attempt(f'engset inspect web_shop {child}').returncode == 0
         return self.start(f'make run ARGS="{arguments}"', is_ready)[0]
 
-    def follow_readme(self, port='7000'):
+    def follow_readme(self, ports=('7000', '7000'), child='counter'):
         blocks = ''.join(re.findall(r'^```console\n(.*?)^```', (self.folder / 'README.md').read_text(), re.S | re.M))
         for name in ('top', 'observe', 'upgrade'):
             self.assertIn(f'$ engset {name} web_shop', blocks)
-        for command, expected in re.findall(r'^\$ (.*)\n((?:[^$].*\n)*)', blocks.replace('7000', port), re.M):
+        for command, expected in re.findall(r'^\$ (.*)\n((?:[^$].*\n)*)', blocks.replace(*ports), re.M):
             if command.startswith('engset observe'):
                 dashboard, address = self.start(command, lambda output: re.search(r'(http://127\.0\.0\.1:\S+)\n', output))
                 with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(address[1] + 'api/tree', timeout=LIMIT_S) as page:
-                    self.assertIn(b'counter', page.read())
+                    self.assertIn(child.encode(), page.read())
                 self.stop(dashboard)
             else:
-                self.assertIn('counter' if command.startswith('engset tree') else expected, self.shell(command))
+                self.assertIn(child if command.startswith('engset tree') else expected, self.shell(command))
 
     def check_make_test(self):
         output = self.shell('make test')
@@ -159,7 +159,7 @@ class Tcp(Installed):
         self.make_run(f'--set web_shop.listen={port}', 'listener')
         self.shell('engset call web_shop listener count_children')  # it answers when it listens
         with socket.create_connection(('127.0.0.1', int(port)), LIMIT_S) as client, client.makefile() as replies:
-            self.follow_readme(port)
+            self.follow_readme(('7000', port))
             client.sendall(b'GET\nQUIT\n')
             self.assertEqual(replies.read(), 'OK 2\nBYE 2\n')
 
@@ -190,7 +190,7 @@ class Names(Installed):
         for cause, rows in {'begins with a letter': ['""', '.', '/', '9lives', '"a b"', 'a.b', 'café', "'a$b'", '-- -a'],
                             'at most 40': ['x' * 41], 'too long': ['x/' * 3000], 'Engset reserves': ['es', 'ES-start', 'undefined'],
                             'Erlang uses': ['logger --template elixir'], 'one NAME': ['', 'a tcp'], 'only option': ['a --force'],
-                            'server, tcp or elixir': ['a --template udp', 'a --template']}.items():
+                            'server, tcp, http or elixir': ['a --template udp', 'a --template']}.items():
             for arguments in rows:
                 self.assertIn(cause, self.shell(f'engset new {arguments}', 2))
         self.assertEqual(os.listdir(self.home), [])

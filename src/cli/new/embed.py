@@ -9,25 +9,33 @@ FOLDER = Path(__file__).resolve().parent / 'templates'
 # Each file of a project, and the files of FOLDER that are joined to make it.
 COMMON = {
     '.gitignore': ['common/gitignore'],
-    'Makefile': ['common/rules.mk'],
+    'Makefile': ['common/rules.mk', 'common/seeds.mk'],
     'src/counter.c': ['common/counter.c'],
     'src/counter.h': ['common/counter.h'],
 }
 SERVER = COMMON | {
-    'README.md': ['server/start.md', 'common/operate.md'],
+    'README.md': ['server/start.md', 'common/operate.md', 'common/deploy.md'],
     'src/application.c': ['server/application.c'],
     'test/test.c': ['server/test.c'],
 }
 TCP = COMMON | {
-    'README.md': ['tcp/start.md', 'common/operate.md'],
+    'README.md': ['tcp/start.md', 'common/operate.md', 'common/deploy.md'],
     'src/application.c': ['tcp/application.c'],
     'src/connection.c': ['tcp/connection.c'],
     'test/test.c': ['tcp/test.c'],
 }
+HTTP_SOURCES = ('application.c', 'connection.c', 'connection.h', 'database.c', 'database.h', 'postgres.c', 'request.c', 'request.h',
+                'routes.c', 'sqlite.c', 'worker.c', 'worker.h')
+HTTP = {f'src/{name}': [f'http/{name}'] for name in HTTP_SOURCES} | {
+    '.gitignore': ['common/gitignore', 'http/gitignore'],
+    'Makefile': ['common/rules.mk', 'http/rules.mk'],
+    'README.md': ['http/start.md', 'common/deploy.md'],
+    'test/test.c': ['http/test.c'],
+}
 ELIXIR = SERVER | {
     '.gitignore': ['common/gitignore', 'elixir/gitignore'],
-    'Makefile': ['common/rules.mk', 'elixir/rules.mk'],
-    'README.md': ['elixir/start.md', 'common/operate.md', 'elixir/deploy.md'],
+    'Makefile': ['common/rules.mk', 'common/seeds.mk', 'elixir/rules.mk'],
+    'README.md': ['elixir/start.md', 'common/operate.md', 'common/deploy.md', 'elixir/deploy.md'],
     'lib/application.ex': ['elixir/application.ex'],
     'lib/counter.ex': ['elixir/counter.ex'],
     'mix.exs': ['elixir/mix.exs'],
@@ -35,7 +43,7 @@ ELIXIR = SERVER | {
     'test/test_helper.exs': ['elixir/test_helper.exs'],
     'vendor/engset_program.erl': ['../../../../clients/beam/engset_program/src/engset_program.erl'],
 }
-TEMPLATES = {'server': SERVER, 'tcp': TCP, 'elixir': ELIXIR}
+TEMPLATES = {'server': SERVER, 'tcp': TCP, 'http': HTTP, 'elixir': ELIXIR}
 
 
 def row(template: str, path: str, sources: list[str]) -> str:

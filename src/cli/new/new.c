@@ -18,7 +18,7 @@
 enum { NAME_LENGTH_MAX = 40, FILE_PATH_MAX = 64 };
 
 static const char help[] =
-    "Usage: engset new NAME [--template server|tcp|elixir]\n"
+    "Usage: engset new NAME [--template server|tcp|http|elixir]\n"
     "       engset new shop --template tcp\n\n"
     "Makes the folder NAME with a supervised server, its test, a README, and a Makefile with the targets "
     "run,\n"
@@ -28,7 +28,8 @@ static const char help[] =
     "  --template KIND   which project to make (server)\n\n"
     "  server   a server that holds state and answers calls\n"
     "  tcp      the same behind a listener, with a protocol of lines\n"
-    "  elixir   the same below the supervisor of a Mix project, which calls it\n\n"
+    "  http     a web service: a JSON API on SQLite or PostgreSQL, with a process for each request\n"
+    "  elixir   the server below the supervisor of a Mix project, which calls it\n\n"
     "Exit status: 0 done, 1 the folder exists or cannot be written, 2 misuse.\n";
 
 struct project {
@@ -193,7 +194,7 @@ int esi_verb_new(int argc, char **argv)
         project.template_name = option == 't' ? optarg : "";
     }
     if (!file_next(&project, NULL))
-        new_refuse("--template needs server, tcp or elixir");
+        new_refuse("--template needs server, tcp, http or elixir");
     if (argc - optind != 1)
         new_refuse("new needs one NAME, as in engset new shop --template tcp");
     project.folder = argv[optind];

@@ -1,7 +1,6 @@
 NAME = my_app
 SOURCES = $(wildcard src/*.c)
 CFLAGS ?= -O2 -g -Wall -Wextra
-SEEDS = 200
 # In a guarded build a heap overflow or a use after free ends only its process. GUARDED=1 makes each build a
 # guarded one, and GUARDED=0 none. Without either, only the tests are guarded.
 GUARDED ?=
@@ -32,10 +31,6 @@ build/test-guarded: PACKAGE = $(guarded)
 build/test build/test-guarded: test/test.c $(SOURCES) $(wildcard src/*.h) Makefile
 	@mkdir -p build
 	$(call compile,$(PACKAGE)) -o $@ test/test.c $(SOURCES) $(call flags,--libs $(PACKAGE)) $(RPATH) $(LDLIBS)
-
-# Runs the test in simulated worlds, one for each seed.
-test: $(TEST)
-	engset test --seeds $(SEEDS) $(TEST)
 
 # Starts the sources as they are now, as version 1 of an empty release folder.
 run:

@@ -1,0 +1,4 @@
+# Runs the test in simulated worlds, one for each seed.
+SEEDS = 200
+test: $(TEST)
+	engset test --seeds $(SEEDS) $(TEST)
