@@ -69,6 +69,7 @@ test-all|libhiredis-dev|module hiredis|optional|a library that must wait without
 test-all|libcurl4-openssl-dev|module libcurl|optional|a library that must wait without a thread
 test-all|postgresql|postgres|optional|the database in the tests of engset new --template http
 test-all|wrk|cmd wrk|optional|the load in the tests of engset new --template http
+test-all|curl|cmd curl|optional|the client in the README of engset new --template http
 test-all|erlang-dev|file /usr/lib/erlang/usr/include/ei.h|optional|erl_interface, a peer in the tests of clusters
 test-all|mmdebstrap|cmd mmdebstrap|optional|installs another release of Erlang beside it, for the tests of clusters
 demo|libssl-dev|file /usr/include/openssl/ssl.h|required|digests of the telephone exchange's passwords

@@ -1,0 +1,330 @@
+#!/usr/bin/env python3
+"""test_http.py BUILD ELIXIR CLASS - the template http of `engset new`: on SQLite, and under wrk on a real PostgreSQL.
+
+The first two arguments are those of test_new.py."""
+import concurrent.futures
+import http.client
+import json
+import os
+import pathlib
+import re
+import shutil
+import signal
+import socket
+import subprocess
+import sys
+import time
+import unittest
+
+import postgres
+import test_new
+from test_new import LIMIT_S
+
+setUpModule = test_new.setUpModule
+MANUAL = pathlib.Path(__file__).resolve().parents[2] / 'docs/how-to/web-service.md'
+LIBRARIES = ['libmicrohttpd', 'jansson', 'sqlite3', 'libpq']
+ROUTES = '''{"GET", "/test/null", test_null}, {"GET", "/test/jansson", test_jansson}, {"GET", "/test/loop", test_loop},
+    {"POST", "/test/sql", test_sql}, {"GET", "/test/values", test_values}, {"PUT", "/test/limit/*", test_limit},
+    {"GET", "/test/node", test_node},'''
+WORKERS = 16
+SPARES_KEPT = 2  # threads that a node keeps once it has needed them
+OUTAGE_S = 10
+SHORT_MS, LONG_MS = 1000, 100000  # time limits: one that requests are to exceed, and one that a busy machine keeps
+LATE_S = OUTAGE_S / 2  # an answer that takes so long has waited for the database, and not for its time limit
+COUNT = 'UPDATE items SET price = price + 1 WHERE id = 1 RETURNING price'
+# Reads and writes in turn, and prints the number of answers with each status.
+LOAD = '''
+local turn, threads = 0, {}
+statuses = {}
+function setup(thread) table.insert(threads, thread) end
+function request()
+    turn = turn + 1
+    return turn %% 4 == 0 and wrk.format("POST", "/test/sql", nil, "%s") or wrk.format("GET", "/items/1")
+end
+function response(status) statuses[status] = (statuses[status] or 0) + 1 end
+function done(summary, latency)
+    for status, count in pairs(threads[1]:get("statuses")) do print("status " .. status .. " " .. count) end
+    print("slowest " .. latency.max)
+end
+''' % COUNT
+
+
+class Service(test_new.Installed):
+    def setUp(self):
+        super().setUp()
+        # pkg-config puts the folder of the installation in front of the system's folders, too.
+        for flag in subprocess.check_output(['pkg-config', '--cflags-only-I', *LIBRARIES], text=True).split():
+            link = pathlib.Path(test_new.ROOT.name + flag[2:])
+            link.parent.mkdir(parents=True, exist_ok=True)
+            if not link.exists():
+                link.symlink_to(flag[2:])
+        self.port = self.reserve_port()
+        self.database = 'web_shop.db'
+        self.make_project('web-shop --template http')
+
+    def edit(self, old, new):
+        routes = self.folder / 'src/routes.c'
+        self.assertIn(old, routes.read_text())
+        routes.write_text(routes.read_text().replace(old, new))
+
+    def serve(self, settings=''):
+        """Starts the service with the routes of http_routes.c and of the manual, and one item."""
+        function, row = re.search(r'```c sketch\n(.*?)```.*?`(.*?)`', MANUAL.read_text(), re.S).groups()
+        table = 'const struct route routes[] = {'
+        self.edit(table, pathlib.Path(__file__).with_name('http_routes.c').read_text() + function + table + row + ROUTES)
+        self.shell('make release CFLAGS=-g')
+        self.node, _ = self.start(f'''engset run build/release --name web_shop --set web_shop.listen={self.port} {settings} \\
+            --set web_shop.request_ms={LONG_MS} --set 'web_shop.database="{self.database}"' >log 2>&1''', lambda _: self.is_listening())
+        self.expect('POST /items', 201, '{"name": "tea", "price": 0}')
+
+    def is_listening(self):
+        with socket.socket() as client:
+            return client.connect_ex(('127.0.0.1', int(self.port))) == 0
+
+    def log(self):
+        return (self.folder / 'log').read_text()
+
+    def connect(self):
+        return http.client.HTTPConnection('127.0.0.1', int(self.port), LIMIT_S)
+
+    def ask(self, request, body=None, connection=None):
+        client = connection or self.connect()
+        try:
+            client.request(*request.split(), body)
+            answer = client.getresponse()
+            return answer.status, json.loads(answer.read() or 'null')
+        finally:
+            if not connection:
+                client.close()
+
+    def expect(self, request, status, body=None, connection=None):
+        answer = self.ask(request, body, connection)
+        self.assertEqual(answer[0], status, f'{request}: {answer[1]}\n{self.log()[-3000:]}')
+        return answer[1]
+
+    def sql(self, status, *lines):
+        return self.expect('POST /test/sql', status, '\n'.join(lines))
+
+    def set_limit(self, limit_ms):
+        self.expect(f'PUT /test/limit/{limit_ms}', 204)
+
+    def at_once(self, count, action):
+        with concurrent.futures.ThreadPoolExecutor(count) as threads:
+            return list(threads.map(lambda _: action(), range(count)))
+
+    def wait_until(self, look, holds):
+        deadline = time.monotonic() + LIMIT_S / 4
+        while not holds(seen := look()):
+            self.assertLess(time.monotonic(), deadline, f'{seen}\n{self.log()[-3000:]}')
+            time.sleep(0.05)
+        return seen
+
+    def check_values(self):
+        self.assertEqual(self.expect('GET /test/values?text=%C3%A9%27', 200),
+                         [{'text': "é'", 'integer': -2**63, 'absent': None, 'real': 0.1, 'truth': True}])
+        self.assertEqual(self.expect('GET /test/values?text=', 200)[0]['text'], '')
+        self.expect('GET /test/values?text=%FF', 400)
+        self.assertEqual(self.sql(200, 'SELECT sum(price) AS total FROM items'), [{'total': 0}])
+        for wrong in 'SELECT absent FROM items', 'SELECT 1; SELECT 2', 'SELECT id FROM items WHERE id = $1':
+            self.assertNotIn('absent', self.sql(500, wrong)['error'])
+        self.wait_until(self.log, lambda log: 'absent' in log)
+
+    def check_transactions(self):
+        """Each write would wait for ever for the lock of a transaction that was left open."""
+        for end, status in ('refuse', 403), ('crash', 500), ("INSERT INTO items (name, price) VALUES ('tea', 1)", 409), ('SELECT 1', 200):
+            self.sql(status, 'BEGIN', COUNT, end)
+        self.set_limit(SHORT_MS)
+        self.sql(503, 'BEGIN', COUNT, 'hang')
+        self.set_limit(LONG_MS)
+        self.at_once(2 * WORKERS, lambda: self.sql(200, 'BEGIN', COUNT, COUNT, 'COMMIT'))
+        self.assertEqual(self.expect('GET /items/1', 200)['price'], 4 * WORKERS)
+
+    def check_the_route_of_the_manual(self):
+        price = self.expect('GET /items/1', 200)['price']
+        self.assertEqual(self.expect('POST /prices', 200, '{"amount": 2}'), [{'price': price + 2}])
+
+    def check_time_limit(self, endless_query):
+        """Each worker gets a query that never ends, and other requests wait behind those."""
+        self.set_limit(SHORT_MS)
+        self.at_once(2 * WORKERS, lambda: self.sql(503, endless_query))
+        self.set_limit(LONG_MS)
+        self.at_once(2 * WORKERS, lambda: self.expect('GET /health', 200))
+        self.assertNotRegex(self.log(), 'E012[134]')
+        self.set_limit(SHORT_MS)
+        self.assertIn('time limit', self.expect('GET /test/loop', 503)['error'])
+        self.set_limit(LONG_MS)
+
+
+class Sqlite(Service):
+    def test_the_readme_holds(self):
+        self.assertLessEqual(len((self.folder / 'src/routes.c').read_text().splitlines()), 150)
+        self.assertIn('apt install libmicrohttpd-dev', self.shell('make test LIBRARIES=absent', 2))
+        self.assertIn('all tests passed', self.shell('make test'))
+        self.make_run(f'--set web_shop.listen={self.port} --set web_shop.request_ms={LONG_MS}', 'listener')
+        self.follow_readme(('8080', self.port), 'database')
+        for setting in '\'database="mysql://host/shop"\'', '\'database=":memory:"\'', 'request_ms=0':
+            output = self.shell(f'make release RELEASE=other VERSION=1 CFLAGS= >/dev/null 2>&1; engset run other --set web_shop.{setting}', 1)
+            self.assertRegex(output, 'web_shop.(database must|request_ms is 0)')
+        self.edit('item.price < 0', 'false')
+        self.assertIn('expected 400 and negative', self.shell('make test CFLAGS=', 2))
+
+    def exchange(self, data):
+        with socket.create_connection(('127.0.0.1', int(self.port)), LIMIT_S) as client, client.makefile('rb') as answers:
+            client.sendall(data)
+            return re.findall(r'HTTP/1.1 (\d+)', answers.read().decode())
+
+    def test_each_wrong_request_gets_its_answer(self):
+        self.serve('--set web_shop.body_bytes_max=5000')
+        item = '{"name": "cake", "price": 1}'
+        self.expect('POST /items', 201, item.ljust(5000))
+        for body in item.ljust(5001), bytes(3000000), iter([bytes(3000)] * 2):  # the last one goes in chunks
+            self.assertIn('5000 bytes', self.expect('POST /items', 413, body)['error'])
+        for body in '', '[' * 4000, b'{"name": "\xff"}', '{"name": "a\\u0000", "price": 1}', item.replace('1', '1' * 30):
+            self.expect('POST /items', 400, body)
+        for path in 'null', 'jansson':
+            self.expect(f'GET /test/{path}', 500)
+        self.assertEqual(self.exchange(b'GET /health HTTP/1.1\r\nHost: a\r\n\r\nHEAD /items/9 HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n'),
+                         ['200', '404'])
+        self.assertEqual(self.exchange(b'POST /items HTTP/1.1\r\nHost: a\r\nContent-Length: x\r\n\r\n')[:1], ['400'])
+        self.assertEqual(self.exchange(b'GET /health HTTP/1.1\r\nHost: %s\r\n\r\n' % (b'a' * 33000)), ['431'])
+
+    def test_a_client_that_is_too_slow_is_closed(self):
+        self.serve('--set web_shop.client_ms=2000')
+        beginnings = [b'', b'GET /hea', b'POST /items HTTP/1.1\r\nHost: a\r\nContent-Length: 9\r\n\r\n{']
+        self.assertEqual(self.at_once(3, lambda: self.exchange(beginnings.pop())), [[], [], []])
+
+    def test_a_request_gets_503_at_once_if_too_many_wait(self):
+        self.shell('sed -i "s/size = 16, .queue_limit = 1000/size = 1, .queue_limit = 0/" src/application.c')
+        self.serve()
+        holder = self.connect()
+        self.addCleanup(holder.close)
+        holder.request('POST', '/test/sql', 'BEGIN\nhang')
+        self.wait_until(lambda: self.expect('GET /test/node', 200), lambda node: node['hanging'] == 1)
+        self.assertIn('too many', self.expect('GET /health', 503)['error'])
+
+    def test_values_transactions_and_the_time_limit(self):
+        self.env['GUARDED'] = '1'
+        self.serve()
+        self.check_values()
+        self.check_transactions()
+        self.check_time_limit('WITH RECURSIVE ones(n) AS (SELECT 1 UNION ALL SELECT n FROM ones) SELECT count(*) FROM ones')
+        self.check_the_route_of_the_manual()
+
+
+class Postgres(Service):
+    def setUp(self):
+        super().setUp()
+        self.server = postgres.Server(self.reserve_port())
+        self.addCleanup(self.server.remove)
+        self.server.create()
+        self.server.start()
+        self.database = self.server.uri
+
+    def load_start(self):
+        (self.folder / 'load.lua').write_text(LOAD)
+        self.load = subprocess.Popen(['wrk', '-t1', '-c64', f'-d{LIMIT_S}s', f'--timeout={LIMIT_S}s', '-s', self.folder / 'load.lua',
+                                      f'http://127.0.0.1:{self.port}'], stdout=subprocess.PIPE, text=True)
+        self.addCleanup(self.load.communicate)
+        self.addCleanup(self.load.kill)
+        self.load_await()
+
+    def load_await(self):
+        """Returns when the load has written 100 times more."""
+        def writes():
+            return self.wait_until(lambda: self.ask('GET /items/1'), lambda answer: answer[0] == 200)[1]['price']
+        before = writes()
+        self.wait_until(writes, lambda now: now >= before + 100)
+
+    def load_stop(self, statuses):
+        self.load_await()
+        self.load.send_signal(signal.SIGINT)
+        output = self.load.stdout.read()
+        print(output)
+        self.assertNotIn('Socket errors', output)
+        self.assertEqual({int(status) for status in re.findall(r'^status (\d+)', output, re.M)}, statuses, output + self.log()[-3000:])
+        return int(re.search(r'^slowest (\d+)', output, re.M)[1]) / 1e6
+
+    def backends(self):
+        return int(self.server.ask("SELECT count(*) FROM pg_stat_activity WHERE application_name = 'web_shop'"))
+
+    def count(self, kind):
+        return len(os.listdir(f'/proc/{self.node.pid}/{kind}'))
+
+    def test_make_test_values_transactions_and_the_time_limit(self):
+        self.assertIn('all tests passed', self.shell(f'make test CFLAGS=-g DATABASE={self.database}'))
+        self.assertEqual(self.server.ask('SELECT count(*) FROM items; DROP TABLE items').split()[0], '1')
+        self.env['GUARDED'] = '1'
+        self.serve()
+        self.check_values()
+        self.sql(400, "SELECT CAST('x' AS INTEGER)")
+        self.check_transactions()
+        self.server.stop()  # the workers are idle
+        self.server.start()
+        self.at_once(2 * WORKERS, lambda: self.expect('GET /health', 200))
+        self.server.stop()  # new connections get the short limit
+        self.server.start()
+        self.check_time_limit('SELECT pg_sleep(1000)')
+        self.check_the_route_of_the_manual()
+        self.wait_until(lambda: self.server.ask("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'"),
+                        lambda count: count == '0')
+
+    def test_neither_a_crash_nor_an_upgrade_fails_another_request(self):
+        self.serve()
+        self.edit('"ok"', '"fine"')
+        self.edit('BIGINT NOT NULL)"', 'BIGINT NOT NULL); CREATE TABLE IF NOT EXISTS orders (id BIGINT)"')
+        self.shell('make release CFLAGS=-g && make release CFLAGS=-g')
+        self.load_start()
+        client = self.connect()
+        self.addCleanup(client.close)
+        for path in ['null', 'jansson'] * 20:
+            self.expect(f'GET /test/{path}', 500, connection=client)
+            self.expect('GET /items/1', 200, connection=client)
+        self.assertIn('test_null', self.log())
+        self.addCleanup(self.attempt, 'engset stop web_shop')  # after the restart it is no child of the test
+        for command, status in ('upgrade web_shop 2', 'fine'), ('rollback web_shop', 'ok'), ('upgrade web_shop 3 --restart', 'fine'):
+            client.close()
+            self.shell(f'engset {command}')
+            self.assertEqual(self.expect('GET /health', 200), {'status': status})
+            self.sql(200, 'SELECT id FROM orders')
+            self.load_await()
+        self.load_stop({200})
+        self.wait_until(self.backends, lambda count: count == WORKERS)
+
+    def test_requests_get_503_while_the_database_is_stopped_and_then_all_is_as_before(self):
+        # A connection to the database would keep the short limit.
+        self.edit('.postgres = "', '.postgres = "SET statement_timeout = 0;')
+        self.serve()
+        processes = self.expect('GET /test/node', 200)['processes']
+        threads = self.count('task')
+        descriptors = self.count('fd') + WORKERS - 1
+        for stop, start in (self.server.stop, self.server.start), (self.server.freeze, self.server.thaw):
+            self.set_limit(SHORT_MS)
+            self.load_start()
+            stop()
+            end = time.monotonic() + OUTAGE_S
+            while time.monotonic() < end:
+                self.expect('GET /health', 503)
+                time.sleep(0.1)
+            start()
+            self.assertLess(self.load_stop({200, 503}), LATE_S)
+
+            self.set_limit(LONG_MS)
+            self.load_start()
+            self.load_stop({200})
+            self.wait_until(self.backends, lambda count: count == WORKERS)
+            self.wait_until(lambda: self.count('fd'), lambda count: count <= descriptors)
+            self.wait_until(lambda: self.count('task'), lambda count: count <= threads + SPARES_KEPT)
+            self.wait_until(lambda: self.expect('GET /test/node', 200), lambda now: now['processes'] <= processes and not now['stranded'])
+        self.assertNotRegex(self.log(), r'error\[E')
+
+
+if __name__ == '__main__':
+    tools = ['make', 'pkg-config', *{'Sqlite': ['curl'], 'Postgres': ['wrk']}[sys.argv[1].split('.')[0]]]
+    missing = [tool for tool in tools if not shutil.which(tool)]
+    missing = missing or [name for name in LIBRARIES if subprocess.run(['pkg-config', '--exists', name], check=False).returncode]
+    if sys.argv[1].startswith('Postgres') and not postgres.INITDB:
+        missing.append('PostgreSQL')
+    if missing:
+        print(f'skipped: {missing[0]} is not installed')
+        sys.exit(77)
+    unittest.main()
