@@ -116,6 +116,44 @@ static void does_all_at_once(void)
 
 CASE(the_heap_survives_threads_kills_and_forks, does_all_at_once())
 
+/* ---- a kill while a library allocates ---- */
+
+void plain_allocate_often(int count, _Atomic int *depth);
+
+static _Atomic int library_depth, ended_count;
+
+static void count_end(void *unused)
+{
+    (void)unused;
+    ended_count++;
+}
+
+static void calls_the_library(void)
+{
+    const es_err error = es_own(&ended_count, count_end);
+    assert(error == ES_OK);
+    for (;;) {
+        plain_allocate_often(1000000, &library_depth);
+        es_sleep(1);
+    }
+}
+
+static void kills_in_the_library(void)
+{
+    ended_count = 0;
+    for (int round = 1; round <= 10; round++) {
+        const es_pid victim = es_spawn(calls_the_library);
+        while (library_depth == 0)
+            es_sleep(1);
+        es_send_exit(victim, es_am_kill);
+        while (ended_count < round)
+            es_sleep(1);
+        assert(library_depth == 0);
+    }
+}
+
+CASE(a_kill_lets_a_library_that_allocates_return, kills_in_the_library())
+
 /* ---- two calls of free() for one block ---- */
 
 static void *contested;

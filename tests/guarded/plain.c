@@ -26,6 +26,14 @@ static void plain_allocate(void)
     free(block);
 }
 
+void plain_allocate_often(int count, _Atomic int *depth)
+{
+    ++*depth;
+    for (int i = 0; i < count; i++)
+        plain_allocate();
+    --*depth;
+}
+
 /* It runs before the guarded library's constructor, so its handlers run within those of that library. */
 __attribute__((constructor)) static void plain_start(void)
 {

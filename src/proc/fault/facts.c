@@ -173,7 +173,8 @@ struct esi_fault_found esi_fault_gather(const siginfo_t *info, void *context, st
     return found;
 }
 
-/* A library without the mark calls the runtime's strtok(), and may hold a lock meanwhile. */
+/* A library without the mark calls the runtime's strtok(), and may hold a lock meanwhile. In a guarded build
+ * any library, also libc, comes there by malloc(), which counts as libc's. */
 static bool frame_serves_library(struct esi_frame frame, struct esi_stack_span span)
 {
     if (esi_module_kind_of(frame_place(frame)) != ESI_MODULE_RUNTIME)
@@ -182,7 +183,8 @@ static bool frame_serves_library(struct esi_frame frame, struct esi_stack_span s
         if (!esi_unwind_step(&frame, span))
             return false;
     }
-    return esi_module_kind_of(frame_place(frame)) == ESI_MODULE_FOREIGN;
+    const enum esi_module_kind caller = esi_module_kind_of(frame_place(frame));
+    return caller == ESI_MODULE_FOREIGN || caller == ESI_MODULE_LIBC;
 }
 
 bool esi_kill_may_leave(const struct esi_process *p, const void *context)
