@@ -35,10 +35,10 @@ ES_API ES_CHECKED es_err es_cooperate(const char *library);
  *
  * If this process ends, or the deadline passes first, the function continues alone with its copy. Therefore
  * it may use only data in the block, and data that live as long as the program. It is not a process:
- * es_self() is ES_NO_PID there, and a fault ends the node. At most 32 such calls run at a time, and further
- * ones wait for their turn. Files and name lookups have threads of their own. In a simulated world, and if no
- * thread can be created, the calling thread runs the function, and the deadline does not count. The deadline
- * is from es_deadline_in_ms(), or ES_INFINITY.
+ * es_self() is ES_NO_PID there, and a fault ends the node. At most es_options.blocking_thread_limit such calls
+ * (32) run at a time, and further ones wait for their turn. Files and name lookups have threads of their own. In
+ * a simulated world, and if no thread can be created, the calling thread runs the function, and the deadline
+ * does not count. The deadline is from es_deadline_in_ms(), or ES_INFINITY.
  *   ES_ETIMEOUT  `*block` is unchanged
  *   ES_ENOMEM
  *   ES_EINVAL    `function` is NULL

@@ -97,7 +97,7 @@ static void attempt_awake(struct attempt *attempt, int64_t *steps)
     struct esi_process *p = attempt->process;
     const struct esi_worker *self = esi_worker_self();
     bool is_removed = false;
-    for (int i = 0; i < ESI_WORKERS_MAX && !is_removed; i++) {
+    for (int i = 0; i < esi_worker_slots() && !is_removed; i++) {
         struct esi_worker *w = esi_node.workers[i];
         if (!w)
             continue;
@@ -149,28 +149,30 @@ bool esi_process_hold(es_pid pid, esi_held_visit *visit, void *context)
     return false;
 }
 
-int esi_running_read(struct esi_running out[ESI_WORKERS_MAX])
+int esi_running_next(int from, struct esi_running *out)
 {
-    int count = 0;
+    int found = -1;
     if (!esi_outside_enter())
-        return 0;
+        return -1;
     pthread_rwlock_rdlock(&esi_workers_lock);
-    for (int i = 0; i < ESI_WORKERS_MAX; i++) {
+    for (int i = from; i < esi_worker_slots() && found < 0; i++) {
         const struct esi_worker *w = esi_node.workers[i];
-        const struct esi_process *p = w ? w->current : NULL;
-        out[i] = w ? (struct esi_running){w->tid, w->slice, p ? p->id : 0} : (struct esi_running){0};
-        count = w ? i + 1 : count;
+        if (!w)
+            continue;
+        const struct esi_process *p = w->current;
+        *out = (struct esi_running){w->tid, w->slice, p ? p->id : 0};
+        found = i;
     }
     pthread_rwlock_unlock(&esi_workers_lock);
     esi_outside_leave();
-    return count;
+    return found;
 }
 
 pid_t esi_running_thread(es_pid pid)
 {
-    struct esi_running running[ESI_WORKERS_MAX];
-    for (int i = esi_running_read(running) - 1; i >= 0; i--)
-        if (running[i].id == pid.id)
-            return running[i].tid;
+    struct esi_running running;
+    for (int i = 0; (i = esi_running_next(i, &running)) >= 0; i++)
+        if (running.id == pid.id)
+            return running.tid;
     return 0;
 }

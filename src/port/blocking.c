@@ -23,7 +23,7 @@
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/worker.h"
 
-enum { RUNNING_MAX = 32, IDLE_MAX = 32, IDLE_S = 10 }; /* RUNNING_MAX: per kind of job */
+enum { RUNNING_MAX = 32, IDLE_MAX = 32, IDLE_S = 10 }; /* RUNNING_MAX: for each kind of job but calls */
 
 enum job_state { JOB_NEW, JOB_QUEUED, JOB_RUNNING, JOB_ALONE, JOB_DONE };
 
@@ -41,7 +41,7 @@ struct job {
 
 #define EMPTY(kind) [kind] = {.queue = {&pool.kinds[kind].queue, &pool.kinds[kind].queue}}
 
-/* I1  A job stays queued while RUNNING_MAX jobs of its kind run, or until a thread takes it. That is an idle
+/* I1  A job stays queued while the limit of its kind is reached, or until a thread takes it. That is an idle
  *     thread, a starting thread, or, if no thread can be created, one that runs another job of that kind. */
 static struct {
     pthread_mutex_t lock; /* guards the rest */
@@ -51,6 +51,7 @@ static struct {
         struct esi_list queue;
         int queued, running;
     } kinds[ESI_JOB_KINDS];
+    int call_limit; /* the node's option; a copy, because a thread may outlive its node */
     uint64_t last_number;
     int idle, starting; /* numbers of threads; all other threads run a job */
     bool is_closing;
@@ -91,7 +92,9 @@ static void dequeue(struct job *job)
 /* How many jobs of that kind a thread may take now. */
 static int takeable(enum esi_job_kind kind)
 {
-    int room = RUNNING_MAX - pool.kinds[kind].running;
+    const int limit = kind == ESI_JOB_CALL ? pool.call_limit : RUNNING_MAX;
+    /* Jobs of an earlier node, which had a higher limit, may still run. */
+    const int room = limit > pool.kinds[kind].running ? limit - pool.kinds[kind].running : 0;
     return room < pool.kinds[kind].queued ? room : pool.kinds[kind].queued;
 }
 
@@ -236,6 +239,7 @@ void *esi_job_new(struct esi_process *self, size_t bytes, void (*run)(void *), v
 /* Queues the job and finds a thread for it. The caller holds the lock. */
 static void blocking_give(struct job *job)
 {
+    pool.call_limit = esi_node_options.blocking_thread_limit;
     enqueue(job);
     bool is_refused = !ensure_thread();
     pthread_cond_signal(&pool.work);

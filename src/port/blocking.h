@@ -2,9 +2,9 @@
  *
  * A job has its own memory block. If the process ends or stops waiting, the job continues alone, and its
  * resources are released after it. A thread is started when a job finds no idle thread. At most 32 jobs of
- * each kind run at a time, and the others wait. So slow jobs of one kind do not delay another kind. A thread
- * ends when it has been idle for ten seconds, or when 32 others are idle. Do not use this for computations: a
- * process can do those. */
+ * each kind run at a time (calls: es_options.blocking_thread_limit), and the others wait. So slow jobs of one
+ * kind do not delay another kind. A thread ends when it has been idle for ten seconds, or when 32 others are
+ * idle. Do not use this for computations: a process can do those. */
 #ifndef PORT_BLOCKING_H
 #define PORT_BLOCKING_H
 

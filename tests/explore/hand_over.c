@@ -30,7 +30,7 @@ static void set_up(void)
     esi_node.schedulers[1].holder = NULL;
     stage_worker(1)->scheduler = NULL;
     stage_worker(1)->holds = NULL;
-    esi_node.worker_count = esi_node.scheduler_count + ESI_SPARES_MAX;
+    esi_node.worker_count = esi_node.scheduler_count + esi_node_options.spare_thread_limit;
     stage_become(0, p);
     esi_worker_become(NULL);
 }

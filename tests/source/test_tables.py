@@ -6,7 +6,7 @@ import source_tree
 
 PAGES = {
     'errors.md': r'"(E\d{4})"',
-    'environment.md': r'(?:getenv|setenv|set_text|number_from|from_environment|unsetenv)\w*\(\s*"((?:ES_|NO_|ERL_|ENGSET_|NOTIFY_)[A-Z_]+)"',
+    'environment.md': r'(?:(?:getenv|setenv|set_text|number_from|from_environment|unsetenv)\w*\(|option_rule \w+ = \{"\w+",)\s*"((?:ES_|NO_|ERL_|ENGSET_|NOTIFY_)[A-Z_]+)"',
 }
 ROW = r'^\| `?([A-Z][A-Z0-9_]+)`? \|'
 

@@ -29,12 +29,13 @@ static void lock_waits_report(struct esi_finding *finding, const struct esi_lock
 
 void esi_doctor_report_lock_waits(struct esi_finding *finding, struct esi_sampling *sampling)
 {
-    /* Without memory the waiters are reported as blocked. */
-    struct esi_lock_wait *waits = malloc(ESI_WORKERS_MAX * sizeof *waits);
+    struct esi_lock_wait *waits = NULL;
     size_t count = 0;
-    if (waits && esi_outside_enter()) {
+    if (esi_outside_enter()) {
+        /* Without memory the waiters are reported as blocked. */
+        waits = malloc((size_t)esi_worker_slots() * sizeof *waits);
         pthread_rwlock_rdlock(&esi_workers_lock);
-        count = esi_lock_waits_read(waits, false);
+        count = waits ? esi_lock_waits_read(waits, false) : 0;
         pthread_rwlock_unlock(&esi_workers_lock);
         esi_outside_leave();
     }

@@ -61,8 +61,11 @@ void esi_doctor_report_limits(struct esi_finding *finding)
                 "Atoms are never freed: make none from input.", "metrics");
     limit_check(finding, "descriptors", esi_descriptors_count(), sysconf(_SC_OPEN_MAX),
                 "Look for descriptors that are never closed, or raise `ulimit -n`.", "metrics");
-    limit_check(finding, "spare threads", node.threads - node.spare_threads - node.schedulers, ESI_SPARES_MAX,
-                "Each process that blocks or spins takes one. Without them it stops a scheduler.", "top");
+    limit_check(finding, "spare threads", node.threads - node.spare_threads - node.schedulers,
+                esi_node_options.spare_thread_limit,
+                "Each process that blocks or spins takes one. Without them it stops a scheduler. See "
+                "ES_SPARE_THREADS.",
+                "top");
     size_t guards, guards_max;
     esi_stack_guard_counts(&guards, &guards_max);
     limit_check(finding, "stack guards, which vm.max_map_count limits", (int64_t)guards, (int64_t)guards_max,

@@ -18,12 +18,16 @@ static void stranded_print(struct esi_finding *finding, uint64_t id)
 
 void esi_doctor_report_stranded(struct esi_finding *finding)
 {
-    struct esi_running running[ESI_WORKERS_MAX];
-    const int threads = esi_running_read(running);
+    uint64_t culprits[ESI_CULPRITS_MAX];
     size_t count = 0;
-    for (int i = 0; i < threads; i++)
-        if (running[i].id && esi_process_slot(running[i].id)->state == ES_STATE_STRANDED)
-            running[count++] = running[i];
+    struct esi_running running;
+    for (int i = 0; (i = esi_running_next(i, &running)) >= 0; i++) {
+        if (!running.id || esi_process_slot(running.id)->state != ES_STATE_STRANDED)
+            continue;
+        if (count < ESI_CULPRITS_MAX)
+            culprits[count] = running.id;
+        count++;
+    }
     if (!count || !esi_finding_begin(finding, "stranded"))
         return;
     if (count == 1)
@@ -31,7 +35,7 @@ void esi_doctor_report_stranded(struct esi_finding *finding)
     else
         esi_finding_print(finding, "%zu processes were told to end, but could not be interrupted.", count);
     for (size_t i = 0; i < count && i < ESI_CULPRITS_MAX; i++)
-        stranded_print(finding, running[i].id);
+        stranded_print(finding, culprits[i]);
     esi_finding_end(finding, count,
                     "It keeps its thread and its resources until its call returns (E0121). "
                     "Give the call a timeout, or use es_cooperate() or es_blocking().",

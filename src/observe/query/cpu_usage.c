@@ -52,16 +52,20 @@ static void thread_sample(struct thread *thread, struct esi_running now, int64_t
 
 void esi_cpu_usage_measure(struct esi_query *query, int duration_ms, struct esi_cpu_usage *out)
 {
-    struct thread threads[ESI_WORKERS_MAX] = {0};
-    struct esi_running running[ESI_WORKERS_MAX];
+    const int slots = esi_worker_slots();
+    struct thread *threads = calloc((size_t)slots, sizeof *threads);
+    struct esi_running running;
     const int64_t start_ns = (int64_t)esi_clock_now_ns();
     *out = (struct esi_cpu_usage){0};
+    if (!threads) /* no process is charged */
+        return;
     do {
         const int64_t interval_ns = (int64_t)esi_clock_now_ns() - start_ns - out->duration_ns;
         out->duration_ns += interval_ns;
-        for (int i = esi_running_read(running) - 1; i >= 0; i--)
-            thread_sample(&threads[i], running[i], interval_ns, out);
+        for (int i = 0; (i = esi_running_next(i, &running)) >= 0 && i < slots; i++)
+            thread_sample(&threads[i], running, interval_ns, out);
     } while (out->duration_ns < duration_ms * (int64_t)ESI_NS_PER_MS && esi_query_sleep(query, INTERVAL_MS));
+    free(threads);
 }
 
 void esi_cpu_usage_fini(struct esi_cpu_usage *usage)

@@ -25,14 +25,19 @@ struct stack {
     struct esi_backtrace backtrace;
 };
 
+struct profiled_thread {
+    pid_t tid;
+    struct esi_sampler *sampler;
+};
+
 struct profile {
     es_pid only; /* none: all */
     int64_t period_ns, samples, dropped;
     int error; /* errno of a sampler that could not be opened */
     int stack_count;
     struct esi_map stacks;
-    pid_t tids[ESI_WORKERS_MAX];
-    struct esi_sampler *samplers[ESI_WORKERS_MAX];
+    int thread_count;
+    struct profiled_thread *threads; /* by the index of the worker */
 };
 
 /* FNV-1a */
@@ -87,18 +92,18 @@ static void profile_add(struct profile *profile, const struct esi_sample *sample
 /* Takes the samples so far, and gives each new thread a sampler. */
 static void profile_collect(struct profile *profile)
 {
-    struct esi_running running[ESI_WORKERS_MAX];
-    for (int i = esi_running_read(running) - 1; i >= 0; i--) {
-        for (struct esi_sample sample;
-             profile->samplers[i] && esi_sampler_take(profile->samplers[i], &sample);)
+    struct esi_running running;
+    for (int i = 0; (i = esi_running_next(i, &running)) >= 0 && i < profile->thread_count; i++) {
+        struct profiled_thread *thread = &profile->threads[i];
+        for (struct esi_sample sample; thread->sampler && esi_sampler_take(thread->sampler, &sample);)
             if (sample.id && (es_pid_is_none(profile->only) || sample.id == profile->only.id))
                 profile_add(profile, &sample);
-        if (!running[i].tid || running[i].tid == profile->tids[i])
+        if (!running.tid || running.tid == thread->tid)
             continue;
-        profile->dropped += esi_sampler_close(&profile->samplers[i]);
-        profile->tids[i] = running[i].tid;
-        profile->samplers[i] = esi_sampler_open(running[i].tid, profile->period_ns);
-        if (!profile->samplers[i] && errno != EINVAL && errno != ESRCH) /* those: the thread has ended */
+        profile->dropped += esi_sampler_close(&thread->sampler);
+        thread->tid = running.tid;
+        thread->sampler = esi_sampler_open(running.tid, profile->period_ns);
+        if (!thread->sampler && errno != EINVAL && errno != ESRCH) /* those: the thread has ended */
             profile->error = errno;
     }
 }
@@ -106,12 +111,19 @@ static void profile_collect(struct profile *profile)
 static void profile_run(struct profile *profile, struct esi_query *query, int64_t duration_ms)
 {
     const uint64_t end_ns = esi_clock_now_ns() + (uint64_t)duration_ms * ESI_NS_PER_MS;
+    profile->thread_count = esi_worker_slots();
+    profile->threads = calloc((size_t)profile->thread_count, sizeof *profile->threads);
+    if (!profile->threads) {
+        profile->error = ENOMEM;
+        return;
+    }
     do
         profile_collect(profile);
     while (!profile->error && esi_node.state == ESI_NODE_UP && esi_clock_now_ns() < end_ns &&
            esi_query_sleep(query, INTERVAL_MS));
-    for (int i = 0; i < ESI_WORKERS_MAX; i++)
-        profile->dropped += esi_sampler_close(&profile->samplers[i]);
+    for (int i = 0; i < profile->thread_count; i++)
+        profile->dropped += esi_sampler_close(&profile->threads[i].sampler);
+    free(profile->threads);
 }
 
 static void stack_put(struct esi_query *query, const struct stack *stack)
@@ -162,7 +174,9 @@ void esi_answer_profile(struct esi_query *query)
     }
     esi_put_end(query);
     esi_inspect_leave();
-    if (profile.error)
+    if (profile.error == ENOMEM)
+        esi_query_fail(query, "the node has no memory for a profile");
+    else if (profile.error)
         esi_query_fail(query, "the node cannot create a timer: %s; check its `ulimit -i`",
                        strerror(profile.error));
 }

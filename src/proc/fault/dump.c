@@ -284,7 +284,7 @@ static void put_messages(const struct esi_dump_cause *cause)
 static void put_workers(const struct esi_dump_cause *cause)
 {
     (void)cause;
-    for (int i = 0; i < ESI_WORKERS_MAX; i++) {
+    for (int i = 0; i < esi_worker_slots(); i++) {
         /* acquire: pairs with the release of the thread that created the worker, whose fields are then
          * visible. */
         struct esi_worker *w = atomic_load_explicit(&esi_node.workers[i], memory_order_acquire);

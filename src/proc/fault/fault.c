@@ -594,7 +594,7 @@ static struct sigaction kill_action_of_after(void)
 {
     struct sigaction after = before_kill;
     bool stays = false;
-    for (int i = 0; i < ESI_WORKERS_MAX && !stays; i++)
+    for (int i = 0; i < esi_worker_slots() && !stays; i++)
         stays = atomic_load_explicit(&esi_node.workers[i], memory_order_relaxed) != NULL;
     if (stays && !(after.sa_flags & SA_SIGINFO) && after.sa_handler == SIG_DFL)
         after.sa_handler = fault_does_nothing;

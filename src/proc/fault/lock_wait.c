@@ -19,12 +19,12 @@ static struct esi_libc_set lock_functions;
 
 /* By the index of the worker. Only the watchdog adds entries. No other lock is taken under `lock`. */
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static struct {
+static struct wait_entry {
     struct esi_lock_wait wait;
     uint32_t slice;
     bool is_new;
-} waits[ESI_WORKERS_MAX];
-static int wait_count; /* the entries from here on were never used */
+} * waits;
+static int wait_count;
 
 /* ---- the lock that a thread waits for ---- */
 
@@ -112,7 +112,7 @@ enum holder_state { HOLDER_UNKNOWN, HOLDER_BUSY, HOLDER_ABSENT };
 static enum holder_state holder_state(const union holder *holder, uintptr_t address,
                                       const struct esi_worker *waiter)
 {
-    for (int i = 0; i < ESI_WORKERS_MAX; i++) {
+    for (int i = 0; i < esi_worker_slots(); i++) {
         const struct esi_worker *w = atomic_load_explicit(&esi_node.workers[i], memory_order_acquire);
         if (!w || !holder_is_thread(holder, w->tid, w->self))
             continue;
@@ -149,8 +149,23 @@ void esi_lock_waits_start(void)
     if (!lock_functions.count)
         esi_libc_set_add(&lock_functions, names, true);
     esi_abrupt_ends_clear();
-    memset(waits, 0, (size_t)wait_count * sizeof *waits);
+    free(waits);
+    waits = NULL;
     wait_count = 0;
+}
+
+/* False: no memory. Under `lock`. */
+static bool waits_grow_to(int count)
+{
+    if (count <= wait_count)
+        return true;
+    struct wait_entry *grown = realloc(waits, (size_t)count * sizeof *waits);
+    if (!grown)
+        return false;
+    memset(grown + wait_count, 0, (size_t)(count - wait_count) * sizeof *waits);
+    waits = grown;
+    wait_count = count;
+    return true;
 }
 
 bool esi_lock_wait_check(struct esi_worker *w, const struct esi_runner *runner)
@@ -171,6 +186,10 @@ bool esi_lock_wait_check(struct esi_worker *w, const struct esi_runner *runner)
         esi_place_of(w->tid, runner->span, runner->function, &place);
 
     pthread_mutex_lock(&lock);
+    if (!waits_grow_to(w->index + 1)) { /* the next check tries again */
+        pthread_mutex_unlock(&lock);
+        return false;
+    }
     const struct esi_lock_wait *before = &waits[w->index].wait;
     const bool goes_on = before->id == wait.id && waits[w->index].slice == w->seen_slice;
     /* A later end with no better evidence does not replace the one that was reported. */
@@ -179,7 +198,6 @@ bool esi_lock_wait_check(struct esi_worker *w, const struct esi_runner *runner)
         waits[w->index].slice = w->seen_slice;
         waits[w->index].is_new = true;
     }
-    wait_count = w->index < wait_count ? wait_count : w->index + 1;
     pthread_mutex_unlock(&lock);
     return wait.evidence != ESI_EVIDENCE_NONE;
 }
@@ -200,7 +218,7 @@ static bool wait_goes_on(int index)
            p->state != ES_STATE_STRANDED;
 }
 
-size_t esi_lock_waits_read(struct esi_lock_wait out[static ESI_WORKERS_MAX], bool only_new)
+size_t esi_lock_waits_read(struct esi_lock_wait *out, bool only_new)
 {
     size_t count = 0;
     pthread_mutex_lock(&lock);

@@ -10,7 +10,8 @@
 #include "platform/thread_clock.h"
 #include "proc/fault/fault.h"
 
-enum { SAMPLERS_MAX = 4 * ESI_WORKERS_MAX, SAMPLES_MAX = 64 };
+/* Enough for one profile of the most threads that a node can have, or for many at the default limit. */
+enum { SAMPLERS_MAX = ESI_WORKERS_MAX, SAMPLES_MAX = 64 };
 
 static struct esi_sampler {
     atomic_flag is_open;

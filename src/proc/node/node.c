@@ -325,12 +325,12 @@ static bool wait_until_nobody(int64_t time_ms)
 
 static void stop_workers(void)
 {
-    bool is_over[ESI_WORKERS_MAX] = {false};
+    static bool is_over[ESI_WORKERS_MAX]; /* one node stops at a time */
     node_become(ESI_NODE_STOPPED);
     for (int i = 0; i < esi_node.scheduler_count; i++)
         esi_scheduler_rouse(&esi_node.schedulers[i]);
     esi_poller_interrupt(esi_node.poller);
-    for (int i = 0; i < ESI_WORKERS_MAX; i++) {
+    for (int i = 0; i < esi_worker_slots(); i++) {
         struct esi_worker *worker = esi_node.workers[i];
         if (!worker)
             continue;
@@ -344,9 +344,10 @@ static void stop_workers(void)
     /* No worker thread runs any more. Now wait for the threads that are not worker threads. */
     esi_outside_close();
     /* Freed only now: until its end each worker thread may wake any other. */
-    for (int i = 0; i < ESI_WORKERS_MAX; i++) {
+    for (int i = 0; i < esi_worker_slots(); i++) {
         if (!is_over[i])
             continue;
+        is_over[i] = false;
         if (!esi_node.workers[i]->is_retired)
             atomic_fetch_sub_explicit(&esi_node.worker_count, 1, memory_order_relaxed);
         esi_free(esi_node.workers[i]->fault);

@@ -16,7 +16,7 @@ struct option_rule {
 };
 
 struct esi_node_options esi_node_options = {ESI_STACK_DEFAULT, SPARE_THREADS_DEFAULT,
-                                            BLOCKING_THREADS_DEFAULT};
+                                            BLOCKING_THREADS_DEFAULT, SPARE_THREADS_DEFAULT};
 
 static es_err option_read_variable(const struct option_rule *rule, int64_t *out)
 {
@@ -78,5 +78,7 @@ es_err esi_node_options_read(const es_options *given)
     esi_node_options.stack_size_bytes = stack_size_at_least((size_t)stack_bytes);
     esi_node_options.spare_thread_limit = (int)spare_count;
     esi_node_options.blocking_thread_limit = (int)blocking_count;
+    if (spare_count > esi_node_options.spare_slots)
+        esi_node_options.spare_slots = (int)spare_count;
     return ES_OK;
 }

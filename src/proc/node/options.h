@@ -15,6 +15,8 @@ struct esi_node_options {
     size_t stack_size_bytes;   /* the first value of proc/schedule/default_stack.h */
     int spare_thread_limit;    /* worker threads beyond one for each scheduler */
     int blocking_thread_limit; /* calls of es_blocking() that run at once */
+    /* The highest spare_thread_limit so far, and at least the default: a stranded worker outlives its node. */
+    _Atomic(int) spare_slots;
 };
 
 /* Written while a node starts, before it has threads. */

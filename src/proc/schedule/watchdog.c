@@ -296,7 +296,7 @@ static void watchdog_report_locks(uint64_t now)
     if (!dog.report_locks_at_ns || now < dog.report_locks_at_ns)
         return;
     dog.report_locks_at_ns = 0;
-    struct esi_lock_wait *waits = malloc(ESI_WORKERS_MAX * sizeof *waits);
+    struct esi_lock_wait *waits = malloc((size_t)esi_worker_slots() * sizeof *waits);
     const size_t count = waits ? esi_lock_waits_read(waits, true) : 0;
     for (size_t i = 0, alike; i < count; i += alike) {
         alike = esi_lock_waits_alike(waits + i, count - i);
@@ -499,7 +499,7 @@ static void watchdog_check_stranded(uint64_t now)
     if (now < dog.check_stranded_at_ns)
         return;
     uint64_t next_ns = ESI_NO_DEADLINE;
-    for (int i = 0; i < ESI_WORKERS_MAX; i++) {
+    for (int i = 0; i < esi_worker_slots(); i++) {
         struct esi_worker *w = atomic_load_explicit(&esi_node.workers[i], memory_order_acquire);
         if (!w || !atomic_load_explicit(&w->may_leave_stranded, memory_order_relaxed))
             continue;
@@ -566,7 +566,7 @@ static bool look_at_all(void)
     atomic_store_explicit(&esi_node.coarse_ns, now, memory_order_relaxed);
     bool is_busy = spread_work();
     see_to_the_poller();
-    for (int i = 0; i < ESI_WORKERS_MAX; i++) {
+    for (int i = 0; i < esi_worker_slots(); i++) {
         struct esi_worker *w = atomic_load_explicit(&esi_node.workers[i], memory_order_acquire);
         if (w && watchdog_look_at(w, now))
             is_busy = true;
@@ -712,7 +712,7 @@ static void simulated_watchdog_main(void *argument)
     while (wait_for_real_tick()) {
         uint64_t now = real_now_ns();
         live_on(now, REAL_TICK_NS);
-        for (int i = 0; i < ESI_WORKERS_MAX; i++) {
+        for (int i = 0; i < esi_worker_slots(); i++) {
             struct esi_worker *w = atomic_load_explicit(&esi_node.workers[i], memory_order_acquire);
             uint64_t ran_ns = w ? running_for(w) : 0;
             if (ran_ns)

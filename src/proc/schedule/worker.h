@@ -18,11 +18,22 @@
 #include "platform/park.h"
 #include "platform/priority.h"
 #include "platform/thread.h"
+#include "proc/node/options.h"
 #include "proc/process/process.h"
 #include "proc/schedule/poll_spin.h"
 #include "proc/schedule/runq.h"
 
-enum { ESI_WORKERS_MAX = 320, ESI_SPARES_MAX = 256, ESI_SCHEDULERS_MAX = 64, ESI_BUDGET = 4000 };
+enum { ESI_SCHEDULERS_MAX = 64, ESI_BUDGET = 4000 };
+
+/* For static arrays, whose unused pages cost nothing. Loops and other arrays take esi_worker_slots(). */
+enum { ESI_WORKERS_MAX = ESI_SCHEDULERS_MAX + ESI_THREAD_LIMIT_MAX };
+
+/* Returns how many slots of esi_node.workers may be in use. Async-signal-safe. relaxed: the number grows only
+ * while a node starts, before it has workers. */
+static inline int esi_worker_slots(void)
+{
+    return ESI_SCHEDULERS_MAX + atomic_load_explicit(&esi_node_options.spare_slots, memory_order_relaxed);
+}
 
 /* A turn ends after ESI_BUDGET reductions, or after about this time. */
 enum { ESI_TURN_NS = 1000000 };
@@ -271,7 +282,6 @@ struct esi_node {
     _Atomic(int32_t) spinning; /* schedulers that wait for something to steal */
 
     struct esi_pool pool;
-    struct esi_worker *_Atomic workers[ESI_WORKERS_MAX];
     _Atomic(int32_t) worker_count, spare_count, stranded_count;
     pthread_mutex_t lock; /* guards spares and the making of workers */
     struct esi_list spares;
@@ -280,9 +290,17 @@ struct esi_node {
     int exit_status;
     const char *name;
     uint64_t trace_hash;
+    struct esi_worker *_Atomic workers[ESI_WORKERS_MAX];
 };
 enum esi_node_state { ESI_NODE_DOWN, ESI_NODE_UP, ESI_NODE_STOPPING, ESI_NODE_STOPPED, ESI_NODE_FORKED };
 extern struct esi_node esi_node;
+
+/* Has the node as many worker threads as it may have? Certain only under the node's lock. */
+static inline bool esi_spares_are_at_limit(void)
+{
+    return atomic_load_explicit(&esi_node.worker_count, memory_order_relaxed) >=
+           esi_node.scheduler_count + esi_node_options.spare_thread_limit;
+}
 
 /* es_pin() had pinned `p` to a thread that is stranded or gone: `p` ends. */
 static inline bool esi_has_lost_its_thread(const struct esi_process *p)

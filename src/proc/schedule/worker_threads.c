@@ -42,7 +42,7 @@ static void hold(struct esi_worker *w, struct esi_scheduler *scheduler)
 
 static int free_slot(void)
 {
-    for (int i = 0; i < ESI_WORKERS_MAX; i++)
+    for (int i = 0; i < esi_worker_slots(); i++)
         if (!esi_node.workers[i])
             return i;
     return -1;
@@ -52,7 +52,7 @@ static int free_slot(void)
  * workers call this. */
 static struct esi_worker *retired_worker(void)
 {
-    for (int i = 0; i < ESI_WORKERS_MAX; i++) {
+    for (int i = 0; i < esi_worker_slots(); i++) {
         struct esi_worker *worker = esi_node.workers[i];
         if (!worker || !worker->is_retired)
             continue;
@@ -293,8 +293,7 @@ static struct esi_worker *take_spare(struct esi_scheduler *scheduler)
         esi_park_wake(&spare->park);
         return spare;
     }
-    if (atomic_load_explicit(&esi_node.worker_count, memory_order_relaxed) >=
-        esi_node.scheduler_count + ESI_SPARES_MAX)
+    if (esi_spares_are_at_limit())
         return NULL;
     struct esi_worker *spare;
     return esi_worker_open(scheduler, &spare) == ES_OK ? spare : NULL;

@@ -1,0 +1,136 @@
+/* thread_limits.c - the options of a node that limit its spare threads and the threads of es_blocking(). */
+#include <engset.h>
+#include <semaphore.h>
+#include <stdlib.h>
+#include "story.h"
+#include "quiet.h"
+
+enum { SCHEDULERS = 2, SPARES_DEFAULT = 256, CALLS_DEFAULT = 32, CALLERS_MAX = 400, BEYOND = 3 };
+
+static sem_t gate;
+static _Atomic(int) inside, inside_max;
+static int expected; /* how many calls may be inside at once */
+static void (*caller)(void);
+
+/* The call that arrives last waits a little for one too many, and then lets all pass. It needs no scheduler
+ * for that. */
+static void waits_at_the_gate(void *unused)
+{
+    (void)unused;
+    const int count = ++inside;
+    for (int seen = inside_max; seen < count && !atomic_compare_exchange_weak(&inside_max, &seen, count);) {
+    }
+    struct timespec until;
+    clock_gettime(CLOCK_REALTIME, &until);
+    until.tv_sec += STORY_PATIENCE_MS / 1000;
+    if (count == expected)
+        nanosleep(&(struct timespec){.tv_nsec = 50000000}, NULL);
+    else
+        EXPECT(sem_timedwait(&gate, &until) == 0);
+    inside--;
+    sem_post(&gate);
+}
+
+static void blocks_its_thread(void)
+{
+    waits_at_the_gate(NULL);
+}
+
+static void calls_es_blocking(void)
+{
+    EXPECT(es_blocking(waits_at_the_gate, NULL, 0, ES_INFINITY) == ES_OK);
+}
+
+static void starts_more_than_may_block(void)
+{
+    static es_pid pids[CALLERS_MAX + BEYOND];
+    for (int i = 0; i < expected + BEYOND; i++)
+        pids[i] = es_spawn(caller);
+    for (int i = 0; i < expected + BEYOND; i++)
+        wait_for_end(pids[i]);
+}
+
+static void assert_at_once(int count, void (*function)(void), es_options options)
+{
+    options.schedulers = SCHEDULERS;
+    expected = count;
+    caller = function;
+    inside_max = 0;
+    sem_init(&gate, 0, 0);
+    story_begin(starts_more_than_may_block);
+    story_check(es_run(story_first, NULL, &options), "real node", 0);
+    sem_destroy(&gate);
+    assert_int_equal(inside_max, count);
+}
+
+static void test_the_limit_of_spare_threads_can_be_lowered(void **state)
+{
+    (void)state;
+    assert_at_once(SCHEDULERS + 3, blocks_its_thread, (es_options){.spare_thread_limit = 3});
+}
+
+static void test_the_limit_of_spare_threads_can_be_raised(void **state)
+{
+    (void)state;
+    const int limit = CALLERS_MAX - SCHEDULERS;
+    assert_at_once(CALLERS_MAX, blocks_its_thread, (es_options){.spare_thread_limit = limit});
+    assert_at_once(SCHEDULERS + SPARES_DEFAULT, blocks_its_thread, (es_options){0});
+}
+
+static void test_the_limit_of_es_blocking_can_be_lowered_and_raised(void **state)
+{
+    (void)state;
+    assert_at_once(3, calls_es_blocking, (es_options){.blocking_thread_limit = 3});
+    assert_at_once(100, calls_es_blocking, (es_options){.blocking_thread_limit = 100});
+    assert_at_once(CALLS_DEFAULT, calls_es_blocking, (es_options){0});
+}
+
+static void test_a_variable_sets_a_limit_unless_the_option_does(void **state)
+{
+    (void)state;
+    setenv("ES_SPARE_THREADS", "5", 1);
+    setenv("ES_BLOCKING_THREADS", "6", 1);
+    assert_at_once(SCHEDULERS + 5, blocks_its_thread, (es_options){0});
+    assert_at_once(6, calls_es_blocking, (es_options){0});
+    assert_at_once(SCHEDULERS + 2, blocks_its_thread, (es_options){.spare_thread_limit = 2});
+    assert_at_once(2, calls_es_blocking, (es_options){.blocking_thread_limit = 2});
+}
+
+static void assert_refused(const es_options *options, const char *name)
+{
+    assert_int_equal(es_node_start(options), ES_EINVAL);
+    assert_non_null(strstr(es_last_detail(), name));
+    assert_non_null(strstr(es_last_detail(), "up to 10000"));
+}
+
+static void test_a_limit_out_of_range_is_refused_by_its_name(void **state)
+{
+    (void)state;
+    assert_refused(&(es_options){.spare_thread_limit = -1}, "spare_thread_limit");
+    assert_refused(&(es_options){.blocking_thread_limit = 10001}, "blocking_thread_limit");
+    setenv("ES_BLOCKING_THREADS", "many", 1);
+    assert_refused(NULL, "ES_BLOCKING_THREADS");
+    setenv("ES_SPARE_THREADS", "10001", 1);
+    assert_refused(NULL, "ES_SPARE_THREADS");
+}
+
+static int unset_variables(void **state)
+{
+    (void)state;
+    unsetenv("ES_SPARE_THREADS");
+    unsetenv("ES_BLOCKING_THREADS");
+    return 0;
+}
+
+int main(void)
+{
+    be_quiet();
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup(test_the_limit_of_spare_threads_can_be_lowered, unset_variables),
+        cmocka_unit_test(test_the_limit_of_spare_threads_can_be_raised),
+        cmocka_unit_test(test_the_limit_of_es_blocking_can_be_lowered_and_raised),
+        cmocka_unit_test(test_a_variable_sets_a_limit_unless_the_option_does),
+        cmocka_unit_test_setup(test_a_limit_out_of_range_is_refused_by_its_name, unset_variables),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
