@@ -1,12 +1,13 @@
-/* engset/blocking.h - runs a blocking call in another thread while the process waits.
+/* engset/blocking.h - calls that block a thread, made without a delay for other processes.
  *
- * A process may also make a blocking call directly: after 10 ms the other processes continue in another
- * thread (docs/how-to/blocking-calls.md). This function is for calls that block often: no other process waits
- * for these 10 ms, and there may be many such calls. Files and name lookups have calls of their own:
- * engset/file.h, engset/resolve.h. */
+ * es_cooperate() lets a library wait without a thread. ES_BLOCKING leaves the call in the process, and gives it a
+ * thread. es_blocking() moves the call to another thread, so that it can have a deadline. A process may also make a
+ * blocking call directly: its scheduler then stands still until the watchdog gives it to another thread
+ * (docs/how-to/blocking-calls.md). Files and name lookups have calls of their own: engset/file.h, engset/resolve.h. */
 #ifndef ENGSET_BLOCKING_H
 #define ENGSET_BLOCKING_H
 
+#include <engset/each.h>
 #include <engset/proc.h>
 
 ES_BEGIN_DECLS
@@ -29,6 +30,40 @@ ES_BEGIN_DECLS
  *
  * Any thread, also before the node starts. See docs/how-to/blocking-calls.md. */
 ES_API ES_CHECKED es_err es_cooperate(const char *library);
+
+/* For ES_BLOCKING. esi_blocking_begin() returns the value for esi_blocking_end(). */
+ES_API bool esi_blocking_begin(void);
+ES_API void esi_blocking_end(const bool *is_outermost);
+
+/* Runs the block that follows in a thread that the process has to itself. The other processes go on in a spare
+ * thread at once.
+ *
+ *     ES_BLOCKING {
+ *         status = sqlite3_step(statement);
+ *     }
+ *
+ * The process stays in its thread, as after es_pin(), and until its next Engset call after the block. So errno,
+ * thread-local variables and pthread locks stay right. A block costs some switches of threads, also if nothing in
+ * it blocks. `break` and `continue` leave the block, not a loop around it; `return` and `goto` may also leave it,
+ * longjmp() must not.
+ *
+ * The block may call Engset, and wait. Such a call takes a scheduler back, and a call that blocks after it delays
+ * other processes as it does outside a block. Put that one into an inner block: blocks nest. A fault, es_exit() and
+ * an exit signal act as in any code, and the destructors of es_own() run in the same thread.
+ *
+ * If the node has no spare thread left (es_options.spare_thread_limit), the block keeps its scheduler. In a
+ * simulated world, in a node that the program's loop drives, and in a thread outside the runtime it is a plain
+ * block. Any thread. */
+#define ES_BLOCKING ESI_BLOCKING(ESI_COUNTER)
+
+/* The loop has no condition, so that the compiler knows that the block runs, and once. */
+#define ESI_BLOCKING(n)                                                                 \
+    for (const bool ESI_CAT(esi_blocking_, n)                                           \
+             __attribute__((cleanup(esi_blocking_end), unused)) = esi_blocking_begin(); \
+         ; __extension__({ goto ESI_CAT(esi_blocking_done_, n); }))                     \
+        if (0) {                                                                        \
+            ESI_CAT(esi_blocking_done_, n) : break;                                     \
+        } else
 
 /* Copies the `size_bytes` at `block`, runs `function(copy)` in a thread of its own, and copies the result
  * back to `block` when the function returns.

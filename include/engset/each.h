@@ -5,7 +5,6 @@
  * not be expanded. */
 #ifndef ENGSET_EACH_H
 #define ENGSET_EACH_H
-#ifndef __cplusplus
 
 /* Both compilers support __VA_OPT__ in all modes, but gcc warns under -std=c17 -pedantic that C17 does not
  * have it. */
@@ -16,6 +15,8 @@
 
 /* A new number at each use. clang's -Wpedantic reports __COUNTER__ unless a system header has written it. */
 #define ESI_COUNTER __COUNTER__
+
+#ifndef __cplusplus
 
 /* After an error gcc prints three lines for each macro on the way to it, unless a system header defines the
  * macro. So a header with nested macros defines them last, and makes that part a system header if this is 1.

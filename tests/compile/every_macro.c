@@ -70,6 +70,20 @@ void processes(es_pid pid, es_ref ref)
     es_become(es_current(counts), 2);
 }
 
+int blocks(int (*call)(void))
+{
+    int result;
+    ES_BLOCKING {
+        result = call();
+    }
+    ES_BLOCKING {
+        ES_BLOCKING {
+            result += call();
+        }
+    }
+    return result;
+}
+
 void sends(es_pid pid, es_ref ref)
 {
     es_send(pid, ok);

@@ -100,6 +100,21 @@ static void throw_again()
     std::rethrow_exception(std::make_exception_ptr(std::logic_error("from another thread")));
 }
 
+#ifdef UNMARKED
+#define throw_from_block nullptr
+#else
+static void throw_from_block(void (*function)())
+{
+    try {
+        ES_BLOCKING {
+            function();
+            throw 0;
+        }
+    } catch (int) {
+    }
+}
+#endif
+
 const struct cxx cxx_functions = {
     in_catch,
     in_unwinding,
@@ -114,4 +129,5 @@ const struct cxx cxx_functions = {
     [] { shop::basket::add(shop::living); },
     [] { shop::count(std::make_integer_sequence<int, 150>()); },
     [](void (*handler)()) -> void (*)() { return std::set_terminate(handler); },
+    throw_from_block,
 };

@@ -22,6 +22,8 @@ struct cxx {
     int (*living_count)(void);
     void (*fault_in_method)(void), (*fault_in_long_name)(void);
     void (*(*set_terminate)(void (*handler)(void)))(void);
+    /* Calls `function` in ES_BLOCKING, and leaves the block by an exception. NULL without engset.h. */
+    void (*throw_from_block)(void (*function)(void));
 };
 
 extern const struct cxx cxx_functions;

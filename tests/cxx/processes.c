@@ -445,6 +445,23 @@ static void test_the_exceptions_of_the_programs_loop_stay_its_own(void)
     CHECK(run_apart(run_loop_in_catch) == 0);
 }
 
+static bool is_pinned(void)
+{
+    es_info info;
+    return es_process_info(es_self(), &info) && info.pinned;
+}
+
+static void check_is_pinned(void)
+{
+    CHECK(is_pinned());
+}
+
+static void test_an_exception_leaves_es_blocking(void)
+{
+    cxx->throw_from_block(check_is_pinned);
+    CHECK(!is_pinned());
+}
+
 static void first_process(void *is_static)
 {
     first = es_self();
@@ -454,6 +471,8 @@ static void first_process(void *is_static)
     /* Code without the mark holds a process in its thread. */
     if (has_faults || *(bool *)is_static)
         test_exceptions_move_to_another_thread();
+    if (cxx->throw_from_block)
+        test_an_exception_leaves_es_blocking();
 }
 
 int main(int count, char **arguments)

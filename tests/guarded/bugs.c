@@ -104,6 +104,7 @@ static APART FILE *text_stream(void)
 /* clang-format off */
 #define LOCAL char local[10]; char *at = hide(local)
 BUG(write_behind, "heap buffer overflow.*write of 1 byte.*0 bytes behind a block of malloc.., 10 bytes.*ALLOCATED", block(10)[ten] = 1)
+BUG(write_behind_in_es_blocking, "heap buffer overflow.*write of 1 byte.*0 bytes behind", ES_BLOCKING { block(10)[ten] = 1; })
 BUG(read_before, "heap buffer overflow.*read of 1 byte.*10 bytes before a block.*ALLOCATED", sink = *(block(10) - ten))
 BUG(write_across_the_end, "write of 4 bytes.*0 bytes behind", *(int *)(block(10) + 8) = 1)
 BUG(write_to_empty_block, "0 bytes behind a block of malloc.., 0 bytes", *block(0) = 1)

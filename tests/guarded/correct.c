@@ -118,6 +118,16 @@ static void repeat(void (*leave)(void))
     }
 }
 
+static void exits_in_a_block(void)
+{
+    ES_BLOCKING {
+        descend(3, use_stack);
+    }
+    ES_BLOCKING {
+        exits();
+    }
+}
+
 static void hibernates(void)
 {
     es_hibernate();
@@ -127,6 +137,7 @@ static void hibernates(void)
 CASE(after_a_fault, repeat(faults))
 CASE(after_an_overflow, repeat(overflows))
 CASE(after_an_exit, repeat(exits))
+CASE(after_an_exit_in_a_block, repeat(exits_in_a_block))
 CASE(after_a_kill_in_a_wait, repeat(waits))
 CASE(after_a_kill_in_a_loop, repeat(computes))
 CASE(after_an_exit_on_a_big_stack, repeat(exits_on_big_stack))

@@ -492,6 +492,18 @@ SWEEP(es_unpin, TAKES_NOTHING)
     TRY_VOID(es_unpin());
 }
 
+SWEEP(esi_blocking_begin, TAKES_NOTHING)
+{
+    const bool is_outermost = TRY(esi_blocking_begin());
+    esi_blocking_end(&is_outermost);
+}
+
+SWEEP(esi_blocking_end, TAKES_NOTHING)
+{
+    const bool is_outermost = esi_blocking_begin();
+    TRY_VOID(esi_blocking_end(&is_outermost));
+}
+
 SWEEP(es_hibernate, 0)
 {
     volatile int on_stack = 7;

@@ -73,6 +73,10 @@ void esi_worker_wait_to_retire(struct esi_worker *worker, bool is_needed, uint64
  * `worker`. The watchdog. */
 void esi_worker_replace(struct esi_worker *worker);
 
+/* Gives the scheduler of `worker` to `spare`, which the caller must wake. The worker thread, under the node's
+ * lock. */
+void esi_worker_lend(struct esi_worker *worker, struct esi_worker *spare);
+
 /* Gives the scheduler of `worker` to a spare thread that has pinned processes to run, if there is one. The
  * worker thread. */
 void esi_worker_lend_to_wanting(struct esi_worker *worker);

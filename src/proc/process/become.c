@@ -4,6 +4,7 @@
 #include "proc/mailbox/hand.h"
 #include "proc/process/end.h"
 #include "proc/process/memory.h"
+#include "proc/schedule/blocking_section.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/worker.h"
 #include "term/copy.h"
@@ -37,6 +38,8 @@ void esi_become(void (*function)(void), esi_argument argument)
         esi_no_term(self, "become", error);
     esi_branches_end(self);
     esi_defers_run(self);
+    if (self->is_in_section)
+        esi_section_leave(self);
     become_release_held(self);
     if (is_copied) { /* held from here on, so the next es_become() frees it */
         struct esi_message *block = esi_message_of((const void *)(uintptr_t)(term.w & ~(uint64_t)7));

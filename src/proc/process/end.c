@@ -24,6 +24,7 @@
 #include "proc/mailbox/block.h"
 #include "proc/call/call.h"
 #include "proc/process/misuse.h"
+#include "proc/schedule/blocking_section.h"
 #include "proc/schedule/enter.h"
 #include "proc/schedule/thread_settings.h"
 #include "proc/schedule/hibernate.h"
@@ -80,6 +81,8 @@ static void end_go_on(struct esi_process *self)
     self->has_terminate_hook = true;
     self->is_faulted = false;
     esi_abrupt_end_revoke(self);
+    if (self->is_in_section)
+        esi_section_leave(self);
     esi_error_trace_free(self);
     esi_explanation_free(self);
     esi_hand_back(self);

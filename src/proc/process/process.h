@@ -83,7 +83,7 @@ enum esi_request {
     ESI_REQUEST_BEGIN /* its function runs again, on a new stack: es_become() */
 };
 
-enum { ESI_LOCK_COUNT_MAX = 63 };
+enum { ESI_LOCK_COUNT_MAX = 31 };
 
 /* A resource with its destructor: es_own(). */
 struct esi_owned {
@@ -110,7 +110,8 @@ struct esi_process {
     uint8_t request;
     /* Its locale and signal mask move with it from thread to thread: thread_settings.h. */
     bool has_thread_settings;
-    uint8_t lock_count : 6;        /* libc/locks.h */
+    uint8_t lock_count : 5;        /* libc/locks.h */
+    uint8_t is_in_section : 1;     /* of ES_BLOCKING, which holds one of its pins: blocking_section.h */
     uint8_t waits_in_library : 1;  /* if it is killed, it goes on: library_wait.h */
     uint8_t may_change_thread : 1; /* in that wait, whatever is on its stack */
     int errno_value;               /* errno, while the process does not run */

@@ -23,7 +23,7 @@ struct esi_process *esi_retire_pick(struct esi_worker *w)
 }
 
 /* Only the watchdog starts threads while the node runs. It has stopped before the node is STOPPED. */
-static void retire_ask_watchdog(struct esi_worker *w)
+void esi_worker_await_successor(struct esi_worker *w)
 {
     /* seq_cst, here and in esi_worker_replace(): the scheduler is the watchdog's while the flag is set. */
     atomic_store_explicit(&w->wants_successor, true, memory_order_seq_cst);
@@ -37,7 +37,7 @@ bool esi_retire_hand_over(struct esi_worker *w)
 {
     if (esi_clock_now_ns() < w->retire_retry_ns)
         return false;
-    retire_ask_watchdog(w);
+    esi_worker_await_successor(w);
     if (!w->scheduler) {
         w->retire_tries = 0;
         w->retire_wait_ns = 0;

@@ -17,6 +17,10 @@ static inline bool esi_threads_can_retire(void)
 /* From its next pick on `worker` retires (runnable.c). Call from: a worker, in the runtime. */
 void esi_retire_begin(struct esi_worker *worker);
 
+/* Waits while the watchdog gives the worker's scheduler to a spare or a new thread. If there is none, the worker
+ * keeps it. Call from: any worker that holds a scheduler, in the runtime. */
+void esi_worker_await_successor(struct esi_worker *worker);
+
 /* The following are for the retiring worker itself. */
 
 /* Takes a process that must run on this thread; NULL: none waits. The worker holds a scheduler. */

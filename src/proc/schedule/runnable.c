@@ -5,6 +5,7 @@
 #include "platform/clock.h"
 #include "platform/poller.h"
 #include "proc/node/node.h"
+#include "proc/schedule/blocking_section.h"
 #include "proc/schedule/placement.h"
 #include "proc/schedule/retire.h"
 #include "proc/schedule/schedule.h"
@@ -168,9 +169,18 @@ void esi_pin_begin(struct esi_process *self)
 
 void esi_pin_end(struct esi_process *self)
 {
+    esi_section_forget(self);
     int32_t before = atomic_fetch_sub_explicit(&self->last_worker->pin_holders, 1, memory_order_seq_cst);
     esi_assert(before > 0);
     self->is_pinned = false;
+}
+
+void esi_section_leave(struct esi_process *self)
+{
+    esi_assert(self->pin_count > 0);
+    esi_section_forget(self);
+    if (--self->pin_count == 0)
+        esi_pin_end(self);
 }
 
 void esi_unpin_for_end(struct esi_process *p)

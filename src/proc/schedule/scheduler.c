@@ -158,7 +158,7 @@ static void look_at_network(struct esi_scheduler *s)
 }
 
 /* Reads the clock and the poller now and then. */
-static void look_around(struct esi_scheduler *s)
+static inline __attribute__((always_inline)) void look_around(struct esi_scheduler *s)
 {
     if (esi_node.is_sim)
         look_at_network(s);
@@ -172,6 +172,12 @@ static void look_around(struct esi_scheduler *s)
         esi_scheduler_update_placement(s, now_ns);
     if (atomic_load_explicit(&esi_node.polled, memory_order_relaxed))
         esi_poll_now(s);
+}
+
+void esi_scheduler_look_around(struct esi_scheduler *s)
+{
+    atomic_store_explicit(&s->picks, s->picks + 1, memory_order_relaxed);
+    look_around(s);
 }
 
 /* The turn is over, but its process has sent several messages to the one in the next slot. That one gets a

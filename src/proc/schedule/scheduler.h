@@ -76,6 +76,9 @@ void esi_scheduler_update_placement(struct esi_scheduler *scheduler, uint64_t no
  * that is locked while its holder does not come back. A hint. */
 bool esi_scheduler_has_backlog(struct esi_scheduler *scheduler);
 
+/* Counts a pick, and now and then reads the clock and the poller: for a holder that picks a process itself. */
+void esi_scheduler_look_around(struct esi_scheduler *scheduler);
+
 /* Fires the timers that are due. The holder. */
 void esi_scheduler_fire_timers(struct esi_scheduler *scheduler, uint64_t now_ns);
 

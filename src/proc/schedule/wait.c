@@ -7,6 +7,7 @@
 #include "platform/stack_announce.h"
 #include "proc/fault/cxx_runtime.h"
 #include "proc/process/end.h"
+#include "proc/schedule/blocking_section.h"
 #include "proc/schedule/enter.h"
 #include "proc/schedule/foreign.h"
 #include "proc/schedule/schedule.h"
@@ -154,5 +155,7 @@ void esi_yield(struct esi_process *self)
 
 ES_NORETURN void esi_react_from_here(struct esi_process *self)
 {
+    if (self->is_in_section)
+        esi_section_leave(self);
     esi_leave_for_good(self, ESI_REQUEST_REACT);
 }

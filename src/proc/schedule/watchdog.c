@@ -434,7 +434,10 @@ static void watchdog_lower_priority(struct esi_worker *w, uint64_t ran_ns)
     if (ran_ns < w->check_priority_at_ns)
         return;
     w->check_priority_at_ns = ran_ns + (ran_ns < ESI_NS_PER_S ? ran_ns : ESI_NS_PER_S) / 8;
-    if (used_ns(w->tid) - w->used_when_seen_ns < ESI_TURN_NS / 2)
+    const uint64_t used = used_ns(w->tid);
+    if (!w->used_when_seen_ns) /* it had no scheduler then: ES_BLOCKING */
+        w->used_when_seen_ns = used;
+    if (used - w->used_when_seen_ns < ESI_TURN_NS / 2)
         return;
     w->check_priority_at_ns = UINT64_MAX;
     esi_worker_lower_priority(w);

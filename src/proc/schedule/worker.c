@@ -7,6 +7,7 @@
 #include "base/probe.h"
 #include "platform/clock.h"
 #include "proc/process/end.h"
+#include "proc/schedule/blocking_section.h"
 #include "proc/schedule/enter.h"
 #include "proc/fault/abrupt_end.h"
 #include "proc/fault/fault.h"
@@ -279,6 +280,18 @@ static __attribute__((noinline)) bool worker_retire_step(struct esi_worker *w)
     return !w->scheduler || esi_retire_hand_over(w);
 }
 
+/* A reserved worker has borrowed a scheduler for one turn of a process that is pinned to it. Any other process
+ * might block the thread, or change its thread-local variables. */
+static __attribute__((noinline)) void worker_serve_section(struct esi_worker *w)
+{
+    esi_scheduler_look_around(w->scheduler);
+    struct esi_process *p = esi_retire_pick(w);
+    if (p)
+        worker_run(w, p);
+    if (w->scheduler && esi_worker_is_reserved(w))
+        esi_section_give_scheduler(w); /* if no thread takes it, the worker serves it as any other does */
+}
+
 static void worker_loop(struct esi_worker *w)
 {
     int looks = 0;
@@ -293,6 +306,8 @@ static void worker_loop(struct esi_worker *w)
             esi_worker_lend_to_wanting(w);
         if (!w->scheduler) {
             esi_worker_wait_among_spares(w);
+            if (w->scheduler && esi_worker_is_reserved(w))
+                worker_serve_section(w);
             continue;
         }
         struct esi_process *p = esi_scheduler_pick(w);

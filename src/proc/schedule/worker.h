@@ -188,7 +188,8 @@ struct esi_worker {
     pthread_spinlock_t pinned_lock; /* guards pinned */
     struct esi_list pinned;         /* runnable processes that only this worker may run */
     _Atomic(int32_t) pinned_count;
-    _Atomic(int32_t) pin_holders; /* living processes that es_pin() ties to it */
+    _Atomic(int32_t) pin_holders;   /* living processes that es_pin() ties to it */
+    _Atomic(int32_t) section_count; /* those of them that are in ES_BLOCKING */
     /* only the worker uses it: the last process that it picked was pinned to it */
     bool was_pinned;
     /* its thread ends, or it has none; guarded by both the node's lock and pinned_lock */

@@ -26,6 +26,7 @@
 #include "proc/call/alive.h"
 #include "proc/process/end.h"
 #include "proc/fault/fault.h"
+#include "proc/schedule/blocking_section.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/scheduler.h"
 
@@ -170,6 +171,17 @@ static bool wants_a_scheduler(struct esi_worker *w)
     return atomic_load_explicit(&w->pinned_count, memory_order_seq_cst) > 0;
 }
 
+void esi_worker_lend(struct esi_worker *w, struct esi_worker *spare)
+{
+    struct esi_scheduler *scheduler = w->scheduler;
+    esi_list_remove(&spare->in_spares);
+    atomic_fetch_sub_explicit(&esi_node.spare_count, 1, memory_order_relaxed);
+    esi_assert(!spare->lent);
+    spare->lent = scheduler;
+    hold(w, NULL);
+    atomic_store_explicit(&scheduler->holder, spare, memory_order_release);
+}
+
 void esi_worker_lend_to_wanting(struct esi_worker *w)
 {
     /* Two workers that both want a scheduler would otherwise hand it back and forth for ever. So a worker
@@ -189,14 +201,8 @@ void esi_worker_lend_to_wanting(struct esi_worker *w)
             atomic_store_explicit(&esi_node.wanted, 1, memory_order_seq_cst);
             break;
         }
-        struct esi_scheduler *scheduler = w->scheduler;
         it = it->prev;
-        esi_list_remove(&spare->in_spares);
-        atomic_fetch_sub_explicit(&esi_node.spare_count, 1, memory_order_relaxed);
-        esi_assert(!spare->lent);
-        spare->lent = scheduler;
-        hold(w, NULL);
-        atomic_store_explicit(&scheduler->holder, spare, memory_order_release);
+        esi_worker_lend(w, spare);
         esi_park_wake(&spare->park);
     }
     pthread_mutex_unlock(&esi_node.lock);
@@ -283,7 +289,7 @@ static struct esi_worker *take_spare(struct esi_scheduler *scheduler)
     ESI_LIST_EACH(node, &esi_node.spares)
     {
         struct esi_worker *spare = ESI_CONTAINER_OF(node, struct esi_worker, in_spares);
-        if (spare->is_retiring)
+        if (spare->is_retiring || (esi_worker_is_reserved(spare) && !wants_a_scheduler(spare)))
             continue;
         esi_list_remove(node);
         atomic_fetch_sub_explicit(&esi_node.spare_count, 1, memory_order_relaxed);
