@@ -30,6 +30,7 @@ typedef struct es_pool_spec {
     /* how many callers may wait; 0: none, and a caller is refused while all workers are busy */
     int64_t queue_limit;
     size_t stack_size_bytes; /* of each worker, at most 64 MiB; 0: the node's default */
+    bool blocks;             /* each worker runs as a server with `.blocks = true` (engset/server.h) */
 } es_pool_spec;
 
 /* The function that a pool's process runs. Process only. */

@@ -30,6 +30,9 @@
  *   format_status(self, why)           returns the state as a term (es_keep() it) for reports and sys; `why`
  *                                      is normal or terminate. Default: as .state says, or undefined
  *
+ * With `.blocks = true` each callback runs as in ES_BLOCKING (engset/blocking.h), except code_change,
+ * format_status and frame. The server has a thread only while a callback runs.
+ *
  * A server of connections has further callbacks: see engset/listener.h.
  *
  * An error in a callback ends the server, after terminate, with the reason of the error. If the type of the
@@ -60,6 +63,7 @@ struct esi_server_calls {
     /* Of the library's own servers, whose state has one type: the server is one of `behaviour` from now on. */
     void (*renew)(void *self, const es_behaviour *behaviour);
     const void *connection; /* the fields of ES_SERVER() from `frame` on; NULL: it has none */
+    const bool *blocks;     /* NULL: false */
 };
 
 /* The function that a server's process runs. Process only. */
@@ -92,6 +96,7 @@ ES_END_DECLS
         es_answer (*closed)(S *);                                                                      \
         es_answer (*drain)(S *);                                                                       \
         int framing;                                                                                   \
+        bool blocks;                                                                                   \
     } server##_has = {__VA_ARGS__};                                                                    \
     static es_answer server##_init_(void *self, es_term args)                                          \
     {                                                                                                  \
@@ -148,7 +153,8 @@ ES_END_DECLS
                                                            server##_format_status_,                    \
                                                            server##_replace_state_,                    \
                                                            NULL,                                       \
-                                                           &server##_has.frame};                       \
+                                                           &server##_has.frame,                        \
+                                                           &server##_has.blocks};                      \
     const es_behaviour server = {#server, server##_main, sizeof(S), &server##_calls};                  \
     ESI_PART_WITH_STATE(server, ESI_PART_SERVER, S)                                                    \
     ESI_CLOSES(server)                                                                                 \

@@ -95,6 +95,8 @@ struct esi_gen_more {
     es_ref idle;       /* the timer of es_with_timeout(); id 0: none */
     int64_t idle_ms;   /* the time it was set for */
     bool is_suspended; /* by sys */
+    bool blocks;       /* its callbacks run as in ES_BLOCKING: blocks.h */
+    bool pool_blocks;  /* its pool has asked for that */
     uint8_t again;     /* enum esi_gen_again */
     es_term continues; /* what es_with_continue() asked for */
     es_term running;   /* what the continue callback was called with */

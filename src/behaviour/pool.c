@@ -10,6 +10,7 @@
 #include <engset/receive.h>
 #include <engset/server.h>
 #include "base/list.h"
+#include "behaviour/blocks.h"
 #include "behaviour/gen.h"
 #include "behaviour/part.h"
 #include "behaviour/retry.h"
@@ -125,6 +126,18 @@ static es_term pool_reason_of(es_err error)
                                 : es_keep(ES_TUPLE(es_am_error, es_strerror(error)));
 }
 
+static es_err pool_start_worker(const pool_state *p, const es_spawn_options *options, es_pid *out,
+                                es_term *why)
+{
+    if (!p->spec->blocks)
+        return es_try_start(options, p->spec->worker, p->args, out, why);
+    const struct esi_part *part = esi_part_of(p->spec->worker);
+    if (part && part->kind == ESI_PART_SERVER)
+        return esi_server_start_blocking(options, p->spec->worker, p->args, out, why);
+    *why = es_keep(ES_TUPLE(es_am_badarg, "with .blocks, .worker must be an ES_SERVER()"));
+    return ES_EINVAL;
+}
+
 /* Starts one more idle worker. The pool ends if it cannot start one of its first `size` workers. False: it is
  * an additional worker, and there is no room for it. */
 static bool add_worker(pool_state *p)
@@ -134,7 +147,7 @@ static bool add_worker(pool_state *p)
     bool is_needed = p->count < pool_size_of(p);
     esi_reserve_use(is_needed); /* as a supervisor does for a child that it restarts */
     const es_spawn_options options = {.link = true, .stack_size_bytes = p->spec->stack_size_bytes};
-    es_err error = es_try_start(&options, p->spec->worker, p->args, &worker->pid, &why);
+    es_err error = pool_start_worker(p, &options, &worker->pid, &why);
     if (!is_needed && (error == ES_ELIMIT || error == ES_ENOMEM)) {
         es_drop(why);
         es_free(worker);
@@ -393,7 +406,7 @@ static void pool_describe(struct pool_server *server, const es_behaviour *pool)
     server->spec = pool->calls;
 }
 
-/* The workers that run stay. Later ones get the new arguments. */
+/* The workers that run stay. Later ones get the new arguments and options. */
 static void pool_renew(void *self, const es_behaviour *pool)
 {
     pool_state *p = self;
@@ -407,8 +420,8 @@ static void pool_renew(void *self, const es_behaviour *pool)
 }
 
 static const struct esi_server_calls pool_calls = {
-    pool_init,      pool_call,        pool_cast,     pool_info,          pool_cast,  nothing,
-    pool_terminate, pool_code_change, format_status, pool_replace_state, pool_renew, NULL};
+    pool_init,        pool_call,     pool_cast,          pool_info,  pool_cast, nothing, pool_terminate,
+    pool_code_change, format_status, pool_replace_state, pool_renew, NULL,      NULL};
 
 ES_NORETURN void esi_pool_main(const es_behaviour *pool, es_term args)
 {

@@ -4,10 +4,14 @@
  * answer. Then the process waits without a stack, until es_react() calls server_handle() again. */
 #include <engset/server.h>
 
+#include "base/assert.h"
 #include "behaviour/answer.h"
+#include "behaviour/blocks.h"
 #include "behaviour/gen.h"
 #include "behaviour/move.h"
 #include "behaviour/unknown.h"
+#include "proc/process/table.h"
+#include "proc/schedule/schedule.h"
 
 ES_ATOMS(bad_return_value, ignore);
 
@@ -24,28 +28,30 @@ static const struct esi_server_calls *server_calls_of(struct esi_gen *gen)
 
 /* ------------------------------------------------------------ one message */
 
-static es_next server_handle(void *block, es_term message)
+/* `blocks` is a constant, so that other servers pay nothing for that option. */
+static inline __attribute__((always_inline)) void server_dispatch(struct esi_gen *gen, es_term message,
+                                                                  bool blocks)
 {
-    struct esi_gen *gen = block;
     es_term content;
     es_from from;
     switch (esi_gen_decode(gen, message, &content, &from)) {
     case ESI_AT_CALL: {
         gen->at = ESI_AT_CALL;
         gen->from = from;
-        es_answer answer = server_calls_of(gen)->call(esi_gen_state(gen), content, from);
+        es_answer answer =
+            ESI_CALLBACK(blocks, server_calls_of(gen)->call(esi_gen_state(gen), content, from));
         server_carry_out(gen, &answer);
         break;
     }
     case ESI_AT_CAST: {
         gen->at = ESI_AT_CAST;
-        es_answer answer = server_calls_of(gen)->cast(esi_gen_state(gen), content);
+        es_answer answer = ESI_CALLBACK(blocks, server_calls_of(gen)->cast(esi_gen_state(gen), content));
         server_carry_out(gen, &answer);
         break;
     }
     case ESI_AT_INFO: {
         gen->at = ESI_AT_INFO;
-        es_answer answer = server_calls_of(gen)->info(esi_gen_state(gen), content);
+        es_answer answer = ESI_CALLBACK(blocks, server_calls_of(gen)->info(esi_gen_state(gen), content));
         server_carry_out(gen, &answer);
         break;
     }
@@ -55,6 +61,20 @@ static es_next server_handle(void *block, es_term message)
     default: /* it was for the process itself */
         break;
     }
+}
+
+static __attribute__((noinline)) void server_dispatch_blocking(struct esi_gen *gen, es_term message)
+{
+    server_dispatch(gen, message, true);
+}
+
+static es_next server_handle(void *block, es_term message)
+{
+    struct esi_gen *gen = block;
+    if (esi_server_blocks(gen))
+        server_dispatch_blocking(gen, message);
+    else
+        server_dispatch(gen, message, false);
     return ES_CONTINUE;
 }
 
@@ -148,7 +168,9 @@ static void continues(struct esi_gen *gen)
     more->running = more->continues;
     more->continues = es_none();
     gen->at = ESI_AT_CONTINUE;
-    gen->kind->after(gen, server_calls_of(gen)->continued(esi_gen_state(gen), more->running));
+    const es_answer answer =
+        ESI_CALLBACK(more->blocks, server_calls_of(gen)->continued(esi_gen_state(gen), more->running));
+    gen->kind->after(gen, answer);
     es_drop(more->running);
     more->running = es_none();
 }
@@ -156,7 +178,8 @@ static void continues(struct esi_gen *gen)
 static void timeout(struct esi_gen *gen)
 {
     gen->at = ESI_AT_TIMEOUT;
-    es_answer answer = server_calls_of(gen)->timeout(esi_gen_state(gen));
+    es_answer answer =
+        ESI_CALLBACK(esi_server_blocks(gen), server_calls_of(gen)->timeout(esi_gen_state(gen)));
     server_carry_out(gen, &answer);
 }
 
@@ -210,17 +233,61 @@ static ES_NORETURN void server_not_up(es_answer answer)
     }
 }
 
+static __attribute__((noinline)) ES_NORETURN void server_begin_blocking(struct esi_gen *gen, es_term args)
+{
+    esi_gen_more(gen)->blocks = true;
+    es_answer answer = ESI_BLOCKING_CALLBACK(server_calls_of(gen)->init(esi_gen_state(gen), args));
+    server_carry_out(gen, &answer);
+    esi_gen_up(gen);
+}
+
 ES_NORETURN void esi_server_main(const es_behaviour *server, es_term args)
 {
     struct esi_gen *gen = esi_gen_open(server, &esi_server_kind);
+    if (esi_behaviour_blocks(gen->behaviour))
+        server_begin_blocking(gen, args);
     es_answer answer = server_calls_of(gen)->init(esi_gen_state(gen), args);
     server_carry_out(gen, &answer);
     esi_gen_up(gen);
 }
 
+/* `start` is {the address of the behaviour, the argument of init}. */
+static void server_main_in_blocking_pool(es_term start)
+{
+    int64_t address;
+    es_term args;
+    const bool is_valid = es_match(start, ES_TUPLE(&address, &args));
+    esi_assert(is_valid);
+    args = es_keep(args);
+    es_drop(start);
+    struct esi_gen *gen = esi_gen_open((const es_behaviour *)(uintptr_t)address, &esi_server_kind);
+    esi_process_set_function(esi_enter(), (void (*)(void))gen->behaviour->main);
+    esi_leave();
+    esi_gen_more(gen)->pool_blocks = true;
+    server_begin_blocking(gen, args);
+}
+
+/* The caller waits for the start, so no upgrade unloads `server` meanwhile. */
+es_err esi_server_start_blocking(const es_spawn_options *options, const es_behaviour *server, es_term args,
+                                 es_pid *out, es_term *why)
+{
+    const es_behaviour starter = {.name = server->name, .main = server_main_in_blocking_pool};
+    return es_try_start(options, &starter, ES_TUPLE((int64_t)(uintptr_t)server, args), out, why);
+}
+
+static __attribute__((noinline)) void server_terminate_blocking(struct esi_gen *gen, es_term reason)
+{
+    ES_BLOCKING {
+        server_calls_of(gen)->terminate(esi_gen_state(gen), reason);
+    }
+}
+
 static void server_terminate(struct esi_gen *gen, es_term reason)
 {
-    server_calls_of(gen)->terminate(esi_gen_state(gen), reason);
+    if (esi_server_blocks(gen))
+        server_terminate_blocking(gen, reason);
+    else
+        server_calls_of(gen)->terminate(esi_gen_state(gen), reason);
 }
 
 /* ------------------------------------------------------------ for sys */
@@ -246,6 +313,8 @@ static es_err server_prepare(struct esi_gen *gen, struct esi_move *move)
 {
     if (server_calls_of(gen)->renew)
         return ES_OK;
+    if (esi_behaviour_blocks(move->route->to->what) && !esi_gen_try_more(gen))
+        return es_fail(ES_ENOMEM, "there is no memory for the option .blocks");
     const es_behaviour *changer = esi_route_changer(move->route);
     return esi_move_state(gen, move, 0, ((const struct esi_server_calls *)changer->calls)->code_change);
 }
@@ -256,6 +325,7 @@ static void server_commit(struct esi_gen *gen, struct esi_move *move)
         server_calls_of(gen)->renew(esi_gen_state(gen), move->route->to->what);
     else
         gen->behaviour = move->route->to->what;
+    esi_server_blocks_update(gen);
 }
 
 /* es_answer_now() left a callback with `answer`. */

@@ -6,6 +6,7 @@
 
 #include <stdio.h>
 #include <engset/receive.h>
+#include "behaviour/blocks.h"
 #include "behaviour/gen.h"
 #include "behaviour/part.h"
 #include "behaviour/say.h"
@@ -17,7 +18,7 @@ ES_ATOMS(packet, closed, drain, handshake, bad_packet, max_packet_bytes, max_que
 
 enum { PACKETS_A_TURN = 128 };
 
-/* The last fields of ES_SERVER(). */
+/* The fields of ES_SERVER() for connections. */
 struct __attribute__((may_alias)) callbacks {
     int64_t (*frame)(void *self, es_bin bytes);
     es_answer (*packet)(void *self, es_bin bytes);
@@ -85,7 +86,8 @@ static void connection_deliver(struct esi_gen *gen, es_bin bytes)
     if (gen->more)
         esi_gen_before(gen, es_lend(ES_TUPLE(packet, bytes)));
     gen->at = ESI_AT_INFO;
-    esi_server_kind.after(gen, connection_callbacks(gen->behaviour)->packet(esi_gen_state(gen), bytes));
+    const struct callbacks *has = connection_callbacks(gen->behaviour);
+    esi_server_kind.after(gen, ESI_CALLBACK(esi_server_blocks(gen), has->packet(esi_gen_state(gen), bytes)));
 }
 
 static void connection_notify(struct esi_gen *gen, es_atom event, es_answer (*callback)(void *self))
@@ -93,7 +95,8 @@ static void connection_notify(struct esi_gen *gen, es_atom event, es_answer (*ca
     if (gen->more)
         esi_gen_before(gen, es_from_atom(event));
     gen->at = ESI_AT_INFO;
-    esi_server_kind.after(gen, callback ? callback(esi_gen_state(gen)) : es_stop(es_am_normal));
+    esi_server_kind.after(gen, callback ? ESI_CALLBACK(esi_server_blocks(gen), callback(esi_gen_state(gen)))
+                                        : es_stop(es_am_normal));
 }
 
 static bool connection_takes_input(const struct esi_connection *c)
@@ -319,7 +322,8 @@ void esi_connection_main(es_term start)
     esi_leave();
     connection_take_framing(gen);
     const struct esi_server_calls *calls = gen->behaviour->calls;
-    connection_after(gen, calls->init(esi_gen_state(gen), args));
+    esi_server_blocks_update(gen);
+    connection_after(gen, ESI_CALLBACK(esi_server_blocks(gen), calls->init(esi_gen_state(gen), args)));
     esi_gen_up(gen);
 }
 

@@ -57,6 +57,15 @@ RELEASE_STORY(machines_handlers_pools_exports_and_settings_are_those_of_the_new_
            ANSWERS(gate, total, ES_TUPLE(1, true)));
 }
 
+REAL_RELEASE_STORY(a_server_takes_the_option_blocks_from_its_current_version, "")
+{
+    EXPECT(ANSWERS(clerk, blocks, false));
+    EXPECT(UPGRADE("2") == ES_OK);
+    EXPECT(ANSWERS(clerk, blocks, true));
+    EXPECT(UPGRADE("3") == ES_OK);
+    EXPECT(ANSWERS(clerk, blocks, false));
+}
+
 RELEASE_STORY(all_go_on_with_the_old_state_when_one_conversion_fails_or_crashes, "REL-05")
 {
     es_pid good = new_till(4), bad = new_till(13);
@@ -311,6 +320,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(the_upgrade_fails_cleanly_when_the_parent_of_a_held_process_ends),
         cmocka_unit_test(a_suspended_process_is_named_when_the_time_is_over),
         cmocka_unit_test(a_struct_of_another_layout_is_converted_by_its_fields_or_refused),
+        cmocka_unit_test(a_server_takes_the_option_blocks_from_its_current_version),
         cmocka_unit_test(a_field_keeps_its_value_or_is_refused),
         cmocka_unit_test(a_command_that_its_client_does_not_confirm_is_not_carried_out),
     };
