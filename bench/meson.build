@@ -33,6 +33,8 @@ if (cc.get_id() == 'gcc' and get_option('optimization') == '2' and get_option('b
     timeout: 300)
 endif
 
+executable('engset-bench-blocking', 'blocking.c', dependencies: engset_dep)
+
 # scripts/bench-kv
 if has_guarded
   executable('worst-plain', 'guarded.c', dependencies: engset_dep, build_by_default: false)
