@@ -153,9 +153,11 @@ void esi_make_runnable_pinned(struct esi_process *p)
     pthread_spin_unlock(&w->pinned_lock);
     /* A hint: a thread that changes `holds` at this moment reads pinned_count afterwards. */
     struct esi_scheduler *s = atomic_load_explicit(&w->holds, memory_order_seq_cst);
-    if (s && w != esi_worker_self())
+    if (w == esi_worker_self()) /* without a scheduler it asks for one when it has joined the spares */
+        return;
+    if (s)
         esi_scheduler_rouse(s);
-    else if (!s)
+    else
         esi_want_a_scheduler();
 }
 

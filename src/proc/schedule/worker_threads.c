@@ -190,6 +190,7 @@ void esi_worker_lend_to_wanting(struct esi_worker *w)
         return;
     if (w->scheduler->picks + 1 == w->scheduler->kept_until_picks)
         return;
+    struct esi_worker *borrower = NULL;
     pthread_mutex_lock(&esi_node.lock);
     atomic_store_explicit(&esi_node.wanted, 0, memory_order_seq_cst);
     ESI_LIST_EACH(it, &esi_node.spares)
@@ -203,9 +204,11 @@ void esi_worker_lend_to_wanting(struct esi_worker *w)
         }
         it = it->prev;
         esi_worker_lend(w, spare);
-        esi_park_wake(&spare->park);
+        borrower = spare;
     }
     pthread_mutex_unlock(&esi_node.lock);
+    if (borrower) /* not under the lock, which it takes first */
+        esi_park_wake(&borrower->park);
 }
 
 static void restore_priority(struct esi_worker *w)
