@@ -94,6 +94,15 @@ class Doctor(unittest.TestCase):
         with start('yielder poller ticker') as node:
             self.expect(node, at('spinning', 'yielder'), at('spinning', 'poller'))
 
+    def test_a_call_in_es_blocking_is_a_finding_only_after_an_engset_call(self):
+        with start('declared=8 spoilt=8 ticker') as node:
+            def found():
+                findings = node.query('doctor', duration_ms=1000)['findings']
+                return [each for each in findings if each['kind'] in ('blocking', 'blocked')]
+            findings = support.soon(lambda: (seen := found()) and any(each['kind'] == 'blocking' for each in seen) and seen)
+        self.assertEqual([(each['kind'], each['processes'][0]['name']) for each in findings], [('blocking', 'spoilt')])
+        self.assertIn('Put another ES_BLOCKING', findings[0]['hint'])
+
     def test_a_function_that_blocks_often_is_named_with_its_cure(self):
         with start('napper=8 client=8 ticker') as node:
             def found():

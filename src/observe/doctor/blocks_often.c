@@ -13,7 +13,12 @@ enum { COUNT_MIN = 10, A_SECOND_MIN = 10, ADVICE_BYTES = 240 };
 
 static void advice_print(const struct esi_blocked_call *call, char advice[static ADVICE_BYTES])
 {
-    if (call->socket_library[0])
+    if (call->is_in_section)
+        snprintf(
+            advice, ADVICE_BYTES,
+            "An Engset call in ES_BLOCKING, or in a callback with .blocks, has taken the scheduler back. "
+            "Put another ES_BLOCKING { } around the call that blocks.");
+    else if (call->socket_library[0])
         snprintf(advice, ADVICE_BYTES,
                  "Call es_cooperate(\"%s\") at the start, so that it waits without a thread.",
                  call->socket_library);

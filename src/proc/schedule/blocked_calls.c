@@ -9,6 +9,7 @@
 #include "proc/fault/module_kind.h"
 #include "proc/fault/place.h"
 #include "proc/node/node.h"
+#include "proc/schedule/blocking_section.h"
 
 /* A wrapper of a system call takes up to four frames of libc, and a sanitizer adds one. With more, libc waits for
  * its own socket, as in getaddrinfo(). */
@@ -81,7 +82,8 @@ bool esi_blocked_call_find(struct esi_worker *w, struct esi_blocked_call *out)
 {
     if (!atomic_load_explicit(&open_count, memory_order_relaxed))
         return false;
-    *out = (struct esi_blocked_call){.place = 0};
+    *out =
+        (struct esi_blocked_call){.is_in_section = esi_worker_is_reserved(w) && !esi_spares_are_at_limit()};
     if (!esi_worker_look_at(w, call_read, out) || !out->place)
         return false;
     esi_label_get(out->id, out->label);

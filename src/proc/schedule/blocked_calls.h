@@ -14,7 +14,8 @@ struct esi_blocked_call {
     long system_call; /* or ESI_SYSTEM_CALL_HIDDEN */
     /* the library that waits there for a socket, and that es_cooperate() can serve; or "" */
     char socket_library[48];
-    uint64_t id, name; /* of the process */
+    bool is_in_section; /* a call of the runtime in ES_BLOCKING has taken the scheduler back */
+    uint64_t id, name;  /* of the process */
     char label[ESI_LABEL_BYTES];
 };
 
