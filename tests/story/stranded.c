@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <pthread.h>
 #include <unistd.h>
+#include "blocking_block.h"
 #include "foreign_library.h"
 #include "platform/thread.h"
 #include "platform/thread_clock.h"
@@ -104,6 +105,22 @@ REAL_STORY(a_stranded_process_ends_at_its_next_call_and_gives_its_thread_back, 1
         AWAIT(node_info().processes == processes);
         EXPECT(is_quiet());
     }
+}
+
+static void waits_in_a_block(void)
+{
+    EXPECT(es_own(&gate, release) == ES_OK);
+    ES_BLOCKING {
+        wait_at_gate();
+    }
+    gone_on++;
+}
+
+REAL_STORY(a_process_that_is_stranded_in_a_block_ends_there_and_frees_its_thread, 1, "")
+{
+    strand(waits_in_a_block, 3);
+    let_return(3);
+    EXPECT(no_thread_stays_reserved());
 }
 
 /* ---- each way back ---- */
@@ -376,6 +393,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_process_that_was_killed_in_its_call_registers_the_result_before_it_ends),
         cmocka_unit_test(a_stranded_process_ends_at_its_next_call_and_gives_its_thread_back),
+        cmocka_unit_test(a_process_that_is_stranded_in_a_block_ends_there_and_frees_its_thread),
         cmocka_unit_test(code_that_never_calls_the_runtime_is_interrupted_when_its_call_has_returned),
         cmocka_unit_test(a_fault_after_the_call_ends_only_the_stranded_process),
         cmocka_unit_test(a_process_that_was_stranded_in_a_destructor_finishes_it_and_the_others),
