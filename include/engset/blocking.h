@@ -18,7 +18,7 @@ ES_BEGIN_DECLS
  *
  * The program thereby promises that the library keeps no thread-local state but errno, and no lock of another
  * library, across a wait. While a process holds a pthread lock that this library or the program has taken, a wait
- * blocks the thread. So does each wait in a destructor and in a simulated world.
+ * blocks the thread. So does each wait in ES_BLOCKING, in a destructor and in a simulated world.
  *
  * If a process is killed in such a wait, the library's call fails, as after a reset by the peer. The process ends
  * when it next waits or receives.

@@ -10,7 +10,7 @@ observe_fixture = {'dependencies': engset_dep, 'c_args': '-g', 'override_options
 observe_test = {'suite': 'observe', 'env': test_env, 'timeout': test_timeout}
 observe_client = shared_library('test_client', 'fixtures/client.c')
 troubled = executable('troubled', 'fixtures/troubled.c', link_with: observe_client, kwargs: observe_fixture)
-inspected = executable('inspected', 'fixtures/inspected.c', kwargs: observe_fixture)
+inspected = executable('inspected', 'fixtures/inspected.c', link_with: waiting_libraries[0], kwargs: observe_fixture)
 
 test('observe/processes', observe_python, args: [files('test_processes.py'), inspected], kwargs: observe_test)
 observe_states = executable('states', 'fixtures/call/states.c', c_args: consumer_cflags + '-g',

@@ -39,6 +39,12 @@ class Processes(unittest.TestCase):
                            ('sleeper', 'the end of es_sleep'), ('blocked', 'the system call poll')]:
             settled('process', lambda p: (p['waits_for'] or '').startswith(text), process=name)
 
+    def test_a_process_in_a_named_library_waits_and_shows_its_descriptors(self):
+        for name, text in [('asker', 'descriptor 77'), ('poller', 'one of the descriptors 78, 79'),
+                           ('dozer', 'the end of a sleep in a library')]:
+            settled('process', lambda p, text=text: (p['state'], p['waits_for']) == ('waiting', text), process=name)
+        self.assertIn('ask', [frame['function'] for frame in inspect('asker')['stack']])
+
     def test_a_hibernated_process_stays_so(self):
         before = settled('process', lambda p: p['state'] == 'hibernated', process='hibernator')
         after = inspect('hibernator')

@@ -159,6 +159,18 @@ LIBRARY_STORY(a_wait_blocks_the_thread_only_while_the_process_holds_a_lock)
     expect_it_waits(asks_after_a_lock);
 }
 
+static int asks_in_a_block(int fd)
+{
+    ES_BLOCKING {
+        return LIB.ask(fd);
+    }
+}
+
+LIBRARY_STORY(a_wait_in_a_blocking_section_blocks_its_thread)
+{
+    expect_it_blocks(asks_in_a_block);
+}
+
 enum { CALLERS = 8, CALLS = 10 };
 
 static void asks_often_under_the_lock(void)
@@ -267,6 +279,7 @@ int main(void)
         cmocka_unit_test(a_named_library_waits_and_another_one_blocks),
         cmocka_unit_test(calls_that_never_have_to_wait_let_other_processes_run),
         cmocka_unit_test(a_wait_blocks_the_thread_only_while_the_process_holds_a_lock),
+        cmocka_unit_test(a_wait_in_a_blocking_section_blocks_its_thread),
         cmocka_unit_test(a_library_that_waits_under_its_own_mutex_finishes_all_its_calls),
         cmocka_unit_test(after_a_forced_move_a_timeout_is_in_the_errno_that_the_library_reads),
         cmocka_unit_test(a_library_with_thread_local_variables_stays_in_its_thread),

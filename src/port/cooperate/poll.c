@@ -2,7 +2,7 @@
  *
  * A call that sets a signal mask blocks the thread: the library waits for a signal of that thread. So does one with
  * a descriptor that is to be neither read nor written: the node's poller has no such events. */
-#include <stdlib.h>
+#include <alloca.h>
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/param.h>
@@ -113,10 +113,9 @@ static int select_select_sets(int count, fd_set *sets[SETS], const struct timesp
     for (int i = 0; i < SETS; i++)
         select_copy(&wanted[i], sets[i], count);
     const size_t fd_count = select_convert(count, wanted, NULL);
-    struct pollfd *fds = calloc(fd_count + 1, sizeof *fds);
-    if (fds)
-        select_convert(count, wanted, fds);
-    const bool may_wait = fds && esi_fds_are_watchable(fds, fd_count);
+    struct pollfd *fds = alloca(fd_count * sizeof *fds); /* not malloc(): the process may end in the wait */
+    select_convert(count, wanted, fds);
+    const bool may_wait = esi_fds_are_watchable(fds, fd_count);
 
     int ready, code = 0;
     do {
@@ -126,7 +125,6 @@ static int select_select_sets(int count, fd_set *sets[SETS], const struct timesp
         if (ready == 0 && may_wait)
             code = esi_cooperate_wait(fds, fd_count, until_ns);
     } while (ready == 0 && may_wait && code == 0);
-    free(fds);
     return code == ECONNRESET ? esi_cooperate_fail(code) : ready;
 }
 

@@ -51,7 +51,7 @@ enum esi_library_mode esi_library_mode(void)
     struct esi_process *self = atomic_load_explicit(&w->current, memory_order_relaxed);
     if (!self || esi_node.is_sim || esi_fork_is_copy())
         return ESI_LIBRARY_BLOCKS;
-    if (self->lock_count || self->is_ending || self->is_deferring)
+    if (self->lock_count || self->is_in_section || self->is_ending || self->is_deferring)
         return ESI_LIBRARY_BLOCKS;
 
     /* The library may run coroutines of its own. */
