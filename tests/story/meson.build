@@ -117,9 +117,9 @@ module_compiler_tests += 'pair'
 module_tests += ['registry', 'turns', 'pair']
 module_thread_tests += ['registry', 'turns']
 
-module_tests += ['thread_exit', 'thread_limits', 'blocking_block', 'blocking_server']
+module_tests += ['thread_exit', 'thread_limits', 'blocking_block', 'blocking_server', 'blocking_stress']
 module_compiler_tests += 'blocking_block'
-module_thread_tests += ['thread_limits', 'blocking_block', 'blocking_server']
+module_thread_tests += ['thread_limits', 'blocking_block', 'blocking_server', 'blocking_stress']
 module_tests += ['fork', 'marked']
 
 # Compiled as distributions do it.

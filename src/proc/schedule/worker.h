@@ -190,14 +190,15 @@ struct esi_worker {
     _Atomic(int32_t) pinned_count;
     _Atomic(int32_t) pin_holders;   /* living processes that es_pin() ties to it */
     _Atomic(int32_t) section_count; /* those of them that are in ES_BLOCKING */
-    /* only the worker uses it: the last process that it picked was pinned to it */
-    bool was_pinned;
+    /* Only fields under pinned_lock share a word with the next one: GCC reads the word to test two of them. */
     /* its thread ends, or it has none; guarded by both the node's lock and pinned_lock */
     bool is_retired;
     _Atomic(bool) is_retiring;        /* retire.h; written under pinned_lock */
     bool is_stranded;                 /* stranded.h; guarded by pinned_lock, as is the next one */
     bool is_abandoned;                /* it was stranded when its node stopped */
     _Atomic(bool) may_leave_stranded; /* the kill signal may end the code of its stranded process */
+    /* only the worker uses it: the last process that it picked was pinned to it */
+    bool was_pinned;
 };
 
 /* Returns the calling worker; NULL: the thread is not one. A caller must not keep the result over a wait. */
