@@ -29,6 +29,8 @@
 
 ES_BEGIN_DECLS
 
+struct pollfd;
+
 /* ------------------------ bytes */
 
 /* Waits for data, reads at most `size` bytes (not 0) and returns their number. 0: the other side sends no
@@ -165,7 +167,6 @@ ES_API int64_t es_wait_fd(int fd, int events, int64_t deadline_ns);
  *   ES_EOS, ES_ENOMEM, ES_ELIMIT
  *
  * Process only. */
-struct pollfd;
 ES_API int64_t es_wait_fds(struct pollfd *fds, size_t count, int64_t deadline_ns);
 
 ES_END_DECLS
