@@ -12,8 +12,8 @@
 
 ES_BEGIN_DECLS
 
-/* From now on the reads, writes, connects, polls and sleeps of a shared library make only the calling process wait,
- * and not its thread. `library` is the name of its file ("libpq.so.5"), or the part before a dot ("libpq"). Call
+/* From now on the reads, writes, connects, accepts, polls, sleeps and getaddrinfo(3) of a shared library make
+ * only the calling process wait, and not its thread. `library` is the name of its file ("libpq.so.5"), or the part before a dot ("libpq"). Call
  * it before the library is used.
  *
  * The program thereby promises that the library keeps no thread-local state but errno, and no lock of another
@@ -30,6 +30,20 @@ ES_BEGIN_DECLS
  *
  * Any thread, also before the node starts. See docs/how-to/blocking-calls.md. */
 ES_API ES_CHECKED es_err es_cooperate(const char *library);
+
+/* For ES_COOPERATE. `address` lies in the module. */
+ES_API void esi_module_cooperate(const void *address);
+
+/* `ES_COOPERATE;` at file scope asks the same for the program's own code: for all files of that executable or shared
+ * object, from its loading on. A process that is killed in such a wait ends there, as in es_read(). The code must not
+ * keep the address of a thread-local variable across these calls. With -static it has no effect, and the log says so.
+ * See docs/how-to/from-threads.md. */
+#define ES_COOPERATE                                                               \
+    static void __attribute__((constructor(151), used)) esi_cooperate_object(void) \
+    {                                                                              \
+        esi_module_cooperate((const void *)(uintptr_t)&esi_cooperate_object);      \
+    }                                                                              \
+    struct esi_cooperate_semicolon
 
 /* For ES_BLOCKING. esi_blocking_begin() returns the value for esi_blocking_end(). */
 ES_API bool esi_blocking_begin(void);

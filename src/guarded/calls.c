@@ -23,6 +23,14 @@
 /* clang-format off */
 /* The arguments are a to f. FORTIFIED also lists __NAME_chk, whose first arguments are the same. */
 #define FORTIFIED(X, name, checks) X(name, checks) X(__##name##_chk, checks)
+#define WAITING_BEFORE(X) \
+    FORTIFIED(X, read, inputs(a, b, c)) FORTIFIED(X, recv, inputs(a, b, c)) FORTIFIED(X, recvfrom, inputs(a, b, c)) \
+    X(write, outputs(a, b, c)) X(send, outputs(a, b, c)) X(sendto, outputs(a, b, c)) \
+    X(readv, uses(a); vector(b, positive(c), true)) X(writev, uses(a); vector(b, positive(c), false)) \
+    X(recvmsg, uses(a); message(b, true)) X(sendmsg, uses(a); message(b, false)) \
+    FORTIFIED(X, poll, writes(a, esi_access_bytes(b, sizeof(struct pollfd)))) \
+    X(epoll_wait, writes(b, positive(c) * sizeof(struct epoll_event)))
+#define WAITING_AFTER(X) X(accept, opened((int)r)) X(accept4, opened((int)r))
 #define CHECKED_BEFORE(X) \
     /* memory */ \
     FORTIFIED(X, memcpy, copies(a, b, c)) FORTIFIED(X, memmove, copies(a, b, c)) FORTIFIED(X, mempcpy, copies(a, b, c)) \
@@ -52,16 +60,10 @@
     FORTIFIED(X, wcscat, appends(a, b, WIDE, SIZE_MAX)) FORTIFIED(X, wcsncat, appends(a, b, WIDE, c)) \
     X(wcslen, text(a, WIDE, SIZE_MAX)) X(wcsnlen, text(a, WIDE, b)) X(wcsdup, text(a, WIDE, SIZE_MAX)) \
     /* system calls */ \
-    FORTIFIED(X, read, inputs(a, b, c)) FORTIFIED(X, pread, inputs(a, b, c)) FORTIFIED(X, pread64, inputs(a, b, c)) \
-    FORTIFIED(X, recv, inputs(a, b, c)) FORTIFIED(X, recvfrom, inputs(a, b, c)) \
-    X(write, outputs(a, b, c)) X(pwrite, outputs(a, b, c)) X(pwrite64, outputs(a, b, c)) \
-    X(send, outputs(a, b, c)) X(sendto, outputs(a, b, c)) \
-    X(readv, uses(a); vector(b, positive(c), true)) X(writev, uses(a); vector(b, positive(c), false)) \
-    X(recvmsg, uses(a); message(b, true)) X(sendmsg, uses(a); message(b, false)) \
+    WAITING_BEFORE(X) FORTIFIED(X, pread, inputs(a, b, c)) FORTIFIED(X, pread64, inputs(a, b, c)) \
+    X(pwrite, outputs(a, b, c)) X(pwrite64, outputs(a, b, c)) \
     FORTIFIED(X, getcwd, if (a) writes(a, b)) FORTIFIED(X, gethostname, writes(a, b)) \
     FORTIFIED(X, readlink, writes(b, c)) X(getrandom, writes(a, b)) \
-    FORTIFIED(X, poll, writes(a, esi_access_bytes(b, sizeof(struct pollfd)))) \
-    X(epoll_wait, writes(b, positive(c) * sizeof(struct epoll_event))) \
     X(stat, writes(b, sizeof(struct stat))) X(fstat, inputs(a, b, sizeof(struct stat))) \
     X(stat64, writes(b, sizeof(struct stat))) X(fstat64, inputs(a, b, sizeof(struct stat))) \
     X(fcntl, uses(a)) X(fcntl64, uses(a)) X(ioctl, uses(a)) X(lseek, uses(a)) X(lseek64, uses(a)) X(fsync, uses(a)) \
@@ -95,7 +97,7 @@
     X(open, opened((int)r)) X(open64, opened((int)r)) X(openat, opened((int)r)) X(openat64, opened((int)r)) \
     X(creat, opened((int)r)) X(creat64, opened((int)r)) X(mkstemp, opened((int)r)) X(mkstemp64, opened((int)r)) \
     X(dup, opened((int)r)) X(dup2, opened((int)r)) X(dup3, opened((int)r)) \
-    X(socket, opened((int)r)) X(accept, opened((int)r)) X(accept4, opened((int)r)) \
+    X(socket, opened((int)r)) WAITING_AFTER(X) \
     X(eventfd, opened((int)r)) X(epoll_create1, opened((int)r)) X(timerfd_create, opened((int)r)) \
     X(pipe, opened_pair(r, a)) X(pipe2, opened_pair(r, a)) X(socketpair, opened_pair(r, d)) \
     X(fopen, opened_stream(r)) X(fopen64, opened_stream(r)) \
@@ -279,3 +281,14 @@ static ESI_CHECK_CODE void checked_makecontext(ucontext_t *context, void (*funct
 #define ROW(name, checks) {#name, (esi_function *)checked_##name, &original_##name, NULL, NULL},
 const struct esi_import esi_call_imports[] = {VFORK_ROW CHECKED_BEFORE(ROW) CHECKED_AFTER(ROW)
                                                   ROW(makecontext, ){.name = NULL}};
+
+#define WAITING_REPLACEMENT_BEFORE(name, checks) REPLACEMENT_BEFORE(waiting_##name, checks)
+#define WAITING_REPLACEMENT_AFTER(name, checks)  REPLACEMENT_AFTER(waiting_##name, checks)
+WAITING_BEFORE(WAITING_REPLACEMENT_BEFORE)
+WAITING_AFTER(WAITING_REPLACEMENT_AFTER)
+
+#define WAITING_ROW(name, checks)                                                   \
+    {#name, (esi_function *)checked_waiting_##name, &original_waiting_##name, NULL, \
+     (esi_function *)checked_##name},
+const struct esi_import esi_waiting_imports[] = {WAITING_BEFORE(WAITING_ROW)
+                                                     WAITING_AFTER(WAITING_ROW){.name = NULL}};

@@ -10,4 +10,7 @@ extern const struct esi_import esi_call_imports[];  /* calls.c */
 extern const struct esi_import esi_print_imports[]; /* print_calls.c */
 extern const struct esi_import esi_scan_imports[];  /* scan_calls.c */
 
+/* The calls of the first table that may wait, once more: for a module with ES_COOPERATE. */
+extern const struct esi_import esi_waiting_imports[];
+
 #endif

@@ -47,6 +47,7 @@ __attribute__((constructor)) static void guarded_start(void)
         .set_kind = start_set_kind,
         .alloc_unchecked = esi_libc_malloc,
         .free_unchecked = esi_libc_free,
+        .waiting_imports = esi_waiting_imports,
     };
     esi_shadow_map();
     esi_malloc_start();

@@ -230,3 +230,8 @@ void esi_imports_redirect_everywhere(const struct esi_import *table)
     for (const struct link_map *map = _r_debug.r_map; map; map = map->l_next)
         module_redirect(map, false, table);
 }
+
+esi_function *esi_import_definition(const char *name)
+{
+    return (esi_function *)definition_of(name);
+}

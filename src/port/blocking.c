@@ -273,7 +273,8 @@ es_err esi_job_do(struct esi_process *self, enum esi_job_kind kind, void *block,
     blocking_give(job);
     pthread_mutex_unlock(&pool.lock);
     while (blocking_look(job) != JOB_DONE) {
-        if (until != ESI_NO_DEADLINE && esi_clock_now_ns() >= until) {
+        const bool is_killed = self->is_doomed && self->waits_in_library;
+        if (is_killed || (until != ESI_NO_DEADLINE && esi_clock_now_ns() >= until)) {
             esi_attachment_remove(self, &job->attachment);
             abandon(job);
             return ES_ETIMEOUT;

@@ -30,7 +30,8 @@ void *esi_job_new(struct esi_process *self, size_t bytes, void (*run)(void *bloc
 /* Runs the job and waits for it. The job may be run again later. Call from: the process itself, in the
  * runtime. Does not return if the process is ended in the meantime.
  *   ES_OK        the job has run; the block belongs to the caller until esi_job_free()
- *   ES_ETIMEOUT  the deadline came first; the block no longer belongs to the caller */
+ *   ES_ETIMEOUT  the deadline came first, or a kill in a wait of library_wait.h; the block no longer belongs to
+ *                the caller */
 ES_CHECKED es_err esi_job_do(struct esi_process *self, enum esi_job_kind kind, void *block,
                              int64_t deadline_ns);
 

@@ -3,5 +3,5 @@ module_sources = files(
   'child_text.c', 'connect.c', 'descriptor.c', 'edge.c', 'fd.c', 'file.c', 'file_replace.c', 'give.c',
   'inherit.c', 'listen.c', 'packet.c', 'pause.c', 'resolve.c', 'socket.c', 'stream.c',
   'stream_state.c', 'udp.c',
-  'cooperate/connection.c', 'cooperate/cooperate.c', 'cooperate/poll.c', 'cooperate/sleep.c', 'cooperate/transfer.c',
+  'cooperate/connection.c', 'cooperate/cooperate.c', 'cooperate/lookup.c', 'cooperate/poll.c', 'cooperate/sleep.c', 'cooperate/transfer.c',
   'cooperate/wait.c')

@@ -14,21 +14,33 @@ static void destructor(void *resource)
     destructor_count++;
 }
 
+/* So a frame of the library is among the callers. */
+static int calls_back(int fd)
+{
+    calling();
+    return fd;
+}
+
 static void calls(void)
 {
     EXPECT(es_own(pair, destructor) == ES_OK);
-    calling();
+    LIB.relay(calls_back, -1);
     has_returned = true;
     es_sleep(1);
     has_outlived_a_wait = true;
 }
 
-static es_pid caller_start(void (*function)(void))
+static void caller_prepare(void (*function)(void))
 {
     calling = function;
     destructor_count = 0;
     has_returned = has_outlived_a_wait = false;
     pair_open();
+}
+
+static es_pid caller_start(void (*function)(void))
+{
+    caller_prepare(function);
     return start_waiting(calls);
 }
 
@@ -120,13 +132,15 @@ LIBRARY_STORY(a_process_that_computes_after_the_failure_is_ended)
 
 static void exits_after_the_failure(void)
 {
+    EXPECT(es_own(pair, destructor) == ES_OK);
     EXPECT(LIB.ask(pair[0]) == ECONNRESET);
     es_exit(es_am_badarg);
 }
 
 LIBRARY_STORY(the_reason_stays_that_of_the_kill)
 {
-    caller_kill(caller_start(exits_after_the_failure));
+    caller_prepare(NULL);
+    caller_kill(start_waiting(exits_after_the_failure));
 }
 
 LIBRARY_STORY(a_suspended_process_is_killed_too)

@@ -9,7 +9,7 @@ foreach name, flags : {'plain': [], 'local': ['-DHAS_THREAD_LOCAL'], 'unnamed': 
     override_options: ['optimization=2']) # only then do compilers keep the address of errno
 endforeach
 module_needs = {}
-foreach name : ['cooperate', 'cooperate_calls', 'cooperate_kills']
+foreach name : ['cooperate', 'cooperate_calls', 'cooperate_kills', 'cooperate_program']
   module_tests += name
   module_thread_tests += name
   module_needs += {name: declare_dependency(link_with: waiting_libraries)}

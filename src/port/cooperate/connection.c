@@ -8,7 +8,7 @@
  * would. Returns 0 or errno. */
 static int connect_try(int fd, const struct sockaddr *address, socklen_t size)
 {
-    return connect(fd, address, size) == 0 ? 0 : *es_errno();
+    return esi_libc.connect(fd, address, size) == 0 ? 0 : *es_errno();
 }
 
 static int connect_until_done(int fd, const struct sockaddr *address, socklen_t size)
@@ -41,7 +41,7 @@ static int connection_connect(int fd, const struct sockaddr *address, socklen_t 
     const int saved_errno = *es_errno();
     const int flags = mode == ESI_LIBRARY_WAITS ? fcntl(fd, F_GETFL) : -1;
     if (flags < 0 || (flags & O_NONBLOCK) || fcntl(fd, F_SETFL, flags | O_NONBLOCK) != 0)
-        return connect(fd, address, size);
+        return esi_libc.connect(fd, address, size);
     const int code = connect_until_done(fd, address, size);
     (void)fcntl(fd, F_SETFL, flags); /* it fails only if `fd` was closed */
     *es_errno() = code ? code : saved_errno;
@@ -60,12 +60,12 @@ static int accept_wait(int fd)
 {
     struct pollfd one = {.fd = fd, .events = POLLIN};
     int code = esi_cooperate_charge(fd);
-    if (code != 0 || poll(&one, 1, 0) > 0 || !esi_cooperate_is_blocking(fd) || !is_listening(fd))
+    if (code != 0 || esi_libc.poll(&one, 1, 0) > 0 || !esi_cooperate_is_blocking(fd) || !is_listening(fd))
         return code;
     const uint64_t until_ns = esi_cooperate_socket_until(fd, SO_RCVTIMEO);
     do
         code = esi_cooperate_wait(&one, 1, until_ns);
-    while (code == 0 && poll(&one, 1, 0) <= 0);
+    while (code == 0 && esi_libc.poll(&one, 1, 0) <= 0);
     return code;
 }
 
@@ -76,7 +76,7 @@ static int connection_accept4(int fd, struct sockaddr *address, socklen_t *size,
     if (mode == ESI_LIBRARY_FAILS)
         return esi_cooperate_fail(ECONNRESET);
     const int code = mode == ESI_LIBRARY_WAITS ? accept_wait(fd) : 0;
-    return code ? esi_cooperate_fail(code) : accept4(fd, address, size, flags);
+    return code ? esi_cooperate_fail(code) : esi_libc.accept4(fd, address, size, flags);
 }
 
 static int connection_accept(int fd, struct sockaddr *address, socklen_t *size)

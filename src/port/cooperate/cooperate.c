@@ -1,5 +1,5 @@
-/* cooperate.c - es_cooperate(): finds the libraries of a name, and redirects their calls to the other files of this
- * folder. The locks of these libraries and of all marked modules are counted from then on. */
+/* cooperate.c - es_cooperate() and ES_COOPERATE: finds the modules, and redirects their calls to the other files of
+ * this folder. The locks of these modules and of all marked ones are counted from then on. */
 #include <dlfcn.h>
 #include <gnu/libc-version.h>
 #include <limits.h>
@@ -11,6 +11,7 @@
 #include <engset/blocking.h>
 #include "backtrace/module.h"
 #include "base/log.h"
+#include "base/shadow.h"
 #include "base/uninterrupted.h"
 #include "port/cooperate/wait.h"
 #include "proc/fault/mark.h"
@@ -21,9 +22,10 @@
 /* A child of vfork(2) shares the memory of its parent, and would take itself for the process. */
 static const struct esi_import fork_imports[] = {ESI_COOPERATE_ROW(vfork, fork), {.name = NULL}};
 
-static const struct esi_import *const tables[] = {esi_lock_imports,       fork_imports,
-                                                  esi_connection_imports, esi_transfer_imports,
-                                                  esi_poll_imports,       esi_sleep_imports};
+static const struct esi_import *const tables[] = {
+    esi_lock_imports, fork_imports,      esi_connection_imports, esi_lookup_call_imports,
+    esi_poll_imports, esi_sleep_imports, esi_transfer_imports};
+enum { TABLE_COUNT = sizeof tables / sizeof(const struct esi_import *) };
 
 /* ---- the loaded modules, in the order of their addresses ---- */
 
@@ -97,7 +99,7 @@ static bool cooperate_redirect(void)
     }
     for (struct loaded module = {0}; is_complete && loaded_next(&module);) {
         if (esi_library_cooperates(loaded_file(&module)))
-            is_complete = loaded_redirect(&module, sizeof tables / sizeof(const struct esi_import *));
+            is_complete = loaded_redirect(&module, TABLE_COUNT);
     }
     return is_complete;
 }
@@ -137,7 +139,7 @@ static es_err cooperate_name(const char *name, const char **cause)
     }
     *cause =
         "no such shared library is loaded. Give the name of its file, without a path, as ldd(1) prints it";
-    if (!is_found)
+    if (!is_found || !esi_libc_calls_find())
         return ES_ENOTFOUND;
     const es_err error = esi_module_kinds_add_cooperating(name);
     *cause = error == ES_ELIMIT ? "32 libraries are named already" : "no memory";
@@ -164,4 +166,53 @@ es_err es_cooperate(const char *library)
     if (self)
         esi_leave();
     return error;
+}
+
+/* ---- a module that asks for itself ---- */
+
+static esi_function *replacement_of(const char *name)
+{
+    for (size_t i = 0; i < TABLE_COUNT; i++) {
+        for (const struct esi_import *row = tables[i]; row->name; row++) {
+            if (strcmp(row->name, name) == 0)
+                return row->replacement;
+        }
+    }
+    return NULL;
+}
+
+/* The checks of a guarded build come first, and then call our replacements. The loader runs one constructor at a time. */
+static bool module_keep_checks(const struct link_map *map)
+{
+    if (!esi_shadow_is_on())
+        return true;
+    for (const struct esi_import *row = esi_shadow.waiting_imports; row->name; row++) {
+        if (!*row->original)
+            *row->original = replacement_of(row->name);
+    }
+    return esi_imports_redirect(map, esi_shadow.waiting_imports);
+}
+
+/* Returns why the module cannot cooperate; NULL: it does now. */
+static const char *module_cooperate(const void *address)
+{
+    struct link_map *map = NULL;
+    Dl_info info;
+    if (!dladdr1(address, &info, (void **)&map, RTLD_DL_LINKMAP) || !esi_libc_calls_find())
+        return "the program is linked with -static. Link it with the shared libc";
+    esi_module_marked_hook = cooperate_module_marked;
+    bool is_complete = cooperate_redirect() && module_keep_checks(map);
+    for (size_t i = 0; i < TABLE_COUNT && is_complete; i++)
+        is_complete = esi_imports_redirect(map, tables[i]);
+    return is_complete ? NULL : "mprotect(2) was refused";
+}
+
+void esi_module_cooperate(const void *address)
+{
+    const uint32_t before = esi_uninterrupted_begin();
+    const char *cause = module_cooperate(address);
+    if (cause)
+        esi_log(ESI_LOG_ERROR, "ES_COOPERATE has no effect, and each blocking call takes a thread: %s",
+                cause);
+    esi_uninterrupted_end(before);
 }

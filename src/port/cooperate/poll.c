@@ -41,17 +41,17 @@ static int poll_ppoll(struct pollfd *fds, nfds_t count, const struct timespec *l
 {
     const enum esi_library_mode mode = esi_library_mode();
     if (mode == ESI_LIBRARY_BLOCKS || mask || (limit && !esi_duration_is_valid(limit)))
-        return ppoll(fds, count, limit, mask);
+        return esi_libc.ppoll(fds, count, limit, mask);
     const uint64_t until_ns = esi_cooperate_until(limit);
     const bool is_killed = mode == ESI_LIBRARY_FAILS || poll_charge(limit) != 0;
     for (;;) {
-        const int ready = poll(fds, count, 0);
+        const int ready = esi_libc.poll(fds, count, 0);
         if (ready >= 0 && is_killed)
             return poll_hang_up(fds, count);
         if (ready != 0)
             return ready;
         if (!esi_fds_are_watchable(fds, count))
-            return ppoll(fds, count, limit, NULL);
+            return esi_libc.ppoll(fds, count, limit, NULL);
         const int code = esi_cooperate_wait(fds, count, until_ns);
         if (code != 0)
             return code == EAGAIN ? 0 : poll_hang_up(fds, count);
@@ -121,7 +121,8 @@ static int select_select_sets(int count, fd_set *sets[SETS], const struct timesp
     do {
         for (int i = 0; i < SETS; i++)
             select_copy(sets[i], &wanted[i], count);
-        ready = pselect(count, sets[0], sets[1], sets[2], may_wait ? &(struct timespec){0} : limit, NULL);
+        ready = esi_libc.pselect(count, sets[0], sets[1], sets[2], may_wait ? &(struct timespec){0} : limit,
+                                 NULL);
         if (ready == 0 && may_wait)
             code = esi_cooperate_wait(fds, fd_count, until_ns);
     } while (ready == 0 && may_wait && code == 0);
@@ -136,7 +137,7 @@ static int select_pselect(int count, fd_set *in, fd_set *out, fd_set *urgent, co
         return esi_cooperate_fail(ECONNRESET);
     if (mode == ESI_LIBRARY_BLOCKS || mask || count < 0 || count > FD_SETSIZE ||
         (limit && !esi_duration_is_valid(limit)))
-        return pselect(count, in, out, urgent, limit, mask);
+        return esi_libc.pselect(count, in, out, urgent, limit, mask);
     if (poll_charge(limit) != 0)
         return esi_cooperate_fail(ECONNRESET);
     return select_select_sets(count, (fd_set *[SETS]){in, out, urgent}, limit);
@@ -167,13 +168,13 @@ static int epoll_epoll_pwait(int fd, struct epoll_event *events, int count, int 
     if (mode == ESI_LIBRARY_FAILS)
         return esi_cooperate_fail(ECONNRESET);
     if (mode == ESI_LIBRARY_BLOCKS || mask)
-        return epoll_pwait(fd, events, count, limit_ms, mask);
+        return esi_libc.epoll_pwait(fd, events, count, limit_ms, mask);
     struct timespec limit;
     const uint64_t until_ns = esi_cooperate_until(duration_of_ms(limit_ms, &limit));
     if (limit_ms != 0 && esi_cooperate_charge(-1) != 0)
         return esi_cooperate_fail(ECONNRESET);
     for (;;) {
-        const int ready = epoll_wait(fd, events, count, 0);
+        const int ready = esi_libc.epoll_wait(fd, events, count, 0);
         if (ready != 0)
             return ready;
         const int code = esi_cooperate_wait(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, until_ns);

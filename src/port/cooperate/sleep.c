@@ -37,7 +37,7 @@ static int sleep_clock_nanosleep(clockid_t clock, int flags, const struct timesp
     const bool is_wall_time = clock == CLOCK_MONOTONIC || clock == CLOCK_REALTIME || clock == CLOCK_BOOTTIME;
     const enum esi_library_mode mode = esi_library_mode();
     if (mode == ESI_LIBRARY_BLOCKS || !is_wall_time || !time || !esi_duration_is_valid(time))
-        return clock_nanosleep(clock, flags, time, left);
+        return esi_libc.clock_nanosleep(clock, flags, time, left);
     return flags & TIMER_ABSTIME ? sleep_until(mode, clock, time) : sleep_for(mode, time, left);
 }
 

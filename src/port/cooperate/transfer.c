@@ -29,14 +29,15 @@ struct transfer {
 static ssize_t pipe_try(const struct transfer *t, const struct iovec *vector, size_t count)
 {
     struct pollfd one = {.fd = t->fd, .events = t->is_write ? POLLOUT : POLLIN};
-    if (poll(&one, 1, 0) <= 0)
+    if (esi_libc.poll(&one, 1, 0) <= 0)
         return esi_cooperate_fail(EAGAIN);
     if (!t->is_write)
-        return readv(t->fd, vector, (int)count);
+        return esi_libc.readv(t->fd, vector, (int)count);
     size_t fitting = 0;
     for (size_t space = PIPE_BUF; fitting < count && vector[fitting].iov_len <= space; fitting++)
         space -= vector[fitting].iov_len;
-    return fitting ? writev(t->fd, vector, (int)fitting) : write(t->fd, vector->iov_base, PIPE_BUF);
+    return fitting ? esi_libc.writev(t->fd, vector, (int)fitting)
+                   : esi_libc.write(t->fd, vector->iov_base, PIPE_BUF);
 }
 
 /* The address and the control data go with the first bytes only. */
@@ -54,7 +55,7 @@ static ssize_t transfer_try(const struct transfer *t)
     if (t->is_pipe)
         return pipe_try(t, message->msg_iov, message->msg_iovlen);
     const int flags = t->flags | MSG_DONTWAIT;
-    return t->is_write ? sendmsg(t->fd, message, flags) : recvmsg(t->fd, message, flags);
+    return t->is_write ? esi_libc.sendmsg(t->fd, message, flags) : esi_libc.recvmsg(t->fd, message, flags);
 }
 
 /* ---- the whole call ---- */
@@ -125,7 +126,7 @@ static ssize_t socket_transfer(int fd, bool is_write, struct msghdr *message, in
     if (mode == ESI_LIBRARY_FAILS)
         return esi_cooperate_fail(ECONNRESET);
     if (mode == ESI_LIBRARY_BLOCKS || socket_flags_go_to_libc(flags))
-        return is_write ? sendmsg(fd, message, flags) : recvmsg(fd, message, flags);
+        return is_write ? esi_libc.sendmsg(fd, message, flags) : esi_libc.recvmsg(fd, message, flags);
     return transfer_run(
         &(struct transfer){.fd = fd, .is_write = is_write, .flags = flags, .message = message});
 }
@@ -224,13 +225,15 @@ static bool descriptor_transfer(int fd, bool is_write, struct iovec *vector, int
 static ssize_t descriptor_readv(int fd, struct iovec *vector, int count)
 {
     ssize_t result;
-    return descriptor_transfer(fd, false, vector, count, &result) ? result : readv(fd, vector, count);
+    return descriptor_transfer(fd, false, vector, count, &result) ? result
+                                                                  : esi_libc.readv(fd, vector, count);
 }
 
 static ssize_t descriptor_writev(int fd, struct iovec *vector, int count)
 {
     ssize_t result;
-    return descriptor_transfer(fd, true, vector, count, &result) ? result : writev(fd, vector, count);
+    return descriptor_transfer(fd, true, vector, count, &result) ? result
+                                                                 : esi_libc.writev(fd, vector, count);
 }
 
 static ssize_t descriptor_read(int fd, void *buffer, size_t bytes)
@@ -238,7 +241,7 @@ static ssize_t descriptor_read(int fd, void *buffer, size_t bytes)
     ssize_t result;
     return descriptor_transfer(fd, false, &(struct iovec){buffer, bytes}, 1, &result)
                ? result
-               : read(fd, buffer, bytes);
+               : esi_libc.read(fd, buffer, bytes);
 }
 
 static ssize_t descriptor_write(int fd, void *buffer, size_t bytes)
@@ -246,7 +249,7 @@ static ssize_t descriptor_write(int fd, void *buffer, size_t bytes)
     ssize_t result;
     return descriptor_transfer(fd, true, &(struct iovec){buffer, bytes}, 1, &result)
                ? result
-               : write(fd, buffer, bytes);
+               : esi_libc.write(fd, buffer, bytes);
 }
 
 static ssize_t descriptor_read_chk(int fd, void *buffer, size_t bytes, size_t capacity)

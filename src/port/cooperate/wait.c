@@ -2,10 +2,25 @@
 #include "port/cooperate/wait.h"
 
 #include <fcntl.h>
+#include <pthread.h>
 #include <sys/param.h>
-#include <sys/socket.h>
 #include "port/fd.h"
 #include "proc/schedule/schedule.h"
+
+struct esi_libc_calls esi_libc;
+
+/* Not under a lock of ours: a constructor may call this while its thread holds the loader's. */
+bool esi_libc_calls_find(void)
+{
+    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+#define FIND(name) .name = (__typeof__(name) *)esi_import_definition(#name),
+    const struct esi_libc_calls found = {ESI_LIBC_CALLS(FIND)};
+    pthread_mutex_lock(&lock);
+    if (!esi_libc.read)
+        esi_libc = found;
+    pthread_mutex_unlock(&lock);
+    return found.read != NULL;
+}
 
 int esi_cooperate_wait(const struct pollfd *fds, size_t count, uint64_t until_ns)
 {

@@ -6,15 +6,37 @@
 #define PORT_COOPERATE_WAIT_H
 
 #include <errno.h>
+#include <netdb.h>
 #include <poll.h>
+#include <sys/epoll.h>
+#include <sys/select.h>
+#include <sys/socket.h>
+#include <sys/uio.h>
 #include <time.h>
+#include <unistd.h>
 #include "platform/clock.h"
 #include "platform/imports.h"
 #include "proc/schedule/library_wait.h"
 
 /* The tables of the other files of this folder. */
-extern const struct esi_import esi_connection_imports[], esi_poll_imports[], esi_sleep_imports[],
-    esi_transfer_imports[];
+extern const struct esi_import esi_connection_imports[], esi_lookup_call_imports[], esi_poll_imports[],
+    esi_sleep_imports[], esi_transfer_imports[];
+
+/* clang-format off */
+#define ESI_LIBC_CALLS(X) \
+    X(accept4) X(clock_nanosleep) X(connect) X(epoll_pwait) X(epoll_wait) X(getaddrinfo) X(poll) X(ppoll) X(pselect) \
+    X(read) X(readv) X(recvmsg) X(sendmsg) X(write) X(writev)
+/* clang-format on */
+
+/* The replacements call libc through these. Where the runtime is linked into a module that cooperates, the plain
+ * names lead back to the replacements. */
+#define ESI_LIBC_FIELD(name) __typeof__(name) *name;
+extern struct esi_libc_calls {
+    ESI_LIBC_CALLS(ESI_LIBC_FIELD)
+} esi_libc;
+
+/* Fills them in, before the first call is redirected. False: libc is linked statically. Any thread. */
+bool esi_libc_calls_find(void);
 
 #define ESI_COOPERATE_ROW(function, by)                        \
     {                                                          \

@@ -68,5 +68,12 @@ bool esi_stands_in_foreign_code(const struct esi_process *p)
 
 bool esi_frames_need_thread(struct esi_frame frame, struct esi_stack_span stack)
 {
-    return foreign_has_caller(frame, stack, true);
+    uintptr_t low, high;
+    esi_modules_foreign(&low, &high);
+    return low != high && foreign_has_caller(frame, stack, true);
+}
+
+bool esi_frames_are_foreign(struct esi_frame frame, struct esi_stack_span stack)
+{
+    return foreign_has_caller(frame, stack, false);
 }

@@ -19,4 +19,7 @@ bool esi_stands_in_foreign_code(const struct esi_process *p);
  * has named do not count, unless they have thread-local variables. */
 bool esi_frames_need_thread(struct esi_frame frame, struct esi_stack_span stack);
 
+/* The same, and all libraries count. */
+bool esi_frames_are_foreign(struct esi_frame frame, struct esi_stack_span stack);
+
 #endif

@@ -120,6 +120,13 @@ static __attribute__((noinline)) void library_move_registers(const struct esi_li
     __asm__ volatile("" ::: "memory"); /* no tail call */
 }
 
+/* The program's own code needs no failed call: it can end at any wait. */
+static __attribute__((noinline)) void library_end_unless_called(struct esi_process *self)
+{
+    if (!esi_frames_are_foreign(ESI_FRAME_OF_CALLER(), esi_span_of(self)))
+        esi_end_now(self);
+}
+
 bool esi_library_wait_end(struct esi_library_wait *wait)
 {
     struct esi_process *self = wait->self;
@@ -130,8 +137,10 @@ bool esi_library_wait_end(struct esi_library_wait *wait)
     self->waits_in_library = false;
     self->may_change_thread = false;
     const bool is_killed = self->is_doomed;
-    if (is_killed)
+    if (is_killed) {
+        library_end_unless_called(self);
         library_note_kill(self);
+    }
     esi_leave();
     return !is_killed;
 }

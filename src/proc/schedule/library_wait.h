@@ -1,4 +1,5 @@
-/* proc/schedule/library_wait.h - a process waits inside a call of a library that es_cooperate() has named.
+/* proc/schedule/library_wait.h - a process waits inside a call of libc that es_cooperate() or ES_COOPERATE
+ * has redirected.
  *
  * Such a wait differs from all others in two ways. A process that is killed in it goes on, so that the library's
  * call can fail and return. And it may go on in another thread, although the library was not compiled for that. */
@@ -30,7 +31,7 @@ struct esi_library_wait {
  * ESI_LIBRARY_WAITS. */
 void esi_library_wait_begin(struct esi_library_wait *wait);
 
-/* Leaves the runtime. False: the process was killed meanwhile. */
+/* Leaves the runtime. False: the process was killed meanwhile. If no library is among the callers, it ends here. */
 bool esi_library_wait_end(struct esi_library_wait *wait);
 
 #endif

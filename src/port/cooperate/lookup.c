@@ -1,0 +1,82 @@
+/* lookup.c - getaddrinfo(3) of code that cooperates. A name is looked up in one of the threads of es_resolve(). */
+#include <string.h>
+#include "port/blocking.h"
+#include "port/cooperate/wait.h"
+
+/* The job has copies of the arguments, because it may outlast the process. */
+struct lookup {
+    char name[NI_MAXHOST], service[NI_MAXSERV];
+    struct addrinfo hints;
+    bool has_service, has_hints;
+    struct addrinfo *answer;
+    int error, code;
+};
+
+static void lookup_run(void *block)
+{
+    struct lookup *lookup = block;
+    lookup->error = esi_libc.getaddrinfo(lookup->name, lookup->has_service ? lookup->service : NULL,
+                                         lookup->has_hints ? &lookup->hints : NULL, &lookup->answer);
+    lookup->code = *es_errno();
+}
+
+static void lookup_release(void *block)
+{
+    const struct lookup *lookup = block;
+    if (lookup->error == 0 && lookup->answer)
+        freeaddrinfo(lookup->answer);
+}
+
+static void lookup_wait(struct lookup *lookup)
+{
+    struct esi_library_wait wait;
+    esi_library_wait_begin(&wait);
+    struct lookup *copy = esi_job_new(wait.self, sizeof *copy, lookup_run, lookup_release);
+    if (copy)
+        *copy = *lookup;
+    lookup->error = copy ? EAI_SYSTEM : EAI_MEMORY;
+    lookup->code = ECONNRESET;
+    if (copy && esi_job_do(wait.self, ESI_JOB_NAME, copy, ES_INFINITY) == ES_OK) {
+        if (!wait.self->is_doomed) {
+            *lookup = *copy;
+            copy->answer = NULL;
+        }
+        esi_job_free(wait.self, copy);
+    }
+    esi_library_wait_end(&wait);
+}
+
+static int lookup_getaddrinfo(const char *name, const char *service, const struct addrinfo *hints,
+                              struct addrinfo **out)
+{
+    const enum esi_library_mode mode = esi_library_mode();
+    if (mode == ESI_LIBRARY_FAILS) {
+        *es_errno() = ECONNRESET;
+        return EAI_SYSTEM;
+    }
+    const bool fits = name && strlen(name) < NI_MAXHOST && (!service || strlen(service) < NI_MAXSERV);
+    if (mode == ESI_LIBRARY_BLOCKS || !fits || (hints && (hints->ai_flags & AI_NUMERICHOST)))
+        return esi_libc.getaddrinfo(name, service, hints, out);
+
+    /* An address needs no name server. Without hints glibc takes these flags. */
+    struct addrinfo numeric = hints ? *hints : (struct addrinfo){.ai_flags = AI_V4MAPPED | AI_ADDRCONFIG};
+    numeric.ai_flags |= AI_NUMERICHOST;
+    const int error = esi_libc.getaddrinfo(name, service, &numeric, out);
+    if (error != EAI_NONAME) {
+        for (struct addrinfo *it = error ? NULL : *out; it; it = it->ai_next)
+            it->ai_flags &= ~AI_NUMERICHOST;
+        return error;
+    }
+
+    struct lookup lookup = {.has_service = service, .has_hints = hints, .hints = hints ? *hints : numeric};
+    strcpy(lookup.name, name);
+    strcpy(lookup.service, service ? service : "");
+    lookup_wait(&lookup);
+    if (lookup.error == 0)
+        *out = lookup.answer;
+    *es_errno() = lookup.code;
+    return lookup.error;
+}
+
+const struct esi_import esi_lookup_call_imports[] = {ESI_COOPERATE_ROW(getaddrinfo, lookup_getaddrinfo),
+                                                     {.name = NULL}};
