@@ -124,11 +124,18 @@ ES_API ES_CHECKED es_err es_own(void *resource, void (*destructor)(void *resourc
 ES_API es_err es_disown(void *resource);
 
 /* Makes this process the owner of `fd`, a descriptor that the program opened itself: the process closes it
- * when it ends. ES_EINVAL: `fd` is not open. ES_ENOMEM: the process does not own it. Process only. */
+ * when it ends. A process that has owned `fd` so far owns it no longer.
+ *
+ * close(2), fclose(3) and the like end the ownership too, whoever calls them: the end of the process then leaves
+ * the number alone. docs/how-to/sockets.md says how the node notices them.
+ *   ES_EINVAL             `fd` is not open
+ *   ES_ENOMEM, ES_ELIMIT  the process does not own it
+ *
+ * Process only. */
 ES_API ES_CHECKED es_err es_own_fd(int fd);
 
 /* Closes a descriptor that this process owns: one of es_own_fd(), of a socket, stream or file.
- *   ES_ENOTFOUND  the process does not own it, and it stays open
+ *   ES_ENOTFOUND  the process does not own it, or no longer: nothing is closed
  *   ES_EOS        it is closed, but close(2) reported an error: errno gives the cause
  *
  * Process only. */

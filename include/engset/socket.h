@@ -71,10 +71,13 @@ ES_API int64_t es_listen(const es_address *local, const es_listen_options *optio
  * peer's address to `*peer` (may be NULL). Several processes may accept from one listener. A connection that
  * was lost before it was accepted is skipped.
  *
+ * `listener` may be a stream socket on which the program has called listen(2). If it blocks, it gets O_NONBLOCK
+ * only for the moment in which a waiting connection is taken. The connection never blocks.
+ *
  * When the OS process has no descriptors left, the listener pauses for 100 ms, or until es_close() or the end
  * of a process closes a descriptor. It repeats this as long as necessary. Connections that have waited for a
- * whole pause are accepted and closed. The log gets one line a second. The call continues to wait and does
- * not fail.
+ * whole pause are accepted and closed, if a process owns the listener. The log gets one line a second. The call
+ * continues to wait and does not fail.
  *   ES_ETIMEOUT
  *   ES_ECLOSED  the listener was closed
  *   ES_EINVAL   `listener` is not a listener
@@ -93,12 +96,46 @@ ES_API int64_t es_accept(int listener, es_address *peer, int64_t deadline_ns);
  * Process only. Source: gen_tcp:connect/4. */
 ES_API int64_t es_connect(const es_address *address, int64_t deadline_ns);
 
+/* As es_connect(), from the address `local`. Port 0: any free port. NULL: the system chooses the address, too.
+ *   ES_EINVAL  the two addresses are of different families, or are Unix addresses
+ *   ES_EOS     also: `local` is in use (EADDRINUSE), or is no address of this machine (EADDRNOTAVAIL)
+ *
+ * Process only. Source: gen_tcp:connect/4 with the options ip and port. */
+ES_API int64_t es_connect_from(const es_address *local, const es_address *address, int64_t deadline_ns);
+
 /* Writes the address to which a socket is bound to `*out`. ES_EOS: `fd` is not a socket. Any thread. */
 ES_API ES_CHECKED es_err es_local_address(int fd, es_address *out);
 
 /* Writes the address to which a socket is connected to `*out`. ES_ECLOSED: it is not connected. ES_EOS: `fd`
  * is not a socket. Any thread. */
 ES_API ES_CHECKED es_err es_peer_address(int fd, es_address *out);
+
+/* ------------------------ stored sockets */
+
+/* Stores a duplicate of the socket `fd` under `name`, in place of one that has the name. The caller still has
+ * `fd`, and may close it. A name has 1 to 255 printable ASCII characters.
+ *
+ * A stored socket belongs to no process. It is open until es_socket_remove(), or until the OS process ends. At a
+ * restart (engset/release.h) the next OS process gets it. A listener takes it by .socket_name.
+ *
+ * The sockets that systemd passes (LISTEN_FDS) are stored from the start, under their FileDescriptorName=, or
+ * else as "unknown". Several with one name become "NAME:1", "NAME:2" and so on.
+ *   ES_EINVAL  the name is invalid; `fd` is no socket; the caller is in a simulated world, which stores none
+ *   ES_ELIMIT  64 sockets are stored
+ *   ES_EOS     no descriptor is left
+ *
+ * Any thread, also before the node starts. */
+ES_API ES_CHECKED es_err es_socket_store(const char *name, int fd);
+
+/* Returns a duplicate of a stored socket, which this process owns. The socket stays stored.
+ *   ES_ENOTFOUND  no socket has that name: es_last_detail() lists the names that there are
+ *   ES_EOS, ES_ELIMIT, ES_ENOMEM
+ *
+ * Process only. Source: sd_listen_fds_with_names(3). */
+ES_API int64_t es_socket_retrieve(const char *name);
+
+/* Closes a stored socket. Its duplicates stay open. ES_ENOTFOUND: no socket has that name. Any thread. */
+ES_API es_err es_socket_remove(const char *name);
 
 /* ------------------------ datagrams */
 
@@ -125,10 +162,12 @@ ES_API int64_t es_recvfrom(int fd, void *buffer, size_t size, es_address *from, 
 ES_API int64_t es_sendto(int fd, const void *buffer, size_t size, const es_address *to, int64_t deadline_ns);
 
 #if !defined(__cplusplus) && !defined(ESI_RUNTIME)
-#define es_listen(...)   ESI_FD(es_listen(__VA_ARGS__))
-#define es_accept(...)   ESI_FD(es_accept(__VA_ARGS__))
-#define es_connect(...)  ESI_FD(es_connect(__VA_ARGS__))
-#define es_udp_open(...) ESI_FD(es_udp_open(__VA_ARGS__))
+#define es_listen(...)          ESI_FD(es_listen(__VA_ARGS__))
+#define es_accept(...)          ESI_FD(es_accept(__VA_ARGS__))
+#define es_connect(...)         ESI_FD(es_connect(__VA_ARGS__))
+#define es_udp_open(...)        ESI_FD(es_udp_open(__VA_ARGS__))
+#define es_connect_from(...)    ESI_FD(es_connect_from(__VA_ARGS__))
+#define es_socket_retrieve(...) ESI_FD(es_socket_retrieve(__VA_ARGS__))
 #endif
 
 ES_END_DECLS

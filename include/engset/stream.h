@@ -11,9 +11,14 @@
  * A descriptor belongs to the process that opened it, and is closed when that process ends, whatever the
  * cause. es_close() closes it earlier (engset/memory.h), and es_fd_give() gives it to another process.
  * Processes other than the owner may also read and write it. It is a real descriptor: getsockopt(2),
- * sendfile(2) and the like work on it, but do not call close(2). Programs that are started by exec do not
- * inherit it. In a simulated world the descriptor belongs to the simulated machine: the functions of the
- * library know it, and direct system calls fail with EBADF.
+ * sendfile(2) and the like work on it. So does close(2), but it does not wake a process that waits for the
+ * descriptor. Programs that are started by exec do not inherit it. In a simulated world the descriptor belongs to
+ * the simulated machine: the functions of the library know it, and direct system calls fail with EBADF.
+ *
+ * A stream may also be a stream socket or a pipe that the program has made itself, whether it blocks or not. The
+ * flags of a socket never change. A pipe that blocks gets O_NONBLOCK for the moment of a read or write, if it is a
+ * FIFO or Linux is older than 6.4. es_active() needs an owner (es_own_fd()). The other calls work without one, and
+ * then make more system calls.
  *
  * A descriptor, or the error in its place, fits an int, and needs no cast in C.
  *
@@ -37,7 +42,7 @@ struct pollfd;
  * more. Data that are available are read even if the deadline has passed.
  *   ES_ETIMEOUT
  *   ES_ECLOSED  the connection was reset (ECONNRESET), or es_close() closed it
- *   ES_EINVAL   `fd` is not a stream of this node; the stream is in active mode; `size` is 0
+ *   ES_EINVAL   `fd` is not a stream; the stream is in active mode; `size` is 0
  *   ES_EOS
  *
  * Process only. Source: gen_tcp:recv/3. */
@@ -60,7 +65,7 @@ ES_API int64_t es_write(int fd, const void *data, size_t size, int64_t deadline_
 
 /* Ends one direction of a connection or both. `how` is SHUT_WR (the other side reads all earlier data and
  * then the end of the stream), SHUT_RD or SHUT_RDWR. The descriptor stays open.
- * ES_ECLOSED: it is not connected any more. ES_EINVAL: `fd` is not a stream of this node. ES_EOS. Process
+ * ES_ECLOSED: it is not connected any more. ES_EINVAL: `fd` is not a stream. ES_EOS. Process
  * only. Source: gen_tcp:shutdown/2. */
 ES_API es_err es_shutdown(int fd, int how);
 

@@ -86,6 +86,7 @@
     X(esi_chan_send, passes()) X(esi_alt_add, passes()) X(esi_talk_post, passes()) X(es_fd_give, passes()) \
     X(es_mutex_unlock, passes()) X(es_barrier_sync, passes()) \
     X(es_own_fd, uses(a)) X(es_wait_fd, uses(a)) X(es_active, uses(a)) X(es_close, closes(a)) \
+    X(es_socket_store, text(a, 1, SIZE_MAX); uses(b)) X(es_socket_remove, text(a, 1, SIZE_MAX)) \
     X(es_wait_fds, writes(a, esi_access_bytes(b, sizeof(struct pollfd))))
 
 /* `r` is the result. */
@@ -96,12 +97,13 @@
     X(strstr, found(a, r, text(b, 1, SIZE_MAX))) X(strcasestr, found(a, r, text(b, 1, SIZE_MAX))) \
     X(open, opened((int)r)) X(open64, opened((int)r)) X(openat, opened((int)r)) X(openat64, opened((int)r)) \
     X(creat, opened((int)r)) X(creat64, opened((int)r)) X(mkstemp, opened((int)r)) X(mkstemp64, opened((int)r)) \
-    X(dup, opened((int)r)) X(dup2, opened((int)r)) X(dup3, opened((int)r)) \
+    X(dup, opened((int)r)) X(dup2, opened((int)r); replaced(r)) X(dup3, opened((int)r); replaced(r)) \
     X(socket, opened((int)r)) WAITING_AFTER(X) \
     X(eventfd, opened((int)r)) X(epoll_create1, opened((int)r)) X(timerfd_create, opened((int)r)) \
     X(pipe, opened_pair(r, a)) X(pipe2, opened_pair(r, a)) X(socketpair, opened_pair(r, d)) \
     X(fopen, opened_stream(r)) X(fopen64, opened_stream(r)) \
     X(es_accept, opened(r)) X(es_connect, opened(r)) X(es_listen, opened(r)) X(es_udp_open, opened(r)) \
+    X(es_connect_from, opened(r)) X(es_socket_retrieve, opened(r)) \
     X(es_file_open, opened(r)) X(es_pipe, opened_pair(r, a)) X(es_stream_pair, opened_pair(r, a))
 /* clang-format on */
 
@@ -116,6 +118,7 @@ enum { WIDE = sizeof(wchar_t) };
 #define writes(address, bytes) esi_access_check((address), (bytes), true)
 #define wide(count)            esi_access_bytes((count), WIDE)
 #define uses(fd)               esi_descriptor_used((int)(fd))
+#define replaced(fd)           esi_runtime.replaced((int)(fd))
 #define passes()               esi_descriptors_may_pass()
 #define closes(fd)             esi_descriptor_closing((int)(fd), (word)__builtin_return_address(0))
 #define opened(fd)             esi_descriptor_opened((int64_t)(fd), (word)__builtin_return_address(0))

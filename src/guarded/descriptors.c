@@ -153,15 +153,21 @@ ESI_CHECK_CODE void esi_descriptor_check_close(int fd)
 
 int esi_libc_close(int fd) __asm__("__close"); /* dlsym() is not async-signal-safe */
 
-ESI_EXPORTED int close(int fd)
+static void descriptor_note_close(int fd)
 {
     record_forget_opener(record_of(fd));
+    esi_runtime.closing(fd);
+}
+
+ESI_EXPORTED int close(int fd)
+{
+    descriptor_note_close(fd);
     return esi_libc_close(fd);
 }
 
 ESI_EXPORTED int fclose(FILE *file)
 {
-    record_forget_opener(record_of(file->_fileno));
+    descriptor_note_close(file->_fileno);
     return NEXT(fclose)(file);
 }
 
@@ -169,6 +175,6 @@ ESI_EXPORTED int closedir(DIR *directory)
 {
     DIR *const volatile maybe_null = directory; /* glibc accepts NULL, against its own declaration */
     if (maybe_null)
-        record_forget_opener(record_of(dirfd(directory)));
+        descriptor_note_close(dirfd(directory));
     return NEXT(closedir)(directory);
 }

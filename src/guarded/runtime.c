@@ -22,6 +22,11 @@ static void early_lock_released(void)
 {
 }
 
+static void early_descriptor(int fd)
+{
+    (void)fd;
+}
+
 static struct esi_stack_span early_stack(void)
 {
     return (struct esi_stack_span){0, 0};
@@ -36,6 +41,8 @@ static __attribute__((noreturn)) void early_fail(const struct esi_violation *vio
 struct esi_guarded_runtime esi_runtime = {.find_site = early_find_site,
                                           .process = early_process,
                                           .lock_released = early_lock_released,
+                                          .closing = early_descriptor,
+                                          .replaced = early_descriptor,
                                           .stack = early_stack,
                                           .fail = early_fail};
 

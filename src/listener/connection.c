@@ -201,14 +201,14 @@ static void connection_after(struct esi_gen *gen, es_answer answer)
 
 static void linger_drop(struct esi_message *signal)
 {
-    esi_close_fd((int)signal->words[0]);
+    esi_close_claim(signal->words[0]);
     esi_message_free(signal);
 }
 
 static void linger_arrive(struct esi_process *listener, struct esi_message *signal)
 {
-    const int fd = (int)signal->words[0];
-    if (esi_own_fd(listener, fd) != ES_OK) {
+    const int fd = esi_claim_fd(signal->words[0]);
+    if (esi_own_claim(listener, signal->words[0]) != ES_OK) {
         linger_drop(signal);
         return;
     }
@@ -229,10 +229,12 @@ static void connection_linger(const struct esi_connection *c, es_pid listener)
         return;
     struct esi_process *self = esi_enter();
     if (esi_message_copy_behind(sizeof(uint64_t), message, &signal) == ES_OK) {
-        esi_disown_fd(self, fd);
         signal->kind = &kind;
-        signal->words[0] = (uint64_t)fd;
-        esi_signal_send(listener.id, signal);
+        signal->words[0] = esi_take_claim(self, fd);
+        if (signal->words[0])
+            esi_signal_send(listener.id, signal);
+        else
+            esi_message_free(signal);
     }
     esi_leave();
 }

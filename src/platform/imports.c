@@ -172,7 +172,7 @@ static bool import_redirect(const struct module *module, const struct esi_import
     pthread_mutex_lock(&lock);
     if (import->original && !*import->original)
         *import->original = (esi_function *)definition;
-    const bool is_stored = module_store(module, slot, import->replacement);
+    const bool is_stored = !import->replacement || module_store(module, slot, import->replacement);
     pthread_mutex_unlock(&lock);
     return is_stored;
 }

@@ -16,7 +16,7 @@ typedef void esi_function(void);
 /* One row of a table that ends with a NULL name. */
 struct esi_import {
     const char *name;
-    esi_function *replacement;
+    esi_function *replacement; /* NULL: the import stays, and `*original` shows that there is one */
     /* Gets the function that the module has called so far, before the first call of `replacement`. It never
      * changes afterwards. May be NULL. */
     esi_function **original;

@@ -193,12 +193,12 @@ es_err esi_poller_modify(struct esi_poller *poller, int fd, uint32_t interest, v
     return poller_control(poller, EPOLL_CTL_MOD, fd, interest, tag);
 }
 
-void esi_poller_remove(struct esi_poller *poller, int fd)
+bool esi_poller_remove(struct esi_poller *poller, int fd)
 {
-    if (is_simulated(fd))
-        esi_sim_unwatch(poller, fd);
-    else
-        (void)epoll_ctl(poller->epoll_fd, EPOLL_CTL_DEL, fd, NULL); /* fails if it is not watched any more */
+    if (!is_simulated(fd))
+        return epoll_ctl(poller->epoll_fd, EPOLL_CTL_DEL, fd, NULL) == 0;
+    esi_sim_unwatch(poller, fd);
+    return true;
 }
 
 /* ---- waiting ---- */

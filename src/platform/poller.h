@@ -49,9 +49,9 @@ ES_CHECKED es_err esi_poller_add(struct esi_poller *poller, int fd, uint32_t int
 ES_CHECKED es_err esi_poller_modify(struct esi_poller *poller, int fd, uint32_t interest, void *tag);
 
 /* Stops watching `fd`; does nothing if it is not watched. Call it before the descriptor is closed. An event
- * that another thread receives at this moment may still arrive: the tag must stay valid for it. Any
- * thread. */
-void esi_poller_remove(struct esi_poller *poller, int fd);
+ * that another thread receives at this moment may still arrive: the tag must stay valid for it. False: the file
+ * that a real `fd` has now was not watched. Any thread. */
+bool esi_poller_remove(struct esi_poller *poller, int fd);
 
 /* Waits until there are events, esi_poller_interrupt() was called, a signal came, or the clock is at
  * `deadline_ns` (ESI_NO_DEADLINE: for ever; 0: does not wait). Returns the number of `events` written, which

@@ -14,6 +14,7 @@
 #include "port/stream.h"
 #include "proc/mailbox/message.h"
 #include "proc/mailbox/send.h"
+#include "proc/process/own.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/worker.h"
 
@@ -233,10 +234,13 @@ es_err es_active(int fd, int64_t count)
     es_err error = esi_stream_enter("active", fd, &self, &d);
     if (error != ES_OK)
         return error;
+    if (!esi_descriptor_is_of(d, self) && esi_owns_fd(self, fd))
+        d->owner = self->id; /* adopting does not find the owner */
     if (count < 0 && count != ES_INFINITY)
         error = esi_fail(self, ES_EINVAL, "active: a negative count");
     else if (!esi_descriptor_is_of(d, self))
-        error = esi_fail(self, ES_ENOTFOUND, "active: descriptor %d is not this process's", fd);
+        error =
+            esi_fail(self, ES_ENOTFOUND, "active: descriptor %d is not this process's: see es_own_fd()", fd);
     else if ((error = activate(d, count)) != ES_OK)
         esi_fail(self, error, "active: descriptor %d: %s", fd, es_strerror(error));
     esi_charge(self, 1);

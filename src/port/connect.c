@@ -105,7 +105,26 @@ static es_err connect_tcp(struct esi_process *self, int fd, const es_address *ad
     }
 }
 
-static int64_t connect_open_connection(struct esi_process *self, es_address *address, int64_t deadline_ns)
+/* Without IP_BIND_ADDRESS_NO_PORT bind(2) would choose a port that no connection at all may share. With SO_REUSEADDR
+ * a fixed port need not wait for the end of TIME_WAIT. A failure of either shows when no port is left. */
+static es_err connect_bind(struct esi_process *self, int fd, const es_address *local)
+{
+    char text[ESI_ADDRESS_TEXT], why[128];
+    const int on = 1;
+    (void)esi_os_setsockopt(fd, IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, &on, sizeof on);
+    (void)esi_os_setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+    if (esi_os_bind(fd, (const struct sockaddr *)&local->storage, local->length) == 0)
+        return ES_OK;
+    const int code = *es_errno();
+    esi_address_text(local, text);
+    esi_fail(self, ES_EOS, "connect: from %s: %s: choose %s", text, strerror_r(code, why, sizeof why),
+             code == EADDRNOTAVAIL ? "an address of this machine" : "another port, or 0 for any");
+    *es_errno() = code;
+    return ES_EOS;
+}
+
+static int64_t connect_open_connection(struct esi_process *self, const es_address *local, es_address *address,
+                                       int64_t deadline_ns)
 {
     int on = 1;
     bool is_unix = address->storage.ss_family == AF_UNIX;
@@ -119,8 +138,11 @@ static int64_t connect_open_connection(struct esi_process *self, es_address *add
     if (error != ES_OK)
         return error;
     bool is_late = deadline_ns > 0 && esi_fd_until(deadline_ns) <= esi_clock_now_ns();
-    error =
-        is_unix ? connect_unix(self, fd, address, deadline_ns) : connect_tcp(self, fd, address, deadline_ns);
+    if (local)
+        error = connect_bind(self, fd, local);
+    if (error == ES_OK)
+        error = is_unix ? connect_unix(self, fd, address, deadline_ns)
+                        : connect_tcp(self, fd, address, deadline_ns);
     if (error == ES_OK)
         return fd;
     if (error == ES_ETIMEOUT && is_late)
@@ -131,16 +153,32 @@ static int64_t connect_open_connection(struct esi_process *self, es_address *add
     return error;
 }
 
-int64_t es_connect(const es_address *address, int64_t deadline_ns)
+/* The addresses are copies that were made before, so that a bad pointer ends only the calling process. */
+static int64_t connect_run(const es_address *local, es_address address, int64_t deadline_ns)
 {
     struct esi_process *self;
-    /* before entering the runtime, so that a bad pointer ends only the calling process */
-    es_address copy = *address;
     es_err error = esi_fd_enter("connect", &self);
     if (error != ES_OK)
         return error;
-    int64_t result = connect_open_connection(self, &copy, deadline_ns);
+    const int family = address.storage.ss_family;
+    int64_t result;
+    if (local && (local->storage.ss_family != family || family == AF_UNIX))
+        result =
+            esi_fail(self, ES_EINVAL, "connect: the two addresses must both be of IPv4, or both of IPv6");
+    else
+        result = connect_open_connection(self, local, &address, deadline_ns);
     esi_charge(self, 8);
     esi_leave();
     return result;
+}
+
+int64_t es_connect(const es_address *address, int64_t deadline_ns)
+{
+    return connect_run(NULL, *address, deadline_ns);
+}
+
+int64_t es_connect_from(const es_address *local, const es_address *address, int64_t deadline_ns)
+{
+    const es_address copy = local ? *local : (es_address){.length = 0};
+    return connect_run(local ? &copy : NULL, *address, deadline_ns);
 }

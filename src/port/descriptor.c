@@ -47,41 +47,7 @@ struct esi_descriptor *esi_descriptor_find(int fd)
     return block ? &block[fd % BLOCK_SIZE] : NULL;
 }
 
-es_err esi_descriptor_make(int fd, struct esi_descriptor **out)
-{
-    if (fd < 0)
-        return ES_EINVAL;
-    if (fd >= BLOCK_SIZE * BLOCK_COUNT)
-        return ES_ELIMIT;
-    *out = esi_descriptor_find(fd);
-    if (*out)
-        return ES_OK;
-    struct esi_descriptor *block = make_block(fd / BLOCK_SIZE);
-    if (!block)
-        return ES_ENOMEM;
-    *out = &block[fd % BLOCK_SIZE];
-    return ES_OK;
-}
-
-/* ---------------------------------------------------------------- events */
-
-es_err esi_descriptor_watch_once(struct esi_descriptor *d)
-{
-    uint32_t interest = 0;
-    if (atomic_load_explicit(&d->is_watched, memory_order_relaxed))
-        return esi_poller_modify(esi_node.poller, d->fd, ESI_POLL_EDGE, esi_descriptor_tag(d));
-    ESI_LIST_EACH(it, &d->waiters)
-    {
-        struct esi_fd_waiter *w = ESI_CONTAINER_OF(it, struct esi_fd_waiter, in_waiters);
-        if (!w->is_ready && !w->is_closed)
-            interest |= w->wanted;
-    }
-    if (!interest)
-        return ES_OK;
-    es_err error = esi_poller_modify(esi_node.poller, d->fd, interest, esi_descriptor_tag(d));
-    return error == ES_ENOTFOUND ? esi_poller_add(esi_node.poller, d->fd, interest, esi_descriptor_tag(d))
-                                 : error;
-}
+/* ---------------------------------------------------------------- waking */
 
 /* Wakes those in the list that wait for `ready`. The caller holds the lock. */
 static void mark_ready(struct esi_descriptor *d, uint32_t ready)
@@ -97,16 +63,6 @@ static void mark_ready(struct esi_descriptor *d, uint32_t ready)
     }
 }
 
-static void wake_list(struct esi_descriptor *d, uint32_t ready)
-{
-    pthread_mutex_lock(&d->lock);
-    mark_ready(d, ready);
-    /* If the poller cannot watch it for the others, they are woken and try their call. */
-    if (!atomic_load_explicit(&d->is_watched, memory_order_relaxed) && esi_descriptor_watch_once(d) != ES_OK)
-        mark_ready(d, ESI_POLL_IN | ESI_POLL_OUT);
-    pthread_mutex_unlock(&d->lock);
-}
-
 /* Wakes the process in the slot of that direction. */
 static void wake_slot(struct esi_descriptor *d, enum esi_direction direction)
 {
@@ -119,7 +75,118 @@ static void wake_slot(struct esi_descriptor *d, enum esi_direction direction)
         esi_wake(waiter);
 }
 
-/* An event of a descriptor that this module opened. */
+/* ---------------------------------------------------------------- forgetting a file */
+
+/* The number now refers to another descriptor. The caller holds the lock. */
+static void descriptor_become(struct esi_descriptor *d, enum esi_descriptor_kind kind, uint64_t owner)
+{
+    /* relaxed for all: a process may use the number only after it has been told of it. A late event only
+     * makes a process check once more. */
+    atomic_store_explicit(&d->is_ended, false, memory_order_relaxed);
+    atomic_store_explicit(&d->drained, 0, memory_order_relaxed);
+    atomic_store_explicit(&d->owner, owner, memory_order_relaxed);
+    atomic_store_explicit(&d->kind, (uint8_t)kind, memory_order_relaxed);
+    atomic_store_explicit(&d->tracking, kind == ESI_FD_FOREIGN ? ESI_UNTRACKED : ESI_TRACKED,
+                          memory_order_relaxed);
+}
+
+/* The processes in the list return ES_ECLOSED. The caller holds the lock. */
+static void close_list(struct esi_descriptor *d)
+{
+    ESI_LIST_EACH(it, &d->waiters)
+    {
+        struct esi_fd_waiter *w = ESI_CONTAINER_OF(it, struct esi_fd_waiter, in_waiters);
+        w->is_closed = true;
+        if (w->process)
+            esi_wake(w->process);
+    }
+}
+
+/* Notes that the poller does not have the file any more. The caller holds the lock. */
+static void descriptor_note_unwatched(struct esi_descriptor *d)
+{
+    if (atomic_load_explicit(&d->is_watched, memory_order_relaxed)) {
+        atomic_fetch_sub_explicit(&esi_node.polled, 1, memory_order_relaxed);
+        atomic_store_explicit(&d->is_watched, false, memory_order_relaxed);
+    }
+    d->is_in_poller = false;
+}
+
+/* The processes in the slots return ES_ECLOSED. The caller holds the lock. */
+static void close_slots(struct esi_descriptor *d)
+{
+    /* seq_cst: raised before `edges`, which makes a waiting process read it. */
+    atomic_fetch_add_explicit(&d->generation, 1, memory_order_seq_cst);
+    wake_slot(d, ESI_IN);
+    wake_slot(d, ESI_OUT);
+}
+
+/* Drops all that belongs to the old file, except the list. The caller holds the lock. */
+static void descriptor_clear(struct esi_descriptor *d)
+{
+    if (d->keeps_spare)
+        esi_spare_release();
+    d->keeps_spare = false;
+    descriptor_note_unwatched(d);
+    close_slots(d);
+    esi_stream_free(d);
+    descriptor_become(d, ESI_FD_FOREIGN, 0);
+}
+
+/* Also wakes the processes in the list. The caller holds the lock. */
+static void descriptor_forget(struct esi_descriptor *d)
+{
+    close_list(d);
+    descriptor_clear(d);
+}
+
+/* relaxed: a thread gets the number again only after close(2), which follows the store. */
+static void descriptor_forget_if_lost(struct esi_descriptor *d)
+{
+    if (atomic_load_explicit(&d->tracking, memory_order_relaxed) != ESI_TRACKING_LOST)
+        return;
+    pthread_mutex_lock(&d->lock);
+    if (atomic_load_explicit(&d->tracking, memory_order_relaxed) == ESI_TRACKING_LOST)
+        descriptor_forget(d);
+    pthread_mutex_unlock(&d->lock);
+}
+
+/* ---------------------------------------------------------------- events */
+
+es_err esi_descriptor_watch_once(struct esi_descriptor *d)
+{
+    uint32_t interest = 0;
+    if (atomic_load_explicit(&d->is_watched, memory_order_relaxed)) {
+        const es_err error = esi_poller_modify(esi_node.poller, d->fd, ESI_POLL_EDGE, esi_descriptor_tag(d));
+        if (error != ES_ENOTFOUND)
+            return error;
+        descriptor_clear(d); /* a close went unnoticed */
+    }
+    ESI_LIST_EACH(it, &d->waiters)
+    {
+        struct esi_fd_waiter *w = ESI_CONTAINER_OF(it, struct esi_fd_waiter, in_waiters);
+        if (!w->is_ready && !w->is_closed)
+            interest |= w->wanted;
+    }
+    if (!interest)
+        return ES_OK;
+    d->is_in_poller = true;
+    es_err error = esi_poller_modify(esi_node.poller, d->fd, interest, esi_descriptor_tag(d));
+    return error == ES_ENOTFOUND ? esi_poller_add(esi_node.poller, d->fd, interest, esi_descriptor_tag(d))
+                                 : error;
+}
+
+static void wake_list(struct esi_descriptor *d, uint32_t ready)
+{
+    pthread_mutex_lock(&d->lock);
+    mark_ready(d, ready);
+    /* If the poller cannot watch it for the others, they are woken and try their call. */
+    if (!atomic_load_explicit(&d->is_watched, memory_order_relaxed) && esi_descriptor_watch_once(d) != ES_OK)
+        mark_ready(d, ESI_POLL_IN | ESI_POLL_OUT);
+    pthread_mutex_unlock(&d->lock);
+}
+
+/* An event of a tracked descriptor. */
 static void edge_ready(struct esi_descriptor *d, uint32_t ready)
 {
     if (ready & ESI_POLL_STAYS)
@@ -153,51 +220,22 @@ static void descriptor_ready(void *tag, uint32_t ready)
 
 /* ---------------------------------------------------------------- opening and closing */
 
-/* The number now refers to another descriptor. The caller holds the lock. */
-static void descriptor_become(struct esi_descriptor *d, enum esi_descriptor_kind kind, uint64_t owner)
+es_err esi_descriptor_make(int fd, struct esi_descriptor **out)
 {
-    /* relaxed for all: a process may use the number only after it has been told of it. A late event only
-     * makes a process check once more. */
-    atomic_store_explicit(&d->is_ended, false, memory_order_relaxed);
-    atomic_store_explicit(&d->drained, 0, memory_order_relaxed);
-    atomic_store_explicit(&d->owner, owner, memory_order_relaxed);
-    atomic_store_explicit(&d->kind, (uint8_t)kind, memory_order_relaxed);
-}
-
-/* The processes in the list return ES_ECLOSED. The caller holds the lock. */
-static void close_list(struct esi_descriptor *d)
-{
-    ESI_LIST_EACH(it, &d->waiters)
-    {
-        struct esi_fd_waiter *w = ESI_CONTAINER_OF(it, struct esi_fd_waiter, in_waiters);
-        w->is_closed = true;
-        if (w->process)
-            esi_wake(w->process);
+    if (fd < 0)
+        return ES_EINVAL;
+    if (fd >= BLOCK_SIZE * BLOCK_COUNT)
+        return ES_ELIMIT;
+    *out = esi_descriptor_find(fd);
+    if (*out) {
+        descriptor_forget_if_lost(*out);
+        return ES_OK;
     }
-}
-
-/* The processes in the slots return ES_ECLOSED. The caller holds the lock. */
-static void close_slots(struct esi_descriptor *d)
-{
-    if (atomic_load_explicit(&d->is_watched, memory_order_relaxed)) {
-        esi_poller_remove(esi_node.poller, d->fd);
-        atomic_fetch_sub_explicit(&esi_node.polled, 1, memory_order_relaxed);
-        atomic_store_explicit(&d->is_watched, false, memory_order_relaxed);
-    }
-    /* seq_cst: raised before `edges`, which makes a waiting process read it. */
-    atomic_fetch_add_explicit(&d->generation, 1, memory_order_seq_cst);
-    wake_slot(d, ESI_IN);
-    wake_slot(d, ESI_OUT);
-}
-
-/* Wakes the processes that wait for the old descriptor, and frees its data. The caller holds the lock. */
-static void descriptor_forget(struct esi_descriptor *d)
-{
-    if (atomic_load_explicit(&d->kind, memory_order_relaxed) == ESI_FD_LISTENER)
-        esi_spare_release();
-    close_list(d);
-    close_slots(d);
-    esi_stream_free(d);
+    struct esi_descriptor *block = make_block(fd / BLOCK_SIZE);
+    if (!block)
+        return ES_ENOMEM;
+    *out = &block[fd % BLOCK_SIZE];
+    return ES_OK;
 }
 
 static es_err descriptor_give_up(struct esi_process *self, int fd, es_err error, const char *call)
@@ -215,16 +253,18 @@ es_err esi_descriptor_open(struct esi_process *self, int fd, enum esi_descriptor
     if (error != ES_OK)
         return descriptor_give_up(self, fd, error, call);
     pthread_mutex_lock(&d->lock);
-    descriptor_forget(
-        d); /* the old descriptor may have been closed by close(2), which this module does not see */
+    descriptor_forget(d); /* the close of the old descriptor may have gone unnoticed */
     descriptor_become(d, kind, self->id);
+    d->keeps_spare = kind == ESI_FD_LISTENER;
+    if (d->keeps_spare)
+        esi_spare_keep();
     pthread_mutex_unlock(&d->lock);
     return ES_OK;
 }
 
 bool esi_descriptor_is_of(struct esi_descriptor *d, struct esi_process *self)
 {
-    return d && atomic_load_explicit(&d->kind, memory_order_relaxed) != ESI_FD_FOREIGN &&
+    return d && atomic_load_explicit(&d->tracking, memory_order_relaxed) == ESI_TRACKED &&
            atomic_load_explicit(&d->owner, memory_order_relaxed) == self->id;
 }
 
@@ -234,10 +274,9 @@ void esi_descriptor_closing(int fd)
     if (!d)
         return;
     pthread_mutex_lock(&d->lock);
-    if (!atomic_load_explicit(&d->is_watched, memory_order_relaxed))
+    if (d->is_in_poller)
         esi_poller_remove(esi_node.poller, fd);
     descriptor_forget(d);
-    descriptor_become(d, ESI_FD_FOREIGN, 0);
     pthread_mutex_unlock(&d->lock);
 }
 
@@ -268,9 +307,58 @@ static void after_close(void)
     pthread_mutex_unlock(&d->lock);
 }
 
+/* ---------------------------------------------------------------- the hooks of proc/process/fd_claim.h */
+
+static void claim_closing(int fd)
+{
+    struct esi_descriptor *d = esi_descriptor_find(fd);
+    if (d)
+        d->tracking = ESI_TRACKING_LOST;
+}
+
+static void claim_owned(int fd, uint64_t process)
+{
+    struct esi_descriptor *d = esi_descriptor_find(fd);
+    if (d && d->tracking == ESI_TRACKED)
+        d->owner = process;
+}
+
+/* The ending owner has no claim any more. So a claim, here and below, is one to a new file. */
+static bool claim_unwatch(int fd)
+{
+    struct esi_descriptor *d = esi_descriptor_find(fd);
+    if (!d)
+        return false;
+    pthread_mutex_lock(&d->lock);
+    const bool was_watched =
+        d->is_watched && !esi_fd_is_claimed(fd) && esi_poller_remove(esi_node.poller, fd);
+    if (was_watched)
+        descriptor_note_unwatched(d);
+    pthread_mutex_unlock(&d->lock);
+    return was_watched;
+}
+
+/* After a close that went unnoticed, the list may have processes that wait for a new file. So they try again. */
+static void claim_gone(int fd, bool was_noticed)
+{
+    struct esi_descriptor *d = esi_descriptor_find(fd);
+    if (!d)
+        return;
+    descriptor_forget_if_lost(d);
+    if (was_noticed)
+        return;
+    pthread_mutex_lock(&d->lock);
+    if (d->tracking == ESI_TRACKED && !esi_fd_is_claimed(fd))
+        descriptor_clear(d);
+    mark_ready(d, ESI_POLL_IN | ESI_POLL_OUT);
+    pthread_mutex_unlock(&d->lock);
+}
+
 __attribute__((constructor(150))) static void descriptor_register(void)
 {
     esi_descriptor_hooks.ready = descriptor_ready;
     esi_descriptor_hooks.closing = before_close;
     esi_descriptor_hooks.closed = after_close;
+    esi_claim_hooks = (struct esi_claim_hooks){
+        .closing = claim_closing, .owned = claim_owned, .unwatch = claim_unwatch, .gone = claim_gone};
 }

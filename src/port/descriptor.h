@@ -1,10 +1,10 @@
 /* port/descriptor.h - the record of each descriptor number: the processes that wait for it and, if this
- * module opened the descriptor, its kind and state.
+ * module opened or adopted the descriptor, its kind and state.
  *
  * A record is created when its number is first needed, and is never freed. So an event that the poller is
- * just delivering always finds the record. A descriptor that other code opened is watched for one event at a
- * time (fd.h): close(2) removes it from the poller, and this module would not notice. A descriptor that this
- * module opened is watched from its first wait until es_close() (edge.h).
+ * just delivering always finds the record. A descriptor that is not tracked is watched for one event at a
+ * time (fd.h): close(2) removes it from the poller, and this module would not notice. A tracked one is watched from
+ * its first wait until it is closed (edge.h).
  *
  * Locks: a record's lock guards the fields that are marked so. While it is held, the poller is called, the
  * descriptor is read in active mode, messages are sent, and processes are woken (which takes a run queue's
@@ -20,11 +20,32 @@
 struct esi_stream;
 
 enum esi_descriptor_kind {
-    ESI_FD_FOREIGN,  /* opened by other code: nothing is known of it */
-    ESI_FD_TCP,      /* a connection */
-    ESI_FD_UNIX,     /* a connection, or one end of a socket pair */
-    ESI_FD_PIPE,     /* one end of a pipe */
+    ESI_FD_FOREIGN, /* opened by other code: nothing is known of it */
+    ESI_FD_TCP,     /* a connection */
+    ESI_FD_UNIX,    /* a connection, or one end of a socket pair */
+    ESI_FD_PIPE,    /* one end of a pipe */
+    /* The program has made these (adopt.h). They may block, and may have any options. */
+    ESI_FD_ADOPTED_SOCKET,
+    ESI_FD_ADOPTED_PIPE,
+    ESI_FD_ADOPTED_LISTENER,
     ESI_FD_LISTENER, /* accepts connections */
+};
+
+static inline bool esi_kind_is_stream(enum esi_descriptor_kind kind)
+{
+    return kind >= ESI_FD_TCP && kind <= ESI_FD_ADOPTED_PIPE;
+}
+
+static inline bool esi_kind_is_listener(enum esi_descriptor_kind kind)
+{
+    return kind >= ESI_FD_ADOPTED_LISTENER;
+}
+
+/* Does the record describe the file that has the number now? */
+enum esi_tracking {
+    ESI_UNTRACKED,     /* it may have been closed */
+    ESI_TRACKED,       /* yes: a process owns it, so its close is noticed */
+    ESI_TRACKING_LOST, /* no: the program has closed it. esi_descriptor_make() clears the record */
 };
 
 enum esi_direction { ESI_IN, ESI_OUT };
@@ -50,7 +71,10 @@ struct esi_descriptor {
     int fd;
     _Atomic(int32_t) waiter_count; /* written under the lock; read without it as a hint */
     _Atomic(uint8_t) kind;         /* enum esi_descriptor_kind */
-    /* The fields below are used only for descriptors that this module opened. */
+    _Atomic(uint8_t) tracking;     /* enum esi_tracking; only ESI_TRACKING_LOST is written without the lock */
+    bool is_in_poller;             /* false: the poller has not got this file; guarded */
+    bool keeps_spare;              /* pause.h; guarded */
+    /* The fields below are used only for streams and listeners. */
     _Atomic(bool) is_watched; /* the poller watches it, edge-triggered; written under the lock */
     /* The poller has reported a condition that it does not report again. So a read may be short although
      * there is more. */
@@ -74,8 +98,8 @@ static inline void *esi_descriptor_tag(const struct esi_descriptor *d)
 /* The record of `fd`. NULL: it was never created. Call from: any thread. */
 struct esi_descriptor *esi_descriptor_find(int fd);
 
-/* The record of `fd`, which is created if it is missing. ES_EINVAL: `fd` is negative. ES_ELIMIT: `fd` is too
- * large. ES_ENOMEM. Call from: any thread. */
+/* The record of `fd`, which is created if it is missing, and cleared if it is that of a closed file. ES_EINVAL: `fd`
+ * is negative. ES_ELIMIT: `fd` is too large. ES_ENOMEM. Call from: any thread. */
 ES_CHECKED es_err esi_descriptor_make(int fd, struct esi_descriptor **out);
 
 /* Registers the new descriptor `fd` with this module, with `self` as its owner. On an error, `fd` is closed,
@@ -93,7 +117,7 @@ void esi_descriptor_closing(int fd);
  * lock. */
 ES_CHECKED es_err esi_descriptor_watch_once(struct esi_descriptor *d);
 
-/* Does `self` own `d`? False for descriptors that other code opened, and for NULL. */
+/* Does `self` own `d`? False for NULL. Also for a descriptor that the program has made, until es_active(). */
 bool esi_descriptor_is_of(struct esi_descriptor *d, struct esi_process *self);
 
 #endif

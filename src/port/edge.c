@@ -2,7 +2,7 @@
  *
  * Most descriptors have at most one process that waits for input and one that waits for room to write. So
  * each direction has a slot for one process. A process that finds the slot taken waits as for a descriptor
- * that other code opened (fd.h), which makes the poller check the descriptor again. A process that is killed
+ * that is not tracked (fd.h), which makes the poller check the descriptor again. A process that is killed
  * while it waits leaves its pointer in the slot. The next event wakes the process that then uses this control
  * block, which checks its condition and sleeps again. So waiting needs no memory and no list.
  *
@@ -31,6 +31,7 @@ es_err esi_edge_watch_locked(struct esi_descriptor *d)
         atomic_store_explicit(&d->is_watched, false, memory_order_relaxed);
         return error;
     }
+    d->is_in_poller = true;
     /* relaxed: a hint that tells worker threads whether to check the poller. */
     atomic_fetch_add_explicit(&esi_node.polled, 1, memory_order_relaxed);
     return ES_OK;
@@ -38,7 +39,7 @@ es_err esi_edge_watch_locked(struct esi_descriptor *d)
 
 es_err esi_edge_watch(struct esi_descriptor *d)
 {
-    /* relaxed: once the poller has `d`, only es_close() removes it. */
+    /* relaxed: once the poller has `d`, only a close removes it. */
     if (atomic_load_explicit(&d->is_watched, memory_order_relaxed))
         return ES_OK;
     pthread_mutex_lock(&d->lock);
@@ -83,19 +84,29 @@ static es_err closed_if_refused(es_err error)
     return error == ES_EINVAL ? ES_ECLOSED : error;
 }
 
+static es_err wait_in_list(struct esi_process *self, struct esi_descriptor *d, enum esi_direction direction,
+                           struct esi_edge edge, int64_t deadline_ns)
+{
+    const uint32_t wanted = direction == ESI_IN ? ESI_POLL_IN : ESI_POLL_OUT;
+    return closed_if_refused(esi_descriptor_wait(self, d, edge.generation, wanted, deadline_ns));
+}
+
 es_err esi_edge_wait(struct esi_process *self, struct esi_descriptor *d, enum esi_direction direction,
                      struct esi_edge edge, int64_t deadline_ns)
 {
     uint64_t until = esi_fd_until(deadline_ns);
     if (self->is_ending || (until != ESI_NO_DEADLINE && until <= esi_clock_now_ns()))
         return ES_ETIMEOUT;
+    const uint8_t tracking = atomic_load_explicit(&d->tracking, memory_order_relaxed);
+    if (tracking != ESI_TRACKED)
+        return tracking == ESI_TRACKING_LOST ? ES_ECLOSED
+                                             : wait_in_list(self, d, direction, edge, deadline_ns);
     es_err state = closed_if_refused(esi_edge_watch(d));
     if (state != ES_OK)
         return state;
     for (;;) {
         if (!enter_place(self, d, direction))
-            return closed_if_refused(esi_descriptor_wait(
-                self, d, edge.generation, direction == ESI_IN ? ESI_POLL_IN : ESI_POLL_OUT, deadline_ns));
+            return wait_in_list(self, d, direction, edge, deadline_ns);
         state = edge_look(d, direction, edge);
         if (state == ES_EEXIST && until != ESI_NO_DEADLINE && esi_clock_now_ns() >= until)
             state = ES_ETIMEOUT;

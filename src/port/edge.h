@@ -1,4 +1,4 @@
-/* port/edge.h - waits for descriptors that this module opened. Each is added to the poller once, not for each
+/* port/edge.h - waits for streams and listeners. One that is tracked is added to the poller once, not for each
  * wait.
  *
  * A process that uses such a descriptor first reads `edges` and then tries its system call. If the call would

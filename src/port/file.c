@@ -217,10 +217,11 @@ static int64_t file_open_file(struct esi_process *self, const char *path, int fl
         if (fd < 0)
             return file_failed(self, "open", path, code);
     }
-    if (esi_own_fd(self, fd) == ES_OK)
+    const es_err error = esi_own_fd(self, fd);
+    if (error == ES_OK)
         return fd;
     esi_os_close(fd);
-    return esi_fail(self, ES_ENOMEM, "file_open: no memory");
+    return esi_fail(self, error, "file_open: %s", error == ES_ENOMEM ? "no memory" : es_strerror(error));
 }
 
 int64_t es_file_open(const char *path, int flags, int mode)

@@ -55,19 +55,19 @@ static void change_owner(struct esi_descriptor *d, uint64_t owner, uint64_t hold
 /* The signal that brings a descriptor to its new owner. */
 static void given_arrives(struct esi_process *self, struct esi_message *signal)
 {
-    int fd = (int)signal->words[0];
+    const esi_claim claim = signal->words[0];
     esi_message_free(signal);
-    if (esi_own_fd(self, fd) == ES_OK)
+    if (esi_own_claim(self, claim) == ES_OK)
         return;
-    esi_close_fd(fd);
+    esi_close_claim(claim);
     esi_process_doom(self, es_from_atom(es_am_system_limit));
 }
 
 static void given_to_nobody(struct esi_message *signal)
 {
-    int fd = (int)signal->words[0];
+    const esi_claim claim = signal->words[0];
     esi_message_free(signal);
-    esi_close_fd(fd);
+    esi_close_claim(claim);
 }
 
 static const struct esi_signal_kind given_kind = {
@@ -132,13 +132,14 @@ static es_err begin_to_give(struct esi_process *self, int fd, struct esi_descrip
             esi_message_free(signal);
         return esi_fail(self, ES_ENOMEM, "fd_give: %s", es_strerror(ES_ENOMEM));
     }
-    if (!esi_disown_fd(self, fd)) {
+    const esi_claim claim = esi_take_claim(self, fd);
+    if (!claim) {
         esi_disown(self, d, give_let_go);
         esi_message_free(signal);
         return esi_fail(self, ES_ENOTFOUND, "fd_give: descriptor %d is not this process's", fd);
     }
     signal->kind = &given_kind;
-    signal->words[0] = (uint64_t)fd;
+    signal->words[0] = claim;
     *out = signal;
     return ES_OK;
 }
@@ -149,7 +150,7 @@ static void give_give(struct esi_process *self, struct esi_descriptor *d, es_pid
                       struct esi_message *signal)
 {
     bool is_held = must_be_held(self, d);
-    int fd = (int)signal->words[0];
+    const int fd = esi_claim_fd(signal->words[0]);
     if (esi_descriptor_is_of(d, self))
         change_owner(d, pid.id, is_held ? self->id : 0);
     esi_signal_send(pid.id, signal);

@@ -3,7 +3,6 @@
 
 #include <fcntl.h>
 #include "base/alloc.h"
-#include "port/pause.h"
 #include "port/stream.h"
 
 /* Returns -1 if `fd` is not a socket. */
@@ -33,11 +32,7 @@ int64_t esi_inherit_duplicate(struct esi_process *self, int fd, const char *call
         return esi_fd_refused(self, call, *es_errno());
     const enum esi_descriptor_kind kind = inherit_kind(copy);
     const es_err error = esi_descriptor_open(self, copy, kind, call);
-    if (error != ES_OK)
-        return error;
-    if (kind == ESI_FD_LISTENER)
-        esi_spare_keep();
-    return copy;
+    return error == ES_OK ? copy : error;
 }
 
 bool esi_inherit_holds_address(int fd)

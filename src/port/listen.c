@@ -13,7 +13,9 @@
 #include "platform/clock.h"
 #include "platform/os.h"
 #include "port/address.h"
+#include "port/adopt.h"
 #include "port/edge.h"
+#include "port/nonblocking.h"
 #include "port/pause.h"
 #include "port/socket.h"
 #include "port/stream.h"
@@ -152,7 +154,6 @@ static int64_t open_listener(struct esi_process *self, es_address *local, const 
             (void)esi_os_unlink(path_of(local));
         return error;
     }
-    esi_spare_keep();
     if (path_of(local) && note_path(fd, local) != ES_OK) {
         esi_stream_give_up(self, fd);
         (void)esi_os_unlink(path_of(local)); /* as above */
@@ -220,6 +221,27 @@ static int accept_now(int listener, es_address *peer)
     }
 }
 
+/* The same for a listener that may block. */
+static int accept_adopted(int listener, es_address *peer)
+{
+    const int flags = esi_nonblocking_begin(listener, POLLIN);
+    if (flags < 0)
+        return *es_errno() == EINTR ? -EAGAIN : -*es_errno();
+    const int fd = accept_now(listener, peer);
+    esi_nonblocking_end(listener, flags);
+    return fd;
+}
+
+static void accept_turn_away(struct esi_descriptor *d)
+{
+    const bool may_block = d->kind == ESI_FD_ADOPTED_LISTENER;
+    const int flags = may_block ? esi_nonblocking_begin(d->fd, POLLIN) : O_NONBLOCK;
+    if (flags < 0)
+        return;
+    esi_spare_turn_away(d->fd);
+    esi_nonblocking_end(d->fd, flags);
+}
+
 static int accept_own(struct esi_process *self, int fd, const es_address *peer)
 {
     const es_err error = esi_descriptor_open(
@@ -243,12 +265,12 @@ int esi_stream_try_accept(struct esi_process *self, int listener, bool was_pause
 
 /* Waits, since no descriptors are left. ES_OK: try again. `*was_paused`: the last wait lasted the full pause,
  * and there are still none. */
-static es_err wait_for_descriptors(struct esi_process *self, int listener, uint64_t seen, uint64_t until,
-                                   bool *was_paused)
+static es_err wait_for_descriptors(struct esi_process *self, struct esi_descriptor *d, uint64_t seen,
+                                   uint64_t until, bool *was_paused)
 {
-    esi_pause_log(listener);
-    if (*was_paused)
-        esi_spare_turn_away(listener);
+    esi_pause_log(d->fd);
+    if (*was_paused && d->tracking == ESI_TRACKED)
+        accept_turn_away(d);
     if (self->is_ending || esi_clock_now_ns() >= until)
         return ES_ETIMEOUT;
     *was_paused = esi_pause(self, seen, until);
@@ -258,15 +280,16 @@ static es_err wait_for_descriptors(struct esi_process *self, int listener, uint6
 static int64_t accept_one(struct esi_process *self, struct esi_descriptor *d, es_address *peer,
                           int64_t deadline_ns)
 {
+    const bool is_adopted = atomic_load_explicit(&d->kind, memory_order_relaxed) == ESI_FD_ADOPTED_LISTENER;
     for (bool was_paused = false;;) {
         struct esi_edge edge = esi_edge_look(d, ESI_IN);
         uint64_t seen = esi_pause_look();
-        int fd = accept_now(d->fd, peer);
+        int fd = is_adopted ? accept_adopted(d->fd, peer) : accept_now(d->fd, peer);
         es_err error;
         if (fd >= 0)
             return accept_own(self, fd, peer);
         if (is_lack(-fd))
-            error = wait_for_descriptors(self, d->fd, seen, esi_fd_until(deadline_ns), &was_paused);
+            error = wait_for_descriptors(self, d, seen, esi_fd_until(deadline_ns), &was_paused);
         else if (fd == -EAGAIN || fd == -EWOULDBLOCK)
             error = esi_edge_wait(self, d, ESI_IN, edge, deadline_ns);
         else
@@ -286,11 +309,10 @@ int64_t es_accept(int listener, es_address *peer, int64_t deadline_ns)
     if (error != ES_OK)
         return error;
     struct esi_descriptor *d = esi_descriptor_find(listener);
-    int64_t result;
-    if (d && atomic_load_explicit(&d->kind, memory_order_relaxed) == ESI_FD_LISTENER)
-        result = accept_one(self, d, &address, deadline_ns);
-    else
-        result = esi_fail(self, ES_EINVAL, "accept: descriptor %d is no listener", listener);
+    const bool is_known = d && atomic_load_explicit(&d->tracking, memory_order_relaxed) == ESI_TRACKED &&
+                          esi_kind_is_listener(atomic_load_explicit(&d->kind, memory_order_relaxed));
+    error = is_known ? ES_OK : esi_adopt_listener(self, listener, &d);
+    const int64_t result = error == ES_OK ? accept_one(self, d, &address, deadline_ns) : error;
     esi_charge(self, 8);
     esi_leave();
     if (result >= 0 && peer)

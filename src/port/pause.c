@@ -74,7 +74,7 @@ static int spare = -1, keepers;
 
 static void reopen(void)
 {
-    if (spare < 0)
+    if (spare < 0 && keepers > 0)
         spare = open("/dev/null", O_RDONLY | O_CLOEXEC);
 }
 

@@ -17,6 +17,8 @@
 #include "platform/os.h"
 #include "platform/poller.h"
 #include "port/address.h"
+#include "port/adopt.h"
+#include "port/nonblocking.h"
 #include "proc/process/own.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/worker.h"
@@ -36,19 +38,15 @@ es_err esi_stream_enter(const char *call, int fd, struct esi_process **out, stru
     if (error != ES_OK)
         return error;
     struct esi_descriptor *d = esi_descriptor_find(fd);
-    uint8_t kind = d ? atomic_load_explicit(&d->kind, memory_order_relaxed) : ESI_FD_FOREIGN;
-    if (!d || kind == ESI_FD_FOREIGN || kind == ESI_FD_LISTENER) {
-        error = fcntl(fd, F_GETFD) < 0 ? ES_ECLOSED : ES_EINVAL;
-        esi_fail(self, error,
-                 error == ES_ECLOSED ? "%s: descriptor %d is closed"
-                                     : "%s: descriptor %d is no stream of es_accept(), es_connect(), "
-                                       "es_pipe() or es_child_start()",
-                 call, fd);
+    const bool is_known = d && atomic_load_explicit(&d->tracking, memory_order_relaxed) == ESI_TRACKED &&
+                          esi_kind_is_stream(atomic_load_explicit(&d->kind, memory_order_relaxed));
+    *found = d;
+    error = is_known ? ES_OK : esi_adopt_stream(self, call, fd, found);
+    if (error != ES_OK) {
         esi_leave();
         return error;
     }
     *out = self;
-    *found = d;
     return ES_OK;
 }
 
@@ -254,18 +252,25 @@ struct pieces {
     size_t count, done, size;
 };
 
+static ssize_t write_pipe_now(struct esi_descriptor *d, const struct iovec *pieces, size_t count)
+{
+    return atomic_load_explicit(&d->kind, memory_order_relaxed) == ESI_FD_PIPE
+               ? esi_os_writev(d->fd, pieces, (int)count)
+               : esi_nonblocking_transfer(d->fd, true, pieces, (int)count);
+}
+
 /* A node with its own threads is not affected by SIGPIPE. A driven node runs on a thread of the program, and
  * writing to a pipe has no MSG_NOSIGNAL. So the signal is blocked and removed here. */
-static ssize_t write_pipe(int fd, const struct iovec *pieces, size_t count)
+static ssize_t write_pipe(struct esi_descriptor *d, const struct iovec *pieces, size_t count)
 {
     sigset_t only, before, pending;
     if (!esi_node.is_driven)
-        return esi_os_writev(fd, pieces, (int)count);
+        return write_pipe_now(d, pieces, count);
     sigemptyset(&only);
     sigaddset(&only, SIGPIPE);
     sigpending(&pending);
     pthread_sigmask(SIG_BLOCK, &only, &before);
-    ssize_t written = esi_os_writev(fd, pieces, (int)count);
+    ssize_t written = write_pipe_now(d, pieces, count);
     int code = *es_errno();
     if (written < 0 && code == EPIPE && !sigismember(&pending, SIGPIPE))
         (void)sigtimedwait(&only, NULL, &(struct timespec){0}); /* this write caused a SIGPIPE */
@@ -284,10 +289,11 @@ static ssize_t write_now(struct esi_descriptor *d, const struct pieces *p)
     memcpy(start, p->of + first, count * sizeof *start);
     start->iov_base = (char *)start->iov_base + done;
     start->iov_len -= done;
-    bool is_pipe = atomic_load_explicit(&d->kind, memory_order_relaxed) == ESI_FD_PIPE;
+    const uint8_t kind = atomic_load_explicit(&d->kind, memory_order_relaxed);
+    const bool is_pipe = kind == ESI_FD_PIPE || kind == ESI_FD_ADOPTED_PIPE;
     ssize_t written;
     do
-        written = is_pipe ? write_pipe(d->fd, start, count)
+        written = is_pipe ? write_pipe(d, start, count)
                   : count == 1
                       ? esi_os_send(d->fd, start->iov_base, start->iov_len, MSG_DONTWAIT | MSG_NOSIGNAL)
                       : esi_os_sendmsg(d->fd, &(struct msghdr){.msg_iov = start, .msg_iovlen = count},

@@ -27,7 +27,7 @@ struct esi_stream {
     bool is_told; /* the end was reported in active mode */
     /* of a listener: removed when it is closed, if it is still the file that the listener created */
     char *path;
-    dev_t device;
+    dev_t device; /* of that file; or of the stream itself, if it was not tracked */
     ino_t inode;
 };
 
@@ -75,8 +75,8 @@ void esi_packet_drop(struct esi_stream *s, size_t size);
 /* Closes `fd`, which `self` owns, after an error. Call on behalf of `self`, in the runtime. */
 void esi_stream_give_up(struct esi_process *self, int fd);
 
-/* Enters the runtime, and returns the calling process and the record of `fd`. Errors as for esi_fd_enter().
- * ES_EINVAL: `fd` is not a stream that this module opened. ES_ECLOSED: `fd` is closed. */
+/* Enters the runtime, and returns the calling process and the record of `fd`. Errors as for esi_fd_enter()
+ * and esi_adopt_stream(). */
 ES_CHECKED es_err esi_stream_enter(const char *call, int fd, struct esi_process **self,
                                    struct esi_descriptor **out);
 

@@ -9,6 +9,7 @@
 #include <string.h>
 #include "base/alloc.h"
 #include "platform/os.h"
+#include "port/nonblocking.h"
 
 enum { READ_AT_ONCE = 4096 };
 
@@ -18,8 +19,14 @@ struct esi_stream *esi_stream_of(struct esi_descriptor *d)
     if (s)
         return s;
     s = esi_alloc_zeroed(1, sizeof *s);
-    if (s)
-        s->packet_max = ESI_PACKET_MAX_DEFAULT;
+    if (!s)
+        return NULL;
+    s->packet_max = ESI_PACKET_MAX_DEFAULT;
+    struct stat file;
+    if (d->tracking != ESI_TRACKED && fstat(d->fd, &file) == 0) {
+        s->device = file.st_dev;
+        s->inode = file.st_ino;
+    }
     /* relaxed: a thread that sees the pointer takes the lock before it uses the data. */
     atomic_store_explicit(&d->stream, s, memory_order_relaxed);
     return s;
@@ -43,7 +50,8 @@ void esi_stream_ready(struct esi_descriptor *d)
 {
     pthread_mutex_lock(&d->lock);
     struct esi_stream *s = atomic_load_explicit(&d->stream, memory_order_relaxed);
-    if (s && s->receive)
+    /* A duplicate of a closed descriptor still causes events. */
+    if (s && s->receive && atomic_load_explicit(&d->tracking, memory_order_relaxed) == ESI_TRACKED)
         s->receive(d, s);
     pthread_mutex_unlock(&d->lock);
 }
@@ -52,12 +60,16 @@ void esi_stream_ready(struct esi_descriptor *d)
 
 ssize_t esi_stream_read_now(struct esi_descriptor *d, void *buffer, size_t size)
 {
+    const uint8_t kind = atomic_load_explicit(&d->kind, memory_order_relaxed);
     ssize_t count;
-    do
-        count = atomic_load_explicit(&d->kind, memory_order_relaxed) == ESI_FD_PIPE
-                    ? esi_os_read(d->fd, buffer, size)
-                    : esi_os_recv(d->fd, buffer, size, MSG_DONTWAIT);
-    while (count < 0 && *es_errno() == EINTR);
+    do {
+        if (kind == ESI_FD_PIPE)
+            count = esi_os_read(d->fd, buffer, size);
+        else if (kind == ESI_FD_ADOPTED_PIPE)
+            count = esi_nonblocking_transfer(d->fd, false, &(struct iovec){buffer, size}, 1);
+        else
+            count = esi_os_recv(d->fd, buffer, size, MSG_DONTWAIT);
+    } while (count < 0 && *es_errno() == EINTR);
     return count;
 }
 

@@ -2,7 +2,7 @@ module_sources = files(
   'call/alive.c', 'call/answer.c', 'process/doom.c', 'node/ends.c', 'process/extra.c', 'process/external.c', 'process/memory_list.c', 'process/reference.c', 'call/reply.c', 'call/try_call.c', 'process/resource.c', 'call/ask.c', 'schedule/big_stack.c', 'process/attachment.c', 'process/build.c', 'call/call.c', 'process/end.c', 'schedule/enter.c', 'process/error.c', 'process/last_error.c', 'schedule/foreign.c', 'node/fork.c', 'call/held.c', 'schedule/hibernate.c', 'node/hooks.c', 'process/info.c',
   'process/become.c', 'process/tentative.c', 'process/label.c', 'process/leader.c', 'process/memory.c', 'process/mutex.c', 'node/node.c', 'node/options.c', 'node/outside.c', 'process/own.c', 'schedule/quiet.c', 'process/react.c',
   'process/spawn.c', 'process/stale.c', 'node/stop_signal.c', 'process/suspend.c', 'schedule/sweep.c', 'process/table.c', 'schedule/thread_exit.c', 'schedule/trim.c', 'node/waiter.c',
-  'process/misuse.c', 'process/queue.c',
+  'process/fd_claim.c', 'process/misuse.c', 'process/queue.c',
   # who runs when, and in which thread
   'schedule/worker_threads.c', 'schedule/thread_settings.c', 'schedule/loop.c', 'schedule/placement.c', 'schedule/poll_spin.c', 'schedule/yield.c', 'schedule/runq.c', 'schedule/scheduler.c',
   'schedule/deadline.c', 'schedule/timer.c', 'schedule/wait.c', 'schedule/leave.c', 'schedule/no_stack.c', 'schedule/runnable.c', 'schedule/signal_mask.c', 'schedule/state.c', 'schedule/steal.c', 'schedule/wake.c', 'schedule/watchdog.c', 'schedule/worker.c',
@@ -19,6 +19,6 @@ module_sources = files(
   'fault/panic.c', 'fault/place.c', 'fault/sampler.c', 'fault/report.c', 'fault/error_trace.c', 'fault/where.c', 'fault/mark.c',
   'fault/call_site.c', 'fault/guarded.c', 'fault/exit_call.c', 'fault/facts.c', 'fault/overflow.c', 'fault/stack_hint.c', 'fault/unlocked.c',
   # what a module calls in place of functions of libc
-  'libc/aborts.c', 'libc/format_checks.c', 'libc/free_checks.c', 'libc/sort.c', 'libc/stdio_checks.c',
+  'libc/aborts.c', 'libc/closes.c', 'libc/format_checks.c', 'libc/free_checks.c', 'libc/sort.c', 'libc/stdio_checks.c',
   'libc/locks.c', 'libc/lookups.c', 'libc/results.c', 'libc/texts.c', 'libc/times.c', 'libc/tokens.c',
 )

@@ -479,6 +479,30 @@ static void closes_what_an_address_leads_to(void)
     assert(*(int *)address == before && close(before) == 0);
 }
 
+static void owns_and_closes(es_term parent)
+{
+    const int fd = open("/", O_RDONLY), other = open("/", O_RDONLY), replaced = open("/", O_RDONLY);
+    assert(es_own_fd(fd) == ES_OK && es_own_fd(other) == ES_OK && es_own_fd(replaced) == ES_OK);
+    assert(close(fd) == 0 && fclose(fdopen(other, "r")) == 0 && dup2(STDERR_FILENO, replaced) == replaced);
+    assert(open("/", O_RDONLY) == fd && open("/", O_RDONLY) == other);
+    es_send(parent, ES_TUPLE(fd, other, replaced));
+}
+
+/* The numbers have the same file again, so only the calls themselves show that they were closed. */
+static void outlives_an_owner(void)
+{
+    int fd = -1, other = -1, replaced = -1;
+    const es_ref monitor = es_monitor(es_spawn(owns_and_closes, ES_T(es_self())));
+    es_receive
+        es_case(ES_TUPLE(es_am_DOWN, monitor, ES_ANY, ES_ANY, ES_ANY)) {
+        }
+    es_receive
+        es_case(ES_TUPLE(&fd, &other, &replaced)) {
+        }
+    assert(close(fd) == 0 && close(other) == 0 && fcntl(replaced, F_GETFD) < 0);
+}
+
+CASE(a_close_of_an_owned_descriptor, outlives_an_owner())
 CASE(a_close_after_a_hand_over_by_address, closes_what_an_address_leads_to())
 CASE(a_close_after_a_use, closes_what_it_has_used())
 CASE(a_close_after_a_hand_over_under_a_mutex, closes_what_a_mutex_has_guarded())

@@ -17,3 +17,7 @@ endforeach
 module_tests += 'fds'
 module_thread_tests += 'fds'
 module_compiler_tests = ['cooperate']
+
+module_tests += ['own_sockets', 'plain_close']
+module_thread_tests += 'own_sockets'
+module_needs += {'plain_close': declare_dependency(link_with: shared_library('closing', 'closing_library.c'))}

@@ -104,6 +104,40 @@ SWEEP(es_connect, REAL)
     EXPECT(there >= 0 && es_accept(listener, NULL, soon()) >= 0);
 }
 
+SWEEP(es_connect_from, REAL)
+{
+    es_address at, local = any_port();
+    int listener = a_listener(&at);
+    int64_t there = TRY(es_connect_from(&local, &at, soon()));
+    if (!went_well(there))
+        there = es_connect_from(&local, &at, soon());
+    EXPECT(there >= 0 && es_accept(listener, NULL, soon()) >= 0);
+}
+
+SWEEP(es_socket_store, REAL | TAKES_NOTHING)
+{
+    es_address at;
+    int listener = a_listener(&at);
+    EXPECT(TRY(es_socket_store("sweep", listener)) == ES_OK);
+    EXPECT(es_socket_remove("sweep") == ES_OK);
+}
+
+SWEEP(es_socket_retrieve, REAL)
+{
+    es_address at;
+    EXPECT(es_socket_store("sweep", a_listener(&at)) == ES_OK);
+    if (!went_well(TRY(es_socket_retrieve("sweep"))))
+        EXPECT(es_socket_retrieve("sweep") >= 0);
+    EXPECT(es_socket_remove("sweep") == ES_OK);
+}
+
+SWEEP(es_socket_remove, REAL | TAKES_NOTHING)
+{
+    es_address at;
+    EXPECT(es_socket_store("sweep", a_listener(&at)) == ES_OK);
+    EXPECT(TRY(es_socket_remove("sweep")) == ES_OK);
+}
+
 SWEEP(es_pipe, REAL)
 {
     int fds[2] = {-7, -7};

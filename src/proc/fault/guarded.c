@@ -11,6 +11,7 @@
 #include "proc/fault/fault.h"
 #include "proc/fault/mark.h"
 #include "proc/fault/panic.h"
+#include "proc/libc/closes.h"
 #include "proc/libc/format_checks.h"
 #include "proc/libc/locks.h"
 #include "proc/libc/stdio_checks.h"
@@ -88,6 +89,8 @@ const struct esi_guarded_runtime *esi_guarded_attach(const struct esi_shadow *sh
         .process = guarded_process,
         .is_alive = guarded_is_alive,
         .lock_released = esi_lock_count_release,
+        .closing = esi_closes_note,
+        .replaced = esi_closes_note_replaced,
         .stack = guarded_stack,
         .fail = guarded_fail,
         .redirect = esi_mark_redirect,

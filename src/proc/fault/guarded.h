@@ -15,6 +15,8 @@ struct esi_guarded_runtime {
     uint64_t (*process)(void);
     bool (*is_alive)(uint64_t process); /* call from: a process */
     void (*lock_released)(void);        /* libc/locks.h */
+    void (*closing)(int fd);            /* libc/closes.h */
+    void (*replaced)(int fd);           /* likewise */
     /* The stack of the calling process; {0, 0}: there is none. Async-signal-safe. */
     struct esi_stack_span (*stack)(void);
     /* Ends the calling process, for the code that has called the checks. Where a fault in that code would end the

@@ -16,6 +16,7 @@
 #include "proc/fault/cxx_runtime.h"
 #include "proc/fault/module_kind.h"
 #include "proc/libc/aborts.h"
+#include "proc/libc/closes.h"
 #include "proc/libc/free_checks.h"
 #include "proc/libc/lookups.h"
 #include "proc/libc/sort.h"
@@ -86,6 +87,7 @@ void esi_module_mark(const void *address, unsigned flags)
         return;
     mark_redirect_all(map);
     esi_tokens_redirect_others();
+    esi_closes_redirect();
     void (*marked)(void) = esi_module_marked_hook;
     if (marked)
         marked();

@@ -13,12 +13,13 @@
 #include "proc/fault/facts.h"
 #include "proc/fault/fault.h"
 #include "proc/libc/check.h"
+#include "proc/libc/closes.h"
 #include "proc/libc/format_checks.h"
 
 /* clang-format off */
 /* The arguments are a, b, c, d and e. */
 #define PLAIN_FUNCTIONS(X) \
-    X(fclose, stream(a)) X(pclose, stream(a)) X(fflush, if (a) stream(a)) X(fflush_unlocked, if (a) stream(a)) \
+    X(pclose, stream(a); closes(a)) X(fflush, if (a) stream(a)) X(fflush_unlocked, if (a) stream(a)) \
     X(fopen, text(b)) X(fopen64, text(b)) X(fdopen, text(b)) X(popen, text(b)) X(fmemopen, text(c)) \
     X(freopen, text(b); stream(c); note_reopening()) X(freopen64, text(b); stream(c); note_reopening()) \
     X(setvbuf, stream(a)) X(setbuf, stream(a)) X(setbuffer, stream(a)) X(setlinebuf, stream(a)) \
@@ -85,6 +86,11 @@ static _Atomic(bool) has_reopened; /* relaxed: the thread that uses such a strea
 ESI_CHECK_INLINE void note_reopening(void)
 {
     atomic_store_explicit(&has_reopened, true, memory_order_relaxed);
+}
+
+ESI_CHECK_INLINE void closes(word file)
+{
+    esi_closes_note(((const FILE *)file)->_fileno);
 }
 
 /* The standard streams stay valid when they are closed. */
@@ -181,6 +187,7 @@ ESI_CHECK_INLINE bool is_logged(word priority)
         return ((word(*)(word, word, word, word, word))original_##name)(a, b, c, d, e); \
     }
 PLAIN_FUNCTIONS(PLAIN_REPLACEMENT)
+PLAIN_REPLACEMENT(fclose, stream(a); closes(a))
 
 #define PARAMETERS_1 word a
 #define PARAMETERS_2 word a, word b
@@ -215,5 +222,9 @@ FORMAT_FUNCTIONS(FORMAT_REPLACEMENTS)
     {#name, (esi_function *)checked_##name, &original_##list_name, #list_name, NULL}, \
         {#list_name, (esi_function *)checked_##list_name, &original_##list_name, NULL, NULL},
 
-const struct esi_import esi_stdio_imports[] = {PLAIN_FUNCTIONS(PLAIN_ROW)
+/* A module that is marked late has got another fclose() before. */
+#define FCLOSE_ROW \
+    {"fclose", (esi_function *)checked_fclose, &original_fclose, NULL, (esi_function *)esi_closes_fclose},
+
+const struct esi_import esi_stdio_imports[] = {FCLOSE_ROW PLAIN_FUNCTIONS(PLAIN_ROW)
                                                    FORMAT_FUNCTIONS(FORMAT_ROWS){.name = NULL}};

@@ -3,6 +3,7 @@
 #ifndef PROC_PROCESS_OWN_H
 #define PROC_PROCESS_OWN_H
 
+#include "proc/process/fd_claim.h"
 #include "proc/process/process.h"
 
 /* `destructor(resource)` runs in user mode when `self` ends. ES_ENOMEM. On behalf of `self`. */
@@ -14,18 +15,29 @@ ES_CHECKED es_err esi_own_last(struct esi_process *self, void *resource, void (*
 /* Removes the newest record of this resource and destructor; false: there is none. On behalf of `self`. */
 bool esi_disown(struct esi_process *self, void *resource, void (*destructor)(void *));
 
-/* `fd` is closed when `self` ends, or by es_close(). ES_ENOMEM: not owned. On behalf of `self`. */
+/* `fd` is closed when `self` ends, or by es_close(). Errors as esi_claim_make(): it is not owned. On behalf
+ * of `self`. */
 ES_CHECKED es_err esi_own_fd(struct esi_process *self, int fd);
 
 /* Removes `fd` from the descriptors that `self` owns; it stays open. False: `self` does not own it. On
  * behalf of `self`. */
 bool esi_disown_fd(struct esi_process *self, int fd);
 
+/* Does `self` own `fd`? On behalf of `self`. */
+bool esi_owns_fd(struct esi_process *self, int fd);
+
+/* A descriptor passes from one process to another with its claim. take() is as esi_disown_fd(), but returns the claim;
+ * 0: there is none. The claim then goes to esi_own_claim(), or to esi_close_claim() if that is not possible or
+ * returns ES_ENOMEM. In the runtime. */
+esi_claim esi_take_claim(struct esi_process *self, int fd);
+ES_CHECKED es_err esi_own_claim(struct esi_process *self, esi_claim claim);
+void esi_close_claim(esi_claim claim);
+
 /* Closes `fd`, which no process owns (any more), after it has told the processes that wait for it. Returns
  * what close(2) returns. In the runtime. */
 int esi_close_fd(int fd);
 
-/* Returns the descriptor that `owned` stands for; -1: it is another resource. */
+/* Returns the descriptor that `owned` stands for; -1: it is another resource, or the program has closed it. */
 int esi_owned_fd(const struct esi_owned *owned);
 
 #endif

@@ -6,7 +6,6 @@
 #include "proc/process/own.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdint.h>
 #include <string.h>
 #include "platform/os.h"
@@ -54,26 +53,86 @@ int esi_close_fd(int fd)
     return result;
 }
 
+void esi_close_claim(esi_claim claim)
+{
+    if (esi_claim_end_checked(claim))
+        esi_close_fd(esi_claim_fd(claim));
+}
+
+/* The resource is a claim. A process has at most one for each number. */
 static void close_owned(void *resource)
 {
     esi_enter();
-    esi_close_fd((int)(intptr_t)resource);
+    esi_close_claim((uintptr_t)resource);
     esi_leave();
+}
+
+/* The claim of `self` to `fd`, valid or void; 0: it has none. */
+static esi_claim claim_find(struct esi_process *self, int fd)
+{
+    if (!self->extra)
+        return 0;
+    ESI_LIST_EACH(it, &self->extra->owned)
+    {
+        const struct esi_owned *owned = ESI_CONTAINER_OF(it, struct esi_owned, in_owned);
+        if (owned->destructor == close_owned && esi_claim_fd((uintptr_t)owned->resource) == fd)
+            return (uintptr_t)owned->resource;
+    }
+    return 0;
+}
+
+esi_claim esi_take_claim(struct esi_process *self, int fd)
+{
+    const esi_claim claim = claim_find(self, fd);
+    if (!claim)
+        return 0;
+    esi_disown(self, (void *)(uintptr_t)claim, close_owned);
+    if (esi_claim_is_valid(claim))
+        return claim;
+    esi_close_claim(claim); /* closes nothing */
+    return 0;
+}
+
+es_err esi_own_claim(struct esi_process *self, esi_claim claim)
+{
+    const int fd = esi_claim_fd(claim);
+    if (!esi_claim_is_valid(claim)) {
+        esi_close_claim(claim); /* closes nothing */
+        return ES_OK;
+    }
+    if (esi_fd_has_void_claims(fd))
+        esi_disown_fd(self, fd); /* or a process that calls close(2) in a loop would collect them */
+    return esi_own(self, (void *)(uintptr_t)claim, close_owned);
 }
 
 es_err esi_own_fd(struct esi_process *self, int fd)
 {
-    return esi_own(self, (void *)(intptr_t)fd, close_owned);
+    esi_claim claim;
+    es_err error = esi_claim_make(fd, &claim);
+    if (error != ES_OK)
+        return error;
+    error = esi_own_claim(self, claim);
+    if (error != ES_OK)
+        esi_claim_end(claim);
+    return error;
 }
 
 bool esi_disown_fd(struct esi_process *self, int fd)
 {
-    return esi_disown(self, (void *)(intptr_t)fd, close_owned);
+    const esi_claim claim = esi_take_claim(self, fd);
+    return claim && esi_claim_end(claim);
+}
+
+bool esi_owns_fd(struct esi_process *self, int fd)
+{
+    const esi_claim claim = claim_find(self, fd);
+    return claim && esi_claim_is_valid(claim);
 }
 
 int esi_owned_fd(const struct esi_owned *owned)
 {
-    return owned->destructor == close_owned ? (int)(intptr_t)owned->resource : -1;
+    const esi_claim claim = (uintptr_t)owned->resource;
+    return owned->destructor == close_owned && esi_claim_is_valid(claim) ? esi_claim_fd(claim) : -1;
 }
 
 es_err es_own_fd(int fd)
@@ -83,11 +142,12 @@ es_err es_own_fd(int fd)
         return ES_ENOPROC;
     if (fd < 0)
         esi_badarg(esi_enter(), "own_fd");
-    bool is_open = fcntl(fd, F_GETFD) >= 0;
-    es_err error = is_open ? esi_own_fd(self, fd) : ES_EINVAL;
+    const es_err error = esi_own_fd(self, fd);
     if (error != ES_OK)
         esi_fail(self, error, "own_fd: descriptor %d: %s", fd,
-                 is_open ? es_strerror(error) : "it is not open");
+                 error == ES_EINVAL ? "it is not open" : es_strerror(error));
+    else if (esi_claim_hooks.owned)
+        esi_claim_hooks.owned(fd, self->id);
     esi_leave_unscheduled();
     return error;
 }

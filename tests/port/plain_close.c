@@ -1,0 +1,280 @@
+/* plain_close.c - proves that a descriptor which the program has closed is not closed again, and is forgotten. */
+#include <engset.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+#include "closing_library.h"
+#include "expect.h"
+#include "proc/process/process.h"
+#include "proc/schedule/schedule.h"
+#include "streams.h"
+
+ES_ATOMS(ready);
+
+static int by_close(int fd)
+{
+    return close(fd);
+}
+
+static int by_fclose(int fd)
+{
+    return fclose(fdopen(fd, "r"));
+}
+
+static int by_closedir(int fd)
+{
+    return closedir(fdopendir(fd));
+}
+
+/* The runtime cannot notice this one. */
+static int by_system_call(int fd)
+{
+    return (int)syscall(SYS_close, fd);
+}
+
+static bool is_open(int fd)
+{
+    return fcntl(fd, F_GETFD) >= 0;
+}
+
+/* ---- an owner ---- */
+
+static int (*opens)(void), (*closes)(int fd);
+static int number;
+
+static int own_root(void)
+{
+    const int fd = open("/", O_RDONLY | O_CLOEXEC);
+    EXPECT_INT(es_own_fd(fd), ES_OK);
+    return fd;
+}
+
+static int own_connection(void)
+{
+    int pair[2];
+    connect_pair(pair);
+    return pair[1];
+}
+
+/* It has a framing, data that were read ahead, and a place in the poller. */
+static int own_used_connection(void)
+{
+    int pair[2];
+    char line[8];
+    connect_pair(pair);
+    EXPECT_INT(es_active(pair[1], 0), ES_OK);
+    EXPECT_INT(es_write(pair[0], "a\nold\n", 6, soon()), 6);
+    EXPECT_INT(es_packet(pair[1], ES_PACKET_LINE, 0), ES_OK);
+    EXPECT_INT(es_read_packet(pair[1], line, sizeof line, soon()), 2);
+    return pair[1];
+}
+
+static void owner_main(es_term parent)
+{
+    number = opens();
+    if (closes)
+        EXPECT_INT(closes(number), 0);
+    es_send(parent, ready);
+    exits_when_told();
+}
+
+static es_pid owner_start(int (*opener)(void), int (*closer)(int fd))
+{
+    opens = opener;
+    closes = closer;
+    const es_pid owner = es_spawn(owner_main, ES_T(es_self()));
+    EXPECT(got(ready));
+    return owner;
+}
+
+static void owner_end(es_pid owner)
+{
+    const es_ref monitor = es_monitor(owner);
+    tell_to_exit(owner, es_am_normal);
+    EXPECT(got_down(monitor, owner, es_am_normal));
+}
+
+/* Gives the free `number` to the file of `fd`, as open(2) might. */
+static void reuse(int fd)
+{
+    if (fd == number)
+        return;
+    EXPECT_INT(fcntl(fd, F_DUPFD_CLOEXEC, number), number);
+    close(fd);
+}
+
+/* Gives `number` to the reading end of a pipe, and returns the other one. */
+static int reuse_for_pipe(void)
+{
+    int ends[2];
+    EXPECT_INT(pipe2(ends, O_CLOEXEC), 0);
+    const int writer = fcntl(ends[1], F_DUPFD_CLOEXEC, number + 1);
+    close(ends[1]);
+    reuse(ends[0]);
+    EXPECT_INT(es_own_fd(writer), ES_OK);
+    return writer;
+}
+
+/* ---- the end of the owner ---- */
+
+REAL_STORY(the_end_spares_the_next_descriptor_even_if_it_is_the_same_file, 1, "")
+{
+    int (*const closers[])(int) = {by_close, by_fclose, by_closedir, library_close, library_fclose};
+    for (size_t i = 0; i < sizeof closers / sizeof *closers; i++) {
+        const es_pid owner = owner_start(own_root, closers[i]);
+        reuse(open("/", O_RDONLY | O_CLOEXEC));
+        owner_end(owner);
+        EXPECT_INT(close(number), 0);
+    }
+}
+
+REAL_STORY(the_end_spares_the_next_descriptor_after_a_close_that_went_unnoticed, 1, "")
+{
+    int (*const openers[])(void) = {own_root, own_connection, own_used_connection};
+    for (size_t i = 0; i < sizeof openers / sizeof *openers; i++) {
+        const es_pid owner = owner_start(openers[i], by_system_call);
+        reuse_for_pipe();
+        owner_end(owner);
+        EXPECT_INT(close(number), 0);
+    }
+    const es_pid owner = owner_start(own_root, by_system_call);
+    reuse(own_root());
+    owner_end(owner);
+    EXPECT_INT(es_close(number), ES_OK);
+}
+
+REAL_STORY(a_close_by_another_process_counts_too, 1, "")
+{
+    const es_pid owner = owner_start(own_root, NULL);
+    close(number);
+    reuse(open("/", O_RDONLY | O_CLOEXEC));
+    owner_end(owner);
+    EXPECT_INT(close(number), 0);
+}
+
+REAL_STORY(a_close_in_a_child_does_not_count, 1, "")
+{
+    for (int shares_memory = 0; shares_memory < 2; shares_memory++) {
+        const es_pid owner = owner_start(own_root, NULL);
+        EXPECT_INT(library_close_in_child(number, shares_memory), 0);
+        owner_end(owner);
+        EXPECT(!is_open(number));
+    }
+}
+
+REAL_STORY(a_number_stays_owned_when_dup2_gives_it_another_file, 1, "")
+{
+    const es_pid owner = owner_start(own_used_connection, NULL);
+    const int other = own_root();
+    EXPECT_INT(dup2(other, number), number);
+    owner_end(owner);
+    EXPECT(!is_open(number));
+}
+
+REAL_STORY(the_last_process_that_owns_a_descriptor_is_its_only_owner, 1, "")
+{
+    char line[8];
+    const es_pid owner = owner_start(own_used_connection, NULL);
+    EXPECT_INT(es_own_fd(number), ES_OK);
+    EXPECT_INT(es_own_fd(number), ES_OK);
+    owner_end(owner);
+    EXPECT_INT(es_read_packet(number, line, sizeof line, soon()), 4);
+    EXPECT_INT(es_close(number), ES_OK);
+    EXPECT_INT(es_close(number), ES_ENOTFOUND);
+}
+
+REAL_STORY(a_close_after_a_hand_over_counts_for_the_new_owner, 1, "")
+{
+    const es_pid owner = es_spawn(exits_when_told);
+    number = own_root();
+    EXPECT_INT(es_fd_give(number, owner), ES_OK);
+    close(number);
+    reuse(open("/", O_RDONLY | O_CLOEXEC));
+    owner_end(owner);
+    EXPECT_INT(close(number), 0);
+}
+
+REAL_STORY(a_closed_descriptor_is_neither_given_nor_closed_nor_remembered, 1, "")
+{
+    for (int i = 0; i < 100; i++)
+        close(number = own_root());
+    struct esi_process *self = esi_enter();
+    int record_count = 0;
+    ESI_LIST_EACH(it, &self->extra->owned)
+    {
+        record_count++;
+    }
+    esi_leave();
+    EXPECT_INT(record_count, 1);
+    reuse(open("/", O_RDONLY | O_CLOEXEC));
+    EXPECT_INT(es_fd_give(number, es_spawn(waits)), ES_ENOTFOUND);
+    EXPECT_INT(es_close(number), ES_ENOTFOUND);
+    EXPECT_INT(close(number), 0);
+}
+
+/* ---- later calls ---- */
+
+static void reader_main(es_term parent)
+{
+    char bytes[8];
+    es_send(parent, ES_TUPLE(received, es_read(number, bytes, sizeof bytes, ES_INFINITY)));
+}
+
+static void waiter_main(es_term parent)
+{
+    es_send(parent, ES_TUPLE(received, es_wait_fd(number, POLLIN, ES_INFINITY)));
+}
+
+/* The process waits for a new file with the number, while the old owner ends or not. */
+static void expect_new_file(es_pid owner, void (*function)(es_term), bool ends_first, int result)
+{
+    const int writer = reuse_for_pipe();
+    if (function == reader_main && closes == by_system_call)
+        EXPECT_INT(es_own_fd(number), ES_OK);
+    until_it_waits(es_spawn(function, ES_T(es_self())));
+    if (ends_first)
+        owner_end(owner);
+    EXPECT_INT(write(writer, "x", 1), 1);
+    EXPECT(got(ES_TUPLE(received, result)));
+    if (!ends_first)
+        owner_end(owner);
+    EXPECT_INT(close(number), 0);
+}
+
+REAL_STORY(the_next_descriptor_gets_nothing_of_the_old_one, 1, "")
+{
+    for (int ends_first = 0; ends_first < 2; ends_first++) {
+        expect_new_file(owner_start(own_used_connection, by_close), reader_main, ends_first, 1);
+        expect_new_file(owner_start(own_used_connection, by_close), waiter_main, ends_first, POLLIN);
+        expect_new_file(owner_start(own_used_connection, by_system_call), reader_main, ends_first, 1);
+        expect_new_file(owner_start(own_used_connection, by_system_call), waiter_main, ends_first, POLLIN);
+    }
+}
+
+REAL_STORY(a_process_that_waits_learns_of_the_close_when_the_owner_ends, 1, "")
+{
+    const es_pid owner = owner_start(own_connection, NULL);
+    until_it_waits(es_spawn(reader_main, ES_T(es_self())));
+    close(number);
+    owner_end(owner);
+    EXPECT(got(ES_TUPLE(received, (int)ES_ECLOSED)));
+    EXPECT_INT(waiters_now(), 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_end_spares_the_next_descriptor_even_if_it_is_the_same_file),
+        cmocka_unit_test(the_end_spares_the_next_descriptor_after_a_close_that_went_unnoticed),
+        cmocka_unit_test(a_close_by_another_process_counts_too),
+        cmocka_unit_test(a_close_in_a_child_does_not_count),
+        cmocka_unit_test(a_number_stays_owned_when_dup2_gives_it_another_file),
+        cmocka_unit_test(the_last_process_that_owns_a_descriptor_is_its_only_owner),
+        cmocka_unit_test(a_close_after_a_hand_over_counts_for_the_new_owner),
+        cmocka_unit_test(a_closed_descriptor_is_neither_given_nor_closed_nor_remembered),
+        cmocka_unit_test(the_next_descriptor_gets_nothing_of_the_old_one),
+        cmocka_unit_test(a_process_that_waits_learns_of_the_close_when_the_owner_ends),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
