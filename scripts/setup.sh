@@ -52,6 +52,7 @@ test-all|qemu-user|cmd qemu-aarch64|optional|runs what was compiled for aarch64
 test-all|groff-base|cmd groff|optional|checks the man pages
 test|tmux|cmd tmux|optional|the terminal in the tests of engset top
 test|python3-prometheus-client|file /usr/lib/python3/dist-packages/prometheus_client|optional|must accept the output of engset metrics
+test|systemd|cmd systemd-socket-activate|optional|passes sockets to a node
 test-all|strace|cmd strace|optional|plays a kernel that has no pidfd for a thread
 test-all|zsh|cmd zsh|optional|runs its completion
 test-all|shellcheck|cmd shellcheck|optional|checks the scripts

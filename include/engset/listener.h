@@ -48,7 +48,7 @@ ES_BEGIN_DECLS
  * the limits hold for new connections; the address and the options of socket and TLS from the next start. */
 typedef struct es_listener_spec {
     const es_behaviour *server; /* the ES_SERVER() that each connection runs */
-    const char *address;        /* as for es_address_parse(); NULL: the setting is required */
+    const char *address;        /* as for es_address_parse(); NULL: the setting or .socket_name is required */
     /* The key of a setting of the listener's application, which overrides this description. Its value is an
      * address as text; or a port, on the host of .address or else on 127.0.0.1; or a map with any of the keys
      * address (either of the two), max_connections, certificate_file, key_file and ca_file. The log names
@@ -70,6 +70,16 @@ typedef struct es_listener_spec {
     int64_t message_limit;     /* of each connection, as in es_spawn_options */
     size_t memory_limit_bytes; /* likewise; its input and output count */
     size_t stack_size_bytes;   /* of each connection, at most 64 MiB; 0: the node's default */
+    /* If a socket is stored under this name, by systemd or by es_socket_store(), the listener serves that one,
+     * whatever its own address and .socket say. It sets O_NONBLOCK and TCP_NODELAY on it. Otherwise it binds its
+     * address, if it has one. */
+    const char *socket_name;
+    /* The listener stores the socket that it binds, under .socket_name or else under its own name, and takes it
+     * again at its next start. So it needs the right to bind only once. While no listener runs, clients wait in
+     * the backlog. The socket is closed by es_socket_remove(), when the listener starts with another address or
+     * without this field, or when the OS process ends. The path of a Unix socket is never removed. In a simulated
+     * world the listener binds at each start. */
+    bool keep_socket;
 } es_listener_spec;
 
 /* The function that a listener's process runs. Process only. */

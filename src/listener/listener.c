@@ -326,7 +326,7 @@ ES_NORETURN void esi_listener_main(const es_behaviour *listener, es_term args)
     esi_notifier_watch(l->notifier, ESI_IN, true);
     if (esi_successor_is_up)
         listener_drain(l);
-    else if (l->spec->setting && !esi_platform_is_sim())
+    else if ((l->spec->setting || l->spec->socket_name) && !esi_platform_is_sim())
         listener_log_address(l);
     esi_gen_up(gen);
 }

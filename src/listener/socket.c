@@ -2,13 +2,19 @@
 #include "listener/socket.h"
 
 #include <engset/release.h>
+#include <fcntl.h>
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <stdio.h>
 #include "behaviour/say.h"
 #include "behaviour/why.h"
 #include "listener/tls_transport.h"
 #include "platform/platform.h"
 #include "port/address.h"
+#include "port/adopt.h"
+#include "port/inherit.h"
+#include "port/store.h"
+#include "proc/schedule/schedule.h"
 #include "upgrade/restart/successor.h"
 
 ES_ATOMS(address, max_connections, certificate_file, key_file, ca_file);
@@ -96,9 +102,14 @@ static in_port_t *address_port(es_address *at)
                                                : NULL;
 }
 
+static bool settings_have_address(const struct settings *s)
+{
+    return s->address || s->port >= 0;
+}
+
 static es_err settings_address(const struct settings *s, const char *key, es_address *out)
 {
-    if (!s->address && s->port < 0)
+    if (!settings_have_address(s))
         return es_fail(ES_EINVAL, "it needs .address, or the setting %s of its application",
                        key ? key : "(.setting)");
     const es_err error = es_address_parse(s->address ? s->address : "127.0.0.1:0", out);
@@ -136,23 +147,91 @@ static void socket_withdraw(void *resource)
     socket->name[0] = '\0';
 }
 
-static es_err socket_listen(struct esi_listener_socket *socket, const es_behaviour *listener)
+/* The name of the listener's socket in the store. */
+static const char *socket_key(const es_behaviour *listener)
 {
     const es_listener_spec *spec = listener->calls;
-    if (!esi_platform_is_sim())
-        socket_make_name(socket, listener->name);
+    return spec->socket_name ?: listener->name;
+}
+
+static es_err socket_retrieve(struct esi_listener_socket *socket, const char *key)
+{
+    const int on = 1;
+    struct esi_descriptor *descriptor;
+    socket->fd = (int)es_socket_retrieve(key);
+    if (socket->fd < 0)
+        return (es_err)socket->fd;
+    if (!esi_is_listening(socket->fd))
+        return es_fail(
+            ES_EINVAL,
+            "the socket \"%s\" accepts no connections: it needs listen(2), or ListenStream= without "
+            "Accept=yes",
+            key);
+    if (fcntl(socket->fd, F_SETFL, fcntl(socket->fd, F_GETFL) | O_NONBLOCK) != 0)
+        return es_fail(ES_EOS, "the socket \"%s\" cannot get O_NONBLOCK", key);
+    (void)setsockopt(socket->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on); /* a Unix socket refuses it */
+    const es_err error = esi_adopt_listener(esi_enter(), socket->fd, &descriptor);
+    esi_leave();
+    return error;
+}
+
+/* Takes the socket that an earlier start has kept for this address. ES_ENOTFOUND: there is none. */
+static es_err socket_take_kept(struct esi_listener_socket *socket, const es_behaviour *listener)
+{
+    const es_listener_spec *spec = listener->calls;
+    const char *key = socket_key(listener);
+    char tag[ESI_STORE_TAG_BYTES];
+    if (!esi_store_find(key, tag) || !tag[0])
+        return ES_ENOTFOUND;
+    const bool has_address = strcmp(tag, socket->name) == 0;
+    const es_err error = has_address ? socket_retrieve(socket, key) : ES_ENOTFOUND;
+    if (!has_address || !spec->keep_socket)
+        es_socket_remove(key);
+    return error;
+}
+
+static es_err socket_bind(struct esi_listener_socket *socket, const es_behaviour *listener)
+{
+    const es_listener_spec *spec = listener->calls;
     socket->fd = (int)es_release_take_fd(socket->name);
     if (socket->fd == ES_ENOTFOUND)
         socket->fd = (int)es_listen(&socket->address, &spec->socket);
     if (socket->fd < 0)
         return (es_err)socket->fd;
+    if (!spec->keep_socket || esi_platform_is_sim())
+        return ES_OK;
+    esi_enter();
+    esi_inherit_keep_path(socket->fd);
+    esi_leave();
+    return esi_store_put(socket_key(listener), socket->name, socket->fd);
+}
+
+static es_err socket_listen(struct esi_listener_socket *socket, const es_behaviour *listener)
+{
+    if (!esi_platform_is_sim())
+        socket_make_name(socket, listener->name);
+    es_err error = socket_take_kept(socket, listener);
+    if (error == ES_ENOTFOUND)
+        error = socket_bind(socket, listener);
+    if (error != ES_OK)
+        return error;
     if (es_own(socket, socket_withdraw) != ES_OK)
         return ES_ENOMEM;
     if (socket->name[0] && es_release_pass_fd(socket->name, socket->fd) != ES_OK && es_release_version().w)
         ESI_SAY(ESI_LOG_WARNING,
                 "listener %s: a restart passes on too many descriptors to take its socket, too",
                 listener->name);
-    return es_local_address(socket->fd, &socket->address);
+    return ES_OK;
+}
+
+/* Is the listener to serve a socket that another has bound? */
+static bool socket_is_brought(const es_behaviour *listener, const struct settings *s)
+{
+    const es_listener_spec *spec = listener->calls;
+    char tag[ESI_STORE_TAG_BYTES];
+    if (spec->socket_name && !settings_have_address(s))
+        return true;
+    return (spec->socket_name || spec->keep_socket) && esi_store_find(socket_key(listener), tag) && !tag[0];
 }
 
 es_err esi_listener_socket_open(const es_behaviour *listener, struct esi_listener_socket *out)
@@ -164,13 +243,17 @@ es_err esi_listener_socket_open(const es_behaviour *listener, struct esi_listene
     if (spec->tls)
         s.tls = spec->tls->options;
     es_err error = spec->setting ? settings_read(&s, spec) : ES_OK;
-    if (error == ES_OK)
+    const bool is_brought = socket_is_brought(listener, &s);
+    if (error == ES_OK && !is_brought)
         error = settings_address(&s, spec->setting, &out->address);
     if (error != ES_OK)
         return error;
     out->max_connections = s.max_connections;
     out->tls_context = spec->tls ? spec->tls->transport()->context(&s.tls) : 0;
-    return out->tls_context < 0 ? (es_err)out->tls_context : socket_listen(out, listener);
+    if (out->tls_context < 0)
+        return (es_err)out->tls_context;
+    error = is_brought ? socket_retrieve(out, socket_key(listener)) : socket_listen(out, listener);
+    return error == ES_OK ? es_local_address(out->fd, &out->address) : error;
 }
 
 void esi_listener_socket_close(struct esi_listener_socket *socket)

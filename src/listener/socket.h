@@ -10,7 +10,7 @@ struct esi_listener_socket {
     es_address address;
     int64_t tls_context;
     int64_t max_connections; /* of the setting; 0: it has none */
-    char name[32];           /* for es_release_pass_fd(); "": it is not passed on */
+    char name[32];           /* for es_release_pass_fd(), and its tag in the store; "": it has none */
 };
 
 /* `out` is zeroed memory of the process. After an error es_last_detail() gives the cause, and the process must

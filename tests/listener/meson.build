@@ -1,2 +1,2 @@
-module_tests = ['connection', 'listener']
+module_tests = ['connection', 'listener', 'stored']
 module_thread_tests = module_tests

@@ -127,13 +127,15 @@ static void launch_spawn(void *block)
     l->failure = ENOMEM;
     if (posix_spawn_file_actions_init(&actions) != 0)
         return;
-    if (posix_spawnattr_init(&attributes) == 0) {
+    l->environment[2] = esi_successor_describe_sockets(&actions);
+    if (l->environment[2] && posix_spawnattr_init(&attributes) == 0) {
         if (posix_spawnattr_setsigmask(&attributes, &none) == 0 &&
             posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK) == 0 &&
             esi_successor_describe(l->version, l->socket, l->node, &actions, variable))
             l->failure = posix_spawn(&l->pid, path, &actions, &attributes, l->arguments, l->environment);
         (void)posix_spawnattr_destroy(&attributes); /* only frees */
     }
+    free(l->environment[2]);
     (void)posix_spawn_file_actions_destroy(&actions); /* only frees */
 }
 
@@ -144,7 +146,7 @@ static void launch_kill(void *block)
         (void)waitpid(pid, NULL, 0); /* at worst a zombie stays */
 }
 
-/* Both lists are memory of the caller. The first two variables are left for launch_spawn(). */
+/* Both lists are memory of the caller. The first three variables are left for launch_spawn(). */
 static void launch_make_lists(struct launch *l)
 {
     size_t count = 0, variables = 0;
@@ -155,8 +157,8 @@ static void launch_make_lists(struct launch *l)
         l->arguments[i] = start.arguments + at;
     while (environ[variables])
         variables++;
-    l->environment = (char **)es_alloc((variables + 3) * sizeof(char *));
-    memcpy((void *)(l->environment + 2), (const void *)environ, variables * sizeof(char *));
+    l->environment = (char **)es_alloc((variables + 4) * sizeof(char *));
+    memcpy((void *)(l->environment + 3), (const void *)environ, variables * sizeof(char *));
 }
 
 /* Starts the new OS process, and returns the socket to it. The socket belongs to no process: it closes when

@@ -21,6 +21,7 @@
 #include "upgrade/load/folder.h"
 #include "cluster/node/join.h"
 #include "port/inherit.h"
+#include "port/store.h"
 #include "proc/schedule/schedule.h"
 
 ES_ATOMS(engset_successor, awaits, line, done);
@@ -180,6 +181,16 @@ void esi_successor_keep_listeners(bool keeps)
     esi_leave();
 }
 
+/* For a socket that is kept while its listener does not run. */
+static void descriptors_add_stored(void *list, const char *name, const char *tag, int fd)
+{
+    (void)name;
+    if (tag[0] && descriptors_get(list, tag) < 0) {
+        (void)descriptors_take(list, tag);
+        (void)descriptors_add(list, tag, fd); /* its listener has warned if it does not fit */
+    }
+}
+
 bool esi_successor_describe(const char *to, int socket, const char *node, posix_spawn_file_actions_t *actions,
                             char out[static ESI_SUCCESSOR_VARIABLE_BYTES])
 {
@@ -190,6 +201,7 @@ bool esi_successor_describe(const char *to, int socket, const char *node, posix_
         (void)descriptors_add(&list, kept.all[i].name, kept.all[i].fd);
     }
     esi_uninterrupted_unlock(&lock, before);
+    esi_store_each(descriptors_add_stored, &list);
     size_t length = (size_t)snprintf(out, ESI_SUCCESSOR_VARIABLE_BYTES, "ES_SUCCESSOR=%.47s %d %.255s",
                                      to ? to : "*", socket, node);
     /* A copy to the same number clears FD_CLOEXEC. */
@@ -203,6 +215,37 @@ bool esi_successor_describe(const char *to, int socket, const char *node, posix_
         is_done &= posix_spawn_file_actions_adddup2(actions, list.all[i].fd, list.all[i].fd) == 0;
     }
     return is_done;
+}
+
+struct sockets_variable {
+    FILE *text;
+    posix_spawn_file_actions_t *actions;
+    bool is_complete;
+};
+
+static void sockets_variable_add(void *context, const char *name, const char *tag, int fd)
+{
+    struct sockets_variable *variable = context;
+    if (tag[0])
+        return;
+    variable->is_complete &= fprintf(variable->text, "%d %s\n", fd, name) > 0;
+    variable->is_complete &= posix_spawn_file_actions_adddup2(variable->actions, fd, fd) == 0;
+}
+
+char *esi_successor_describe_sockets(posix_spawn_file_actions_t *actions)
+{
+    char *text = NULL;
+    size_t size;
+    struct sockets_variable variable = {.text = open_memstream(&text, &size), .actions = actions};
+    if (!variable.text)
+        return NULL;
+    variable.is_complete = fputs("ES_SOCKETS=", variable.text) >= 0;
+    esi_store_each(sockets_variable_add, &variable);
+    variable.is_complete &= fclose(variable.text) == 0;
+    if (variable.is_complete)
+        return text;
+    free(text);
+    return NULL;
 }
 
 void esi_successor_keep_paths(void)
@@ -246,6 +289,16 @@ static int keep_from_children(const char *number)
     return fd > 2 && fd < INT32_MAX && fcntl((int)fd, F_SETFD, FD_CLOEXEC) == 0 ? (int)fd : -1;
 }
 
+static void successor_read_sockets(void)
+{
+    const char *text = secure_getenv("ES_SOCKETS");
+    char name[ESI_STORE_NAME_BYTES], number[12];
+    for (int used = 0; text && sscanf(text, " %11[0-9]%*c%255[^\n]%n", number, name, &used) == 2;
+         text += used)
+        esi_store_inherit(name, keep_from_children(number));
+    (void)unsetenv("ES_SOCKETS"); /* it fails only for an invalid name */
+}
+
 /* Programs that this one starts get neither the variable nor the descriptors. */
 __attribute__((constructor(150))) static void successor_read_variable(void)
 {
@@ -259,8 +312,10 @@ __attribute__((constructor(150))) static void successor_read_variable(void)
     for (text += used; old_socket >= 0 && sscanf(text, " %31[^=]=%11[0-9]%n", name, number, &used) == 2;
          text += used)
         (void)descriptors_add(&passed, name, keep_from_children(number));
-    if (old_socket >= 0)
+    if (old_socket >= 0) {
+        successor_read_sockets();
         esi_join_defer();
+    }
     (void)unsetenv("ES_SUCCESSOR"); /* it fails only for an invalid name */
 }
 

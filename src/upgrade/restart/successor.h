@@ -8,6 +8,9 @@
  *                       <---GO-----    has given up the node's name
  *   joins, and starts   ----UP---->    drains; the socket closes when it ends
  *
+ * The variable ES_SOCKETS has a line "FD NAME" for each stored socket (port/store.h). One that a listener has bound
+ * is not among them: it goes by its tag, as if that listener had passed it.
+ *
  * The name of the application follows LOADED. FAILED and a text may come in place of LOADED and UP.
  * VERSION is * for the known good one.
  *
@@ -36,6 +39,9 @@ int64_t esi_successor_read(int socket, char *out, size_t size, int64_t deadline_
 bool esi_successor_describe(const char *version, int socket, const char *node,
                             posix_spawn_file_actions_t *actions,
                             char out[static ESI_SUCCESSOR_VARIABLE_BYTES]);
+
+/* Likewise for ES_SOCKETS. The caller frees the result with free(). NULL: no memory. */
+char *esi_successor_describe_sockets(posix_spawn_file_actions_t *actions);
 
 /* In the old OS process: leaves the paths of its Unix listeners to the new one. Process only. */
 void esi_successor_keep_paths(void);
