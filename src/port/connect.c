@@ -105,13 +105,13 @@ static es_err connect_tcp(struct esi_process *self, int fd, const es_address *ad
     }
 }
 
-/* Without IP_BIND_ADDRESS_NO_PORT bind(2) would choose a port that no connection at all may share. With SO_REUSEADDR
- * a fixed port need not wait for the end of TIME_WAIT. A failure of either shows when no port is left. */
 static es_err connect_bind(struct esi_process *self, int fd, const es_address *local)
 {
     char text[ESI_ADDRESS_TEXT], why[128];
     const int on = 1;
+    /* If this fails, bind(2) chooses a port that connections to other addresses cannot share. */
     (void)esi_os_setsockopt(fd, IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, &on, sizeof on);
+    /* If this fails, a fixed port is in use until the end of TIME_WAIT. */
     (void)esi_os_setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
     if (esi_os_bind(fd, (const struct sockaddr *)&local->storage, local->length) == 0)
         return ES_OK;
