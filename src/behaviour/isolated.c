@@ -9,6 +9,8 @@
 #include <link.h>
 #include <stdlib.h>
 #include <sys/auxv.h>
+#include <unistd.h>
+#include "base/last_message.h"
 
 struct esi_isolated_hooks esi_isolated_hooks;
 
@@ -50,9 +52,15 @@ void esi_begins(constructor *place, int count, char **arguments, char **environm
     if (at == own.count)
         return; /* of a shared library */
     has_begun = true;
-    /* Whoever starts a program with more rights than his own must not choose what it runs. */
-    if (!secure_getenv(ESI_ISOLATED) || !esi_isolated_hooks.run)
+    if (!getenv(ESI_ISOLATED) || !esi_isolated_hooks.run)
         return;
+    /* Whoever starts a program with more rights than his own must not choose what it runs. */
+    if (getauxval(AT_SECURE)) {
+        esi_last_printf(
+            "engset: an isolated child cannot start with more rights than its user (set-user-ID, file "
+            "capabilities, seteuid() in the node)\n");
+        _exit(ESI_ISOLATED_STATUS);
+    }
     while (++at < own.count)
         own.all[at](count, arguments, environment);
     esi_isolated_hooks.run();

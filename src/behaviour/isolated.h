@@ -9,9 +9,12 @@
  * "open". */
 #define ESI_ISOLATED "ENGSET_ISOLATED"
 
+/* The exit status of a child that cannot start, or has lost its node. */
+enum { ESI_ISOLATED_STATUS = 71 };
+
 struct esi_isolated_hooks {
-    /* In the OS process of an isolated child: runs the child and ends the OS process. Elsewhere it returns at
-     * once. Before main(). */
+    /* In the OS process of an isolated child: runs the child and ends the OS process, also after a failure.
+     * Before main(). */
     void (*run)(void);
     /* The process that stands for an isolated child in the node. Its argument is {Behaviour, Name,
      * MemoryBytes, CpuS, IsConfined, Supervisor, Args}. */

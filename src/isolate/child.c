@@ -11,6 +11,7 @@
 #include <engset/process.h>
 #include <engset/receive.h>
 #include <engset/send.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -34,7 +35,7 @@
 
 ES_ATOMS(go, up, refused, ended, log_, stop, ignore);
 
-enum { STATUS = 71, LOG_MS = 1000, REPORT_BYTES = 2048 };
+enum { STATUS = ESI_ISOLATED_STATUS, LOG_MS = 1000, REPORT_BYTES = 2048 };
 
 static struct {
     int fd; /* the connection to the node */
@@ -260,16 +261,29 @@ static void isolated_keeper(void *unused)
 
 /* ---- the OS process ---- */
 
+/* The standard error reaches the node's log. */
+static ES_NORETURN void isolated_set_up_failed(const char *step)
+{
+    esi_last_printf("engset: an isolated child cannot start: %s: %s\n", step, strerrordesc_np(errno));
+    _exit(STATUS);
+}
+
 /* Descriptor 0 is the connection. Code that reads the standard input must not find it. */
-static bool take_connection(void)
+static void take_connection(void)
 {
     int type = 0;
     socklen_t size = sizeof type;
-    if (getsockopt(0, SOL_SOCKET, SO_TYPE, &type, &size) != 0 || type != SOCK_STREAM)
-        return false;
-    int empty = open("/dev/null", O_RDONLY | O_CLOEXEC);
+    if (getsockopt(0, SOL_SOCKET, SO_TYPE, &type, &size) != 0)
+        isolated_set_up_failed("getsockopt() of its standard input (only a node may set " ESI_ISOLATED ")");
     inside.fd = fcntl(0, F_DUPFD_CLOEXEC, 3);
-    return inside.fd >= 0 && empty >= 0 && dup2(empty, 0) == 0;
+    if (inside.fd < 0)
+        isolated_set_up_failed("fcntl() of its connection");
+    const int empty = open("/dev/null", O_RDONLY | O_CLOEXEC);
+    if (empty < 0)
+        isolated_set_up_failed("open() of /dev/null");
+    if (dup3(empty, 0, 0) != 0)
+        isolated_set_up_failed("dup3() of /dev/null");
+    close(empty);
 }
 
 /* The stack of a worker thread, mostly 8 MiB, counts against the limit of memory. */
@@ -283,12 +297,11 @@ static int isolated_schedulers(void)
     return memory.rlim_cur < BYTES_A_SCHEDULER ? 1 : (int)(memory.rlim_cur / BYTES_A_SCHEDULER);
 }
 
-void esi_isolated_run(void)
+ES_NORETURN void esi_isolated_run(void)
 {
     const char *rights = getenv(ESI_ISOLATED);
-    bool is_confined = rights && strcmp(rights, "confined") == 0;
-    if (!rights || !take_connection())
-        return;                             /* somebody else has set the variable */
+    const bool is_confined = !rights || strcmp(rights, "open") != 0; /* a constructor may have changed it */
+    take_connection();
     (void)unsetenv(ESI_ISOLATED);           /* it cannot fail for a name */
     (void)setvbuf(stdout, NULL, _IOLBF, 0); /* it fails only for an unknown mode */
     esi_attach_hooks = NULL;                /* it does not know whether its node is read-only */

@@ -42,9 +42,9 @@ es_atom esi_isolated_home(void);
  * process by then. It is ES_NO_PID for a reference, and if there is no such process. */
 bool esi_isolated_may_send(es_pid child, es_term to, es_term message, es_pid *receiver);
 
-/* In the OS process of an isolated child: runs the child and ends the OS process. Elsewhere it returns at
- * once. Before main(). */
-void esi_isolated_run(void);
+/* In the OS process of an isolated child: runs the child and ends the OS process, also after a failure.
+ * Before main(). */
+ES_NORETURN void esi_isolated_run(void);
 
 /* Takes rights from all threads of the calling OS process: es_isolation.confined. Returns NULL, or the reason
  * why it cannot; some rights may be gone then. Before a node runs. */

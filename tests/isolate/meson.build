@@ -1,4 +1,4 @@
-module_tests = ['child', 'timers_and_zombies', 'signals', 'message_policy']
+module_tests = ['child', 'timers_and_zombies', 'signals', 'message_policy', 'failed_set_up']
 
 # The sandbox of isolated children.
 confined = executable('test_isolate_sandbox', 'sandbox.c', include_directories: [source_include, test_support_include],

@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/auxv.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -90,6 +91,10 @@ static es_err probe_try(const char *variable)
     char hash[ESI_HASH_DIGITS + 1], version[ESI_VERSION_BYTES];
     const es_application *application;
     int folder_at = 0;
+    if (getauxval(AT_SECURE)) /* whoever has set the variable must not choose what this program loads */
+        return es_fail(ES_EINVAL,
+                       "the program has more rights than its user (set-user-ID, file capabilities, "
+                       "seteuid() in the node), so it cannot try a version");
     if (sscanf(variable, "%64[^/]/%47[^/]/%n", hash, version, &folder_at) != 2 || folder_at == 0)
         return es_fail(ES_EINVAL, "ES_PROBE is set: unset it");
     struct objects objects = {.folder = variable + folder_at};
@@ -114,7 +119,7 @@ static es_err probe_try(const char *variable)
 /* Runs after the library's other constructors. */
 __attribute__((constructor(1000))) static void probe_main(void)
 {
-    const char *variable = secure_getenv("ES_PROBE");
+    const char *variable = getenv("ES_PROBE");
     if (!variable)
         return;
     (void)setrlimit(RLIMIT_CORE, &(struct rlimit){0, 0}); /* a core file would only be in the way */
