@@ -13,9 +13,10 @@
  * are ignored in it too, so that a child of a program under nohup survives SIGHUP, except SIGPIPE, SIGCHLD
  * and the C library's own signals (32, 33).
  *
- * A small OS process beside the node, "engset-children", starts the children. When the rights of the node
- * have changed since that process was started, the next child gets a new one, which takes some milliseconds.
- * The old one ends with its last child. Without /proc each child gets a new one.
+ * A small OS process beside the node, "engset-children", starts the children. It is forked for the first one,
+ * which takes some milliseconds, and more in a large node. When the node's rights have changed since then, the
+ * next child gets a new one, and the old one ends with its last child. Without /proc each child gets a new one.
+ * One that has had no child for a minute ends.
  *
  * Do not call fork() in a process's code to continue without exec: the copy has none of the node's other
  * threads, and its first call of the runtime ends it with a message.

@@ -23,6 +23,7 @@ module_sources = files(
   'stack_guard.c',
   'stack_slab.c',
   'thread.c',
+  'thread_rights.c',
   'sim/address.c',
   'sim/channel.c',
   'sim/cluster.c',

@@ -11,6 +11,7 @@
 #include <sched.h>
 #include <signal.h>
 #include <stdbool.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/mman.h>
@@ -22,17 +23,16 @@
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
+#include "platform/bare.h"
 #include "platform/sanitize.h"
+#include "platform/thread_rights.h"
 #include "platform/valgrind.h"
+#include "port/child_arguments.h"
 
 #undef errno /* this code never moves to another thread */
 #define errno (*__errno_location())
 
-#if defined(__clang__)
-#define BARE __attribute__((no_sanitize("address", "thread", "undefined")))
-#else
-#define BARE __attribute__((no_sanitize_address, no_sanitize_thread, no_sanitize_undefined))
-#endif
+#define BARE ESI_BARE
 
 /* A variadic call passes each argument with the type that is written. An argument that the kernel reads as a
  * long must be written as one. Otherwise its upper half is whatever was on the stack. */
@@ -65,8 +65,11 @@ static struct {
     uint32_t room, count;
     bool has_left_one; /* a child still runs, since this server may not signal it */
     struct trial *trial;
-    char *stack;      /* of a child that does not yet run its program */
-    uint64_t ignored; /* ignored signals, for requests that do not state them */
+    char *stack;          /* of a child that does not yet run its program */
+    uint64_t ignored;     /* ignored signals, for requests that do not state them */
+    char node_status[32]; /* the path of the node's status in /proc */
+    bool has_served;
+    int64_t idle_since_ns; /* since the last request, or the end of the last child */
 } server;
 
 /* ---------------------------------------------------------------- helper functions */
@@ -216,6 +219,7 @@ static BARE void child_server_child_ended(struct child *c, const siginfo_t *info
     close_line(c);
     c->pid = 0;
     server.count--;
+    server.idle_since_ns = now_ns();
 }
 
 /* Reaps all OS processes that have ended, and tells their owners. Grandchildren that lost their parent are
@@ -263,17 +267,9 @@ static BARE void close_from(unsigned first)
 
 enum { SIGNALS = 64 };
 
-/* The kernel's struct sigaction, which differs from that of glibc. */
-struct kernel_action {
-    void *handler;
-    unsigned long flags;
-    void *restorer;
-    uint64_t mask;
-};
-
 static BARE void set_action(int number, void *handler)
 {
-    struct kernel_action action = {.handler = handler};
+    struct esi_kernel_action action = {.handler = handler};
     SYS(rt_sigaction, number, &action, NULL, SIGNAL_SET_BYTES);
 }
 
@@ -462,6 +458,8 @@ static BARE void hear_node(bool is_closed)
         hear_the_last(is_closed || length < 0);
         return;
     }
+    server.has_served = true;
+    server.idle_since_ns = now_ns();
     int count = take_control(&control, message.msg_controllen, fds, &sender);
     if (!count)
         /* this server has no free descriptor, not even for the line. The kernel closes the line, and the node
@@ -474,6 +472,42 @@ static BARE void hear_node(bool is_closed)
     child_server_tell(fds[ESI_CHILD_FD_LINE], answer);
     for (int i = answer.kind == ESI_CHILD_STARTED ? 1 : 0; i < count; i++)
         SYS(close, fds[i]);
+}
+
+/* ---------------------------------------------------------------- without children */
+
+/* Nothing tells the server that the node gives up rights, so it checks. /proc does not show all of them, and the
+ * checks cost time, so the server also ends after a while. */
+enum { IDLE_CHECK_MS = 500, IDLE_MAX_S = 60 };
+
+static BARE bool has_rights_of_node(void)
+{
+    struct esi_rights own, node;
+    return esi_rights_read("/proc/self/status", &own) && esi_rights_read(server.node_status, &node) &&
+           esi_rights_compare(&own, &node) == 0;
+}
+
+/* Does a program still run that a child has left behind? The node knows it as its descendant only while this
+ * server is its parent (observe/attach/peer.c). */
+static BARE bool has_orphans(void)
+{
+    siginfo_t info;
+    return SYS(waitid, P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT, NULL) == 0;
+}
+
+/* Returns the milliseconds until the next check, or -1. To end, the server shuts down receiving: it still gets the
+ * requests that were sent, and then the end of them. The node forks a new server for the next one. */
+static BARE int idle_check(void)
+{
+    const int64_t idle_ms = (now_ns() - server.idle_since_ns) / 1000000;
+    if (!server.has_served && idle_ms < IDLE_CHECK_MS)
+        return IDLE_CHECK_MS; /* the first request is on its way */
+    const bool is_usable = has_rights_of_node();
+    if (is_usable && idle_ms / 1000 < IDLE_MAX_S)
+        return IDLE_CHECK_MS;
+    if (!is_usable || !has_orphans())
+        SYS(shutdown, server.socket, SHUT_RD);
+    return -1;
 }
 
 /* ---------------------------------------------------------------- the loop */
@@ -533,6 +567,8 @@ static BARE void child_server_loop(void)
         int timeout_ms = kill_late();
         if ((server.node_is_gone || server.is_replaced) && !server.count)
             return;
+        if (!server.count)
+            timeout_ms = idle_check();
         if (SYS(epoll_pwait, server.poll, &event, 1, timeout_ms, NULL, SIGNAL_SET_BYTES) == 1)
             child_server_serve(&event);
     }
@@ -544,7 +580,7 @@ static BARE void child_server_loop(void)
 static BARE void forget_handlers(void)
 {
     for (int number = 1; number <= SIGNALS; number++) {
-        struct kernel_action now;
+        struct esi_kernel_action now;
         if (SYS(rt_sigaction, number, NULL, &now, SIGNAL_SET_BYTES) != 0 || now.handler == (void *)SIG_DFL)
             continue;
         if (now.handler == (void *)SIG_IGN)
@@ -594,7 +630,7 @@ static BARE uintptr_t take_hex(const char **at)
 }
 
 /* Unmaps the range of one line: "START-END rw-p OFFSET DEVICE INODE  PATH". Keeps private memory that has a
- * file, and small ranges, since they may belong to a library. */
+ * file, and small ranges but the heap, since they may belong to a library. */
 static BARE void unmap_line(const char *at)
 {
     uintptr_t start = take_hex(&at);
@@ -603,9 +639,9 @@ static BARE void unmap_line(const char *at)
     bool is_shared = at[4] == 's';
     while (*at != '\n' && *at != '/' && *at != '[')
         at++;
-    bool has_no_file =
-        *at == '\n' || (at[0] == '[' && (at[1] == 'h' || at[1] == 'a')); /* [heap], [anon:NAME] */
-    if (end - start >= MARGIN && (is_shared || has_no_file))
+    bool is_heap = at[0] == '[' && at[1] == 'h';
+    bool has_no_file = *at == '\n' || (at[0] == '[' && at[1] == 'a'); /* [anon:NAME] */
+    if (is_heap || (end - start >= MARGIN && (is_shared || has_no_file)))
         unmap(start, end);
 }
 
@@ -633,32 +669,33 @@ static BARE void drop_memory(void)
     SYS(close, maps);
 }
 
-/* Makes 0 to 2 /dev/null and 3 the socket, and closes all other descriptors. */
+/* Makes 0 to 2 /dev/null and 3 the socket. It closes all other descriptors first, since the node may have none
+ * left. */
 static BARE bool keep_only(int socket)
 {
+    server.socket = 3;
+    if (socket != server.socket && SYS(dup3, socket, server.socket, O_CLOEXEC) < 0)
+        return false;
+    close_from(4);
     int null = (int)SYS(openat, AT_FDCWD, "/dev/null", O_RDWR, 0);
     if (null < 0)
         return false;
-    if (socket < 4) { /* move it away from the numbers that are assigned below */
-        socket = (int)SYS(fcntl, socket, F_DUPFD, 4);
-        if (socket < 0)
-            return false;
-    }
     for (int i = 0; i < 3; i++)
-        if (null != i)
-            SYS(dup3, null, i, 0);
-    SYS(dup3, socket, 3, O_CLOEXEC);
-    server.socket = 3;
-    close_from(4);
+        if (null != i && SYS(dup3, null, i, 0) < 0)
+            return false;
+    if (null > 2)
+        SYS(close, null);
     return true;
 }
 
 static BARE bool set_up(int socket)
 {
+    static const char name[] = "engset-children";
     uint64_t all = ~UINT64_C(0), ended = UINT64_C(1) << (SIGCHLD - 1);
     SYS(rt_sigprocmask, SIG_SETMASK, &all, NULL, SIGNAL_SET_BYTES);
     forget_handlers();
-    SYS(prctl, PR_SET_NAME, "engset-children", 0L, 0L, 0L);
+    esi_child_arguments_replace(name);
+    SYS(prctl, PR_SET_NAME, name, 0L, 0L, 0L);
     SYS(prctl, PR_SET_CHILD_SUBREAPER, 1L, 0L, 0L, 0L);
     if (!keep_only(socket))
         return false;
@@ -676,8 +713,11 @@ static BARE bool set_up(int socket)
            poll_for(server.socket, FROM_NODE) && poll_for(server.signals, FROM_SIGNAL);
 }
 
-static BARE void child_server_run(int socket)
+static BARE void child_server_run(int socket, const char *node_status)
 {
+    for (size_t i = 0; i < sizeof server.node_status; i++)
+        server.node_status[i] = node_status[i];
+    server.idle_since_ns = now_ns();
     if (set_up(socket))
         child_server_loop();
     SYS(exit_group, server.has_left_one ? ESI_CHILD_SERVER_LEFT_ONE : 0);
@@ -688,6 +728,10 @@ static BARE void child_server_run(int socket)
 es_err esi_child_server_begin(int *out, int *pid)
 {
     int pair[2], on = 1;
+    /* In a PID namespace without a /proc of its own, getpid() names another program there. */
+    char node[16] = "", node_status[sizeof server.node_status] = "";
+    if (readlink("/proc/self", node, sizeof node - 1) > 0)
+        (void)snprintf(node_status, sizeof node_status, "/proc/%s/status", node);
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) != 0)
         return ES_EOS;
     /* The server sends no signal when it ends, and the program's calls of wait(2) do not see it, since only
@@ -698,7 +742,7 @@ es_err esi_child_server_begin(int *out, int *pid)
         SYS(rt_sigprocmask, SIG_SETMASK, &all, &before, SIGNAL_SET_BYTES);
         made = SYS(clone, 0L, NULL, NULL, NULL, NULL);
         if (made == 0)
-            child_server_run(pair[1]);
+            child_server_run(pair[1], node_status);
         int code = errno;
         SYS(rt_sigprocmask, SIG_SETMASK, &before, NULL, SIGNAL_SET_BYTES);
         errno = code;

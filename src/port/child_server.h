@@ -1,9 +1,10 @@
 /* port/child_server.h - the server of children: an OS process beside the node that starts child programs.
  * Also the messages that they exchange.
  *
- * The server is forked from the node, usually before the node has threads. It has one thread and makes only
- * system calls. So a child inherits no descriptor and no lock of the node, whatever the node does at the
- * moment. Starting a child costs the same for a large node as for a small one.
+ * The server is forked from the node for its first child. It has one thread and makes only system calls. So a
+ * child inherits no descriptor and no lock of the node, whatever the node does at the moment. Starting a
+ * further child costs the same for a large node as for a small one. A server without children ends when the
+ * node has other rights than it has, and else after a minute.
  *
  * The node sends the server a request with descriptors. One of them is the child's *line*, a socket pair. The
  * server keeps one end while the child lives, and the process that owns the child has the other end. The

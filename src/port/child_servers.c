@@ -3,12 +3,14 @@
 
 #include <errno.h>
 #include <pthread.h>
+#include <sys/eventfd.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
 #include "base/alloc.h"
 #include "base/log.h"
 #include "platform/os.h"
+#include "platform/thread.h"
 #include "proc/node/hooks.h"
 #include "proc/process/process.h"
 
@@ -16,22 +18,46 @@ struct server {
     struct server *next; /* next replaced server */
     int socket, pid;
     struct esi_inherited inherited;
+    /* A server may end at any time, and is not to stay as a zombie. Without this thread it stays until the next
+     * child starts. */
+    struct esi_thread reaper;
+    bool has_reaper;
+    bool has_left_one; /* written by the reaper */
+    _Atomic(bool) is_reaped;
 };
 
 static struct {
     pthread_mutex_t lock; /* guards this struct; no other lock is taken under it */
     struct server *current;
     struct server *replaced;
-} servers = {.lock = PTHREAD_MUTEX_INITIALIZER};
+    /* Holds a descriptor for the first server, so that the first child leaves the node with as many as it had.
+     * -1: none. */
+    int reserved;
+} servers = {.lock = PTHREAD_MUTEX_INITIALIZER, .reserved = -1};
 
 /* ---------------------------------------------------------------- starting and replacing servers */
 
-/* The caller of this function and of those below holds the lock, or the node has no threads yet. */
+static void server_reap(void *server)
+{
+    struct server *s = server;
+    s->has_left_one = !esi_child_server_wait(s->pid);
+    s->is_reaped = true;
+}
+
+/* The caller of this function and of those below holds the lock, or the node has no threads. */
+static void child_servers_release_reserved(void)
+{
+    if (servers.reserved >= 0)
+        close(servers.reserved);
+    servers.reserved = -1;
+}
+
 static es_err child_servers_begin(const struct esi_inherited *now)
 {
-    struct server *s = esi_alloc(sizeof *s);
+    struct server *s = esi_alloc_zeroed(1, sizeof *s);
     if (!s)
         return ES_ENOMEM;
+    child_servers_release_reserved();
     es_err error = esi_child_server_begin(&s->socket, &s->pid);
     if (error != ES_OK) {
         int code = *es_errno();
@@ -39,7 +65,7 @@ static es_err child_servers_begin(const struct esi_inherited *now)
         *es_errno() = code;
         return error;
     }
-    s->next = NULL;
+    s->has_reaper = esi_thread_open(server_reap, s, "engset-reaper", NULL, &s->reaper) == ES_OK;
     s->inherited = *now;
     servers.current = s;
     return ES_OK;
@@ -56,18 +82,35 @@ static void replace_current(void)
     servers.current = NULL;
 }
 
+static bool server_has_ended(struct server *s)
+{
+    return s->has_reaper ? s->is_reaped : waitpid(s->pid, NULL, __WALL | WNOHANG) != 0;
+}
+
 static void forget_ended(void)
 {
+    if (servers.current && servers.current->is_reaped)
+        replace_current();
     for (struct server **at = &servers.replaced; *at;) {
         struct server *s = *at;
-        if (waitpid(s->pid, NULL, __WALL | WNOHANG) == 0) {
+        if (!server_has_ended(s)) {
             at = &s->next;
             continue;
         }
         *at = s->next;
+        if (s->has_reaper)
+            esi_thread_join(&s->reaper);
         close(s->socket);
         esi_free(s);
     }
+}
+
+void esi_child_servers_replace(void)
+{
+    pthread_mutex_lock(&servers.lock);
+    if (servers.current)
+        replace_current();
+    pthread_mutex_unlock(&servers.lock);
 }
 
 /* ---------------------------------------------------------------- asking */
@@ -100,24 +143,29 @@ es_err esi_child_servers_ask(const struct esi_inherited *now, const int fds[ESI_
 
 static void child_servers_before_threads(void)
 {
-    struct esi_inherited now;
     esi_os_keep_standard(); /* the node opens its first descriptor here */
-    esi_inherit_now(&now);
-    /* If this fails, the start of the first child tries again and reports the error. */
-    if (child_servers_begin(&now) != ES_OK)
-        servers.current = NULL;
+    servers.reserved = eventfd(0, EFD_CLOEXEC);
 }
 
 static void child_servers_after_threads(void)
 {
+    pthread_mutex_lock(&servers.lock);
+    child_servers_release_reserved();
     if (servers.current)
         replace_current();
-    for (struct server *s = servers.replaced; s; s = s->next)
+    struct server *all = servers.replaced;
+    servers.replaced = NULL;
+    pthread_mutex_unlock(&servers.lock);
+    for (struct server *s = all; s; s = s->next)
         close(s->socket); /* close all sockets first, so that the grace times run at the same time */
-    while (servers.replaced) {
-        struct server *s = servers.replaced;
-        servers.replaced = s->next;
-        if (!esi_child_server_wait(s->pid))
+    while (all) {
+        struct server *s = all;
+        all = s->next;
+        if (s->has_reaper)
+            esi_thread_join(&s->reaper);
+        else
+            server_reap(s);
+        if (s->has_left_one)
             esi_log(ESI_LOG_WARNING,
                     "a child program was left: it has become another user's, and the node may not "
                     "signal it (CAP_KILL)");

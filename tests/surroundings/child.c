@@ -75,6 +75,65 @@ static int count_servers(pid_t *last)
     return count;
 }
 
+/* Waits until the servers have ended and are no zombies. No event tells it. */
+static bool servers_end(void)
+{
+    pid_t server;
+    const int64_t deadline_ns = es_deadline_in_ms(STORY_PATIENCE_MS);
+    while (count_servers(&server) > 0 && es_now_ns() < deadline_ns)
+        es_sleep(10);
+    return count_servers(&server) == 0;
+}
+
+static void outlives_its_servers(void *unused)
+{
+    (void)unused;
+    pid_t server;
+    EXPECT(count_servers(&server) == 0);
+    EXPECT(says(OPTIONS("id -u"), "0\n"));
+    EXPECT(count_servers(&server) == 1);
+    EXPECT(become_nobody());
+    EXPECT(servers_end());
+    EXPECT(says(OPTIONS("id -u"), "65534\n"));
+}
+
+static void test_a_server_begins_with_the_first_child_and_ends_when_the_node_gives_up_rights(void **state)
+{
+    (void)state;
+    play_apart(NULL, outlives_its_servers);
+}
+
+static void keeps_an_old_child(void *unused)
+{
+    (void)unused;
+    es_child old;
+    int status = -1;
+    EXPECT(es_child_start(OPTIONS("cat", .input = ES_CHILD_PIPE), &old) == ES_OK);
+    EXPECT(become_nobody());
+    EXPECT(es_close(old.input) == ES_OK);
+    EXPECT(es_child_wait(old, ES_INFINITY, &status) == ES_OK && status == 0);
+    EXPECT(servers_end());
+}
+
+static void test_a_server_with_old_rights_ends_after_its_last_child(void **state)
+{
+    (void)state;
+    play_apart(NULL, keeps_an_old_child);
+}
+
+/* Each server is a copy of the node as it is then, with its arguments. */
+static void reads_its_server(void *unused)
+{
+    (void)unused;
+    EXPECT(says(OPTIONS("cat /proc/$PPID/cmdline /proc/$PPID/environ | tr -d '\\0'"), "engset-children"));
+}
+
+static void test_a_server_shows_neither_arguments_nor_environment(void **state)
+{
+    (void)state;
+    play_apart(NULL, reads_its_server);
+}
+
 /* ---------------------------------------------------------------- inherited state */
 
 static void gives_up_its_user(void *unused)
@@ -402,6 +461,9 @@ static void test_the_server_that_starts_children_does_not_keep_the_nodes_memory(
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_server_begins_with_the_first_child_and_ends_when_the_node_gives_up_rights),
+        cmocka_unit_test(test_a_server_with_old_rights_ends_after_its_last_child),
+        cmocka_unit_test(test_a_server_shows_neither_arguments_nor_environment),
         cmocka_unit_test(test_a_child_has_the_user_groups_umask_limits_and_nice_value_that_the_node_has_now),
         cmocka_unit_test(test_a_child_has_the_capabilities_and_filters_that_the_node_has_now),
         cmocka_unit_test(test_a_child_has_the_root_and_the_namespaces_that_the_node_has_now),
