@@ -27,7 +27,8 @@
  * ticks too, and a thread that is blocked at such a check loses its scheduler.
  *
  * The watchdog also ensures that a worker reads the poller while others compute, it finds a successor for a
- * thread that retires (retire.h), and it checks for cycles of waiting processes after a process has run.
+ * thread that retires (retire.h), and it checks for cycles of waiting processes after a process has run. Now and
+ * then it compares the rights of the threads (proc/node/rights_check.h).
  *
  * In a simulated world it only reports a process that has kept the world, and its clock, from advancing for a
  * second of real time. */
@@ -50,6 +51,7 @@
 #include "proc/fault/fault.h"
 #include "proc/fault/lock_wait.h"
 #include "proc/node/attach.h"
+#include "proc/node/rights_check.h"
 #include "proc/process/cycle.h"
 #include "proc/process/label.h"
 #include "proc/fault/place.h"
@@ -656,6 +658,7 @@ static void watchdog_main(void *argument)
     dog.tid = esi_thread_id();
     dog.has_short_slices = false;
     dog.quick_checks = 0;
+    esi_rights_check_init(esi_clock_now_ns());
     while (!atomic_load_explicit(&dog.is_stopping, memory_order_acquire)) {
         if (atomic_exchange(&dog.wants_update, false) && dog.attach)
             dog.attach->update(atomic_exchange(&dog.is_signalled, false));
@@ -664,6 +667,8 @@ static void watchdog_main(void *argument)
             quiet = 0;
         else
             quiet++;
+        if (esi_rights_check(dog.looked_at_ns, quiet >= QUIET_TICKS))
+            quiet = 0;
         const uint64_t check_ns = watchdog_check_cycles(true);
         if (quiet < QUIET_TICKS) {
             watchdog_pause(is_busy ? ESI_TURN_NS : TICK_NS);
