@@ -28,6 +28,7 @@
 #include <engset/child.h>
 #include <engset/file.h>
 #include <engset/resolve.h>
+#include <engset/rights.h>
 #include <engset/behaviour.h>
 #include <engset/interface.h>
 #include <engset/server.h>

@@ -4,6 +4,7 @@ if context_kind == 'auto' and host_machine.cpu_family() in ['x86_64', 'aarch64']
   context_sources = files('context.c', 'context_' + host_machine.cpu_family() + '.S')
 endif
 module_sources = files(
+  'all_threads.c',
   'arenas.c',
   'advise.c',
   'barrier.c',

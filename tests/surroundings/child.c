@@ -2,6 +2,7 @@
  * changed. */
 #include <engset/child.h>
 #include <engset/port.h>
+#include <engset/rights.h>
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -119,6 +120,27 @@ static void test_a_server_with_old_rights_ends_after_its_last_child(void **state
 {
     (void)state;
     play_apart(NULL, keeps_an_old_child);
+}
+
+static int changes_nothing(void *unused)
+{
+    (void)unused;
+    return 0;
+}
+
+/* Landlock is such a change: /proc does not show it. */
+static void changes_unseen(void *unused)
+{
+    (void)unused;
+    EXPECT(says(OPTIONS("true"), ""));
+    EXPECT(es_in_all_threads(changes_nothing, NULL) == ES_OK);
+    EXPECT(servers_end());
+}
+
+static void test_a_server_ends_after_any_change_in_all_threads(void **state)
+{
+    (void)state;
+    play_apart(NULL, changes_unseen);
 }
 
 /* Each server is a copy of the node as it is then, with its arguments. */
@@ -463,6 +485,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_server_begins_with_the_first_child_and_ends_when_the_node_gives_up_rights),
         cmocka_unit_test(test_a_server_with_old_rights_ends_after_its_last_child),
+        cmocka_unit_test(test_a_server_ends_after_any_change_in_all_threads),
         cmocka_unit_test(test_a_server_shows_neither_arguments_nor_environment),
         cmocka_unit_test(test_a_child_has_the_user_groups_umask_limits_and_nice_value_that_the_node_has_now),
         cmocka_unit_test(test_a_child_has_the_capabilities_and_filters_that_the_node_has_now),

@@ -1,4 +1,4 @@
-/* port.c - the sweep over engset/port.h, engset/resolve.h and engset/blocking.h. */
+/* port.c - the sweep over engset/port.h, engset/resolve.h, engset/blocking.h and engset/rights.h. */
 #include "sweep.h"
 #include <poll.h>
 
@@ -381,6 +381,20 @@ SWEEP(es_blocking, REAL)
     if (!went_well(TRY(es_blocking(doubles, &block, sizeof block, soon()))))
         EXPECT(block == 4 && es_blocking(doubles, &block, sizeof block, soon()) == ES_OK);
     EXPECT(block == 8);
+}
+
+static int counts(void *count)
+{
+    ++*(int *)count;
+    return 0;
+}
+
+SWEEP(es_in_all_threads, REAL)
+{
+    int count = 0;
+    if (!went_well(TRY(es_in_all_threads(counts, &count))))
+        EXPECT(count == 0 && es_in_all_threads(counts, &count) == ES_OK);
+    EXPECT(count > 1);
 }
 
 SWEEP(es_deadline_in_ms, TAKES_NOTHING)
