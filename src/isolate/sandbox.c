@@ -7,14 +7,14 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/landlock.h>
-#include <poll.h>
-#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
+#include "platform/all_threads.h"
+#include "platform/bare.h"
 
 /* ---- the rules ---- */
 
@@ -109,107 +109,16 @@ static bool rules_allow_system(int rules)
     return is_done;
 }
 
-/* ---- the threads that constructors have started ----
- *
- * Before version 8 of landlock a thread can restrict only itself, so each one gets a signal. Threads of
- * libraries often block all signals. glibc lets none block the signal with which it carries out setuid(), so
- * this file borrows that one. */
+/* ---- the threads ---- */
 
-enum { RESTRICT_ALL_THREADS = 1 << 3 /* LANDLOCK_RESTRICT_SELF_TSYNC */ };
-enum { SIGNAL_SETXID = 33, THREADS_MAX = 1024, ANSWER_MS = 10000, STEP_MS = 10 };
+enum { RESTRICT_ALL_THREADS = 1 << 3 /* LANDLOCK_RESTRICT_SELF_TSYNC, since version 8 of landlock */ };
 
-/* The argument of rt_sigaction(2). sigaction() refuses that signal. */
-struct kernel_action {
-    void (*handler)(int);
-    unsigned long flags;
-    void (*restorer)(void);
-    uint64_t mask;
-};
-
-static struct {
-    int rules;
-    int answers[2]; /* a pipe; each thread writes whether it is restricted */
-} others;
-
-/* The signal may interrupt a sanitizer, or come to a thread of its own. With no_sanitize alone clang still
- * tells ThreadSanitizer of each call. */
-#if __has_attribute(disable_sanitizer_instrumentation)
-__attribute__((disable_sanitizer_instrumentation))
-#endif
-static __attribute__((no_sanitize("address", "thread"))) void
-thread_restrict_self(int number)
+/* Constructors may have started threads, also those of a sanitizer. */
+static ESI_BARE int thread_restrict_self(void *rules)
 {
-    (void)number;
-    const int error_before = errno;
-    const bool is_done = syscall(SYS_prctl, PR_SET_NO_NEW_PRIVS, 1L, 0L, 0L, 0L) == 0 &&
-                         syscall(SYS_landlock_restrict_self, others.rules, 0) == 0;
-    (void)syscall(SYS_write, others.answers[1], &is_done, sizeof is_done); /* no answer counts as false */
-    errno = error_before;
-}
-
-/* True: the thread is restricted, or has ended. */
-static bool thread_restrict(pid_t thread)
-{
-    bool is_done = false;
-    struct pollfd answer = {.fd = others.answers[0], .events = POLLIN};
-    if (tgkill(getpid(), thread, SIGNAL_SETXID) != 0)
-        return errno == ESRCH;
-    for (int waited_ms = 0; waited_ms < ANSWER_MS; waited_ms += STEP_MS) {
-        const bool has_ended = tgkill(getpid(), thread, 0) != 0; /* first: it may answer and then end */
-        if (poll(&answer, 1, has_ended ? 0 : STEP_MS) == 1)
-            return read(answer.fd, &is_done, sizeof is_done) == sizeof is_done && is_done;
-        if (has_ended)
-            return true;
-    }
-    return false;
-}
-
-/* Restricts each thread that is not among the `*count` of `known`, and adds it. */
-static bool threads_restrict_new(pid_t known[THREADS_MAX], int *count, bool can_signal)
-{
-    struct dirent **entries = NULL;
-    const int found = scandir("/proc/self/task", &entries, NULL, NULL);
-    bool is_done = found > 0;
-    for (int i = 0; i < found; i++) {
-        const pid_t thread = (pid_t)strtol(entries[i]->d_name, NULL, 10);
-        int at = 0;
-        while (at < *count && known[at] != thread)
-            at++;
-        if (is_done && thread && at == *count) {
-            is_done = can_signal && *count < THREADS_MAX && thread_restrict(thread);
-            if (is_done)
-                known[(*count)++] = thread;
-        }
-        free(entries[i]);
-    }
-    free(entries);
-    return is_done;
-}
-
-static bool threads_restrict_others(int rules)
-{
-    pid_t known[THREADS_MAX] = {gettid()};
-    struct kernel_action before = {0};
-    others.rules = rules;
-    if (syscall(SYS_rt_sigaction, SIGNAL_SETXID, NULL, &before, sizeof before.mask) != 0 ||
-        pipe2(others.answers, O_CLOEXEC) != 0)
-        return false;
-    /* glibc sets its action, with the flags and the restorer that a handler needs, for the first thread. */
-    struct kernel_action action = before;
-    action.handler = thread_restrict_self;
-    const bool can_signal = before.handler != SIG_DFL && before.handler != SIG_IGN &&
-                            syscall(SYS_rt_sigaction, SIGNAL_SETXID, &action, NULL, sizeof action.mask) == 0;
-    bool is_done = true;
-    /* A thread may start another one before it is restricted. */
-    for (int count = 1, count_before = 0; is_done && count != count_before;) {
-        count_before = count;
-        is_done = threads_restrict_new(known, &count, can_signal);
-    }
-    if (!is_done)
-        return false; /* a signal may still come, and needs the handler and the pipe */
-    close(others.answers[0]);
-    close(others.answers[1]);
-    return syscall(SYS_rt_sigaction, SIGNAL_SETXID, &before, NULL, sizeof before.mask) == 0;
+    if (syscall(SYS_prctl, PR_SET_NO_NEW_PRIVS, 1L, 0L, 0L, 0L) != 0)
+        return -1;
+    return (int)syscall(SYS_landlock_restrict_self, *(const int *)rules, 0);
 }
 
 /* ---- all of it ---- */
@@ -224,9 +133,10 @@ static const char *rules_enforce(int rules)
         return no_landlock;
     if (syscall(SYS_landlock_restrict_self, rules, RESTRICT_ALL_THREADS) == 0)
         return NULL;
-    if (!threads_restrict_others(rules))
+    struct esi_all_threads_result result;
+    if (esi_all_threads_run(thread_restrict_self, &rules, &result) != ES_OK)
         return "a thread that a constructor has started cannot be confined: start it in the child's init";
-    return syscall(SYS_landlock_restrict_self, rules, 0) == 0 ? NULL : no_landlock;
+    return result.failed ? no_landlock : NULL;
 }
 
 const char *esi_isolated_confine(void)
