@@ -95,7 +95,6 @@ static void log_lines(es_term output)
 static es_err start_program(struct proxy *p)
 {
     int ends[2];
-    char program[ESI_PROGRAM_PATH_BYTES];
     char default_stack[40];
     snprintf(default_stack, sizeof default_stack, "ES_STACK_KB=%zu", esi_default_stack_bytes() / 1024);
     /* A name without a value is removed: these variables apply to the node alone. */
@@ -112,7 +111,7 @@ static es_err start_program(struct proxy *p)
         limits[count++] = (es_child_limit){RLIMIT_DATA, memory, memory};
     if (cpu)
         limits[count++] = (es_child_limit){RLIMIT_CPU, cpu, cpu + 1};
-    if (!esi_program_path(program))
+    if (!esi_program_has_path())
         return es_fail(ES_EOS, "/proc/self cannot be read: mount /proc");
     es_err error = es_stream_pair(ends);
     if (error != ES_OK)
@@ -121,7 +120,7 @@ static es_err start_program(struct proxy *p)
      * Until then the child has nothing to do. The system may allow less. */
     (void)setsockopt(ends[0], SOL_SOCKET, SO_SNDBUF, &(int){SOCKET_BYTES}, sizeof(int));
     (void)fcntl(ends[1], F_SETFL, 0); /* es_child_start() wants a descriptor that blocks */
-    error = es_child_start(&(es_child_options){.program = program,
+    error = es_child_start(&(es_child_options){.program = ESI_PROGRAM_PATH,
                                                .name = program_invocation_name,
                                                .environment = environment,
                                                .input = ES_CHILD_FD(ends[1]),

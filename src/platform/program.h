@@ -11,17 +11,15 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { ESI_PROGRAM_PATH_BYTES = 32 };
+/* It leads to the file that runs, also after that was replaced. In a child program, until its execve(), it still
+ * does. The node's own entry in /proc is closed to its children once the node has changed its user. */
+#define ESI_PROGRAM_PATH "/proc/self/exe"
 
-/* The path leads to the file that runs, also after that was replaced. False: /proc is not mounted. */
-static inline bool esi_program_path(char path[ESI_PROGRAM_PATH_BYTES])
+/* False: /proc is not mounted. */
+static inline bool esi_program_has_path(void)
 {
-    char pid[16] = "";
-    /* In a PID namespace without a /proc of its own, getpid() names another program there. */
-    if (readlink("/proc/self", pid, sizeof pid - 1) <= 0)
-        return false;
-    snprintf(path, ESI_PROGRAM_PATH_BYTES, "/proc/%s/exe", pid);
-    return true;
+    char byte;
+    return readlink("/proc/self", &byte, sizeof byte) > 0;
 }
 
 /* The path of the file that runs, without links. "": /proc is not mounted. */

@@ -1,19 +1,38 @@
 /* main.c - engset-types OLDER NEWER: compares the types of two versions of a module.
  *
  * A node starts this program before an upgrade, so libengset needs no libdw, and damaged debug information
- * cannot harm the node. upgrade/convert/layout_check.h describes the output. */
+ * cannot harm the node. upgrade/convert/layout_check.h describes the output. For the name "-" it receives
+ * a descriptor on its standard input, a socket. */
 #include <err.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <unistd.h>
 #include "cli/types/compare.h"
 #include "cli/types/graph.h"
 
+static int module_receive(void)
+{
+    int fd;
+    union {
+        struct cmsghdr header;
+        char bytes[CMSG_SPACE(sizeof fd)];
+    } control;
+    char byte;
+    struct iovec part = {&byte, sizeof byte};
+    struct msghdr message = {
+        .msg_iov = &part, .msg_iovlen = 1, .msg_control = &control, .msg_controllen = sizeof control};
+    if (recvmsg(STDIN_FILENO, &message, MSG_CMSG_CLOEXEC) != sizeof byte || !CMSG_FIRSTHDR(&message))
+        errx(1, "no descriptor has come on the standard input");
+    memcpy(&fd, CMSG_DATA(&control.header), sizeof fd);
+    return fd;
+}
+
 static struct esi_debug_info module_read(const char *path)
 {
-    const int fd = open(path, O_RDONLY | O_CLOEXEC);
+    const int fd = strcmp(path, "-") == 0 ? module_receive() : open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
         err(1, "%s", path);
     return esi_debug_info_read(fd);

@@ -5,18 +5,20 @@
 #include <dlfcn.h>
 #include <engset/child.h>
 #include <engset/stream.h>
+#include <fcntl.h>
 #include <limits.h>
 #include <link.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <unistd.h>
 #include "base/alloc.h"
 #include "platform/program.h"
 #include "proc/schedule/worker.h"
 
 enum { REPORTS = 2 * ESI_VERSIONS, REPORT_MAX_BYTES = 64 << 20, RUN_S = 60 };
-enum { PROGRAM_BYTES = PATH_MAX + 32, FILE_BYTES = ESI_PROGRAM_PATH_BYTES + 16 };
+enum { PROGRAM_BYTES = PATH_MAX + 32 };
 
 /* The one that was used last comes first. */
 static struct report {
@@ -42,16 +44,62 @@ static bool layout_find_program(char path[static PROGRAM_BYTES])
     return false;
 }
 
-/* The path leads to the copy that is loaded, whatever the release folder has now. */
-static const char *layout_path(const struct esi_version *version, char path[static FILE_BYTES])
+static bool layout_send_descriptor(int socket, int fd)
+{
+    union {
+        struct cmsghdr header;
+        char bytes[CMSG_SPACE(sizeof fd)];
+    } control = {.bytes = {0}};
+    char byte = 0;
+    struct iovec part = {&byte, sizeof byte};
+    const struct msghdr message = {
+        .msg_iov = &part, .msg_iovlen = 1, .msg_control = &control, .msg_controllen = sizeof control};
+    control.header.cmsg_len = CMSG_LEN(sizeof fd);
+    control.header.cmsg_level = SOL_SOCKET;
+    control.header.cmsg_type = SCM_RIGHTS;
+    memcpy(CMSG_DATA(&control.header), &fd, sizeof fd);
+    return sendmsg(socket, &message, MSG_NOSIGNAL) == sizeof byte;
+}
+
+/* Sends the copy that is loaded, whatever the release folder has now. A path in /proc would not do: a child may not
+ * open the files of a node that has changed its user. */
+static es_err layout_send_file(int socket, const struct esi_version *version)
 {
     const struct esi_files *files = &version->loaded.files;
-    if (!esi_program_path(path))
-        return "/proc/self";
-    if (!version->is_builtin)
-        snprintf(strrchr(path, '/'), FILE_BYTES - ESI_PROGRAM_PATH_BYTES, "/fd/%d",
-                 files->all[files->count - 1].fd);
-    return path;
+    const int fd =
+        version->is_builtin ? open(ESI_PROGRAM_PATH, O_RDONLY | O_CLOEXEC) : files->all[files->count - 1].fd;
+    es_err error = ES_OK;
+    if (fd < 0 || !layout_send_descriptor(socket, fd))
+        error = es_fail(ES_EOS, "the file of version %s cannot be passed to engset-types: %s", version->name,
+                        strerrordesc_np(*es_errno()));
+    if (version->is_builtin && fd >= 0)
+        close(fd);
+    return error;
+}
+
+static es_err layout_start(const char *program, const struct esi_version *older,
+                           const struct esi_version *newer, es_child *out)
+{
+    int ends[2];
+    es_err error = es_stream_pair(ends);
+    if (error != ES_OK)
+        return error;
+    (void)fcntl(ends[1], F_SETFL, 0); /* es_child_start() wants a descriptor that blocks */
+    error = layout_send_file(ends[0], older);
+    if (error == ES_OK)
+        error = layout_send_file(ends[0], newer);
+    if (error == ES_OK)
+        error = es_child_start(&(es_child_options){.program = program,
+                                                   .arguments = (const char *const[]){"-", "-", NULL},
+                                                   .input = ES_CHILD_FD(ends[1]),
+                                                   .output = ES_CHILD_PIPE,
+                                                   .stop_signal = SIGKILL,
+                                                   .limits = &(es_child_limit){RLIMIT_CORE, 0, 0},
+                                                   .limit_count = 1},
+                               out);
+    es_close(ends[0]);
+    es_close(ends[1]);
+    return error;
 }
 
 static es_err report_read(struct report *report, int fd, int64_t deadline_ns)
@@ -76,19 +124,10 @@ static es_err report_read(struct report *report, int fd, int64_t deadline_ns)
 static es_err layout_run(const char *program, const struct esi_version *older,
                          const struct esi_version *newer, struct report *report)
 {
-    char paths[2][FILE_BYTES];
-    const char *const arguments[] = {layout_path(older, paths[0]), layout_path(newer, paths[1]), NULL};
     const int64_t deadline_ns = es_now_ns() + RUN_S * ESI_NS_PER_S;
     es_child child;
     int status = 0;
-    es_err error = es_child_start(&(es_child_options){.program = program,
-                                                      .arguments = arguments,
-                                                      .input = ES_CHILD_NULL,
-                                                      .output = ES_CHILD_PIPE,
-                                                      .stop_signal = SIGKILL,
-                                                      .limits = &(es_child_limit){RLIMIT_CORE, 0, 0},
-                                                      .limit_count = 1},
-                                  &child);
+    es_err error = layout_start(program, older, newer, &child);
     if (error != ES_OK)
         return error;
     if ((error = report_read(report, child.output, deadline_ns)) != ES_OK)

@@ -165,13 +165,13 @@ static es_err probe_check_status(int status, const char *output)
 static es_err probe_once(const es_release_options *release, const char *version, const char *hash,
                          int64_t limit_ms)
 {
-    char program[ESI_PROGRAM_PATH_BYTES], variable[PATH_MAX + 160], output[2 * OUTPUT_BYTES + 1];
+    char variable[PATH_MAX + 160], output[2 * OUTPUT_BYTES + 1];
     es_child child;
     int status = 0;
-    if (!esi_program_path(program))
+    if (!esi_program_has_path())
         return es_fail(ES_EOS, "/proc/self cannot be read: mount /proc");
     snprintf(variable, sizeof variable, "ES_PROBE=%s/%s/%s", hash, version, release->folder);
-    es_err error = es_child_start(&(es_child_options){.program = program,
+    es_err error = es_child_start(&(es_child_options){.program = ESI_PROGRAM_PATH,
                                                       .name = "engset-probe",
                                                       .environment = (const char *const[]){variable, NULL},
                                                       .input = ES_CHILD_NULL,
