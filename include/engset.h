@@ -26,6 +26,7 @@
 #include <engset/port.h>
 #include <engset/blocking.h>
 #include <engset/child.h>
+#include <engset/os_signal.h>
 #include <engset/file.h>
 #include <engset/resolve.h>
 #include <engset/rights.h>

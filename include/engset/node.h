@@ -61,10 +61,10 @@ typedef struct es_args {
  * is therefore 0, and the log says so. A program of ES_APPLICATION_MAIN() ends with status 1 in that case.
  *
  * SIGTERM and SIGINT stop the node in order, with status 0; a second one stops it at once. SIGPIPE, SIGHUP
- * and SIGUSR1 have no effect. This holds for each signal unless the program has set another action, or was
- * started with the signal ignored, as a shell does with SIGINT for `program &` in a script. With ES_SIM=SEED
- * in the environment the node runs simulated: in one thread, in an order that the seed decides, with a
- * virtual clock.
+ * and SIGUSR1 do not stop it: see engset/os_signal.h. This holds for each signal unless the program has set
+ * another action, or was started with the signal ignored, as a shell does with SIGINT for `program &` in a
+ * script. With ES_SIM=SEED in the environment the node runs simulated: in one thread, in an order that the
+ * seed decides, with a virtual clock.
  *
  * Call from: a thread that is not a process. Source: OTP init, Go's main. */
 ES_API int es_run(void (*first)(void *), void *argument, const es_options *options);

@@ -8,6 +8,8 @@ module_sources = files(
   'schedule/deadline.c', 'schedule/timer.c', 'schedule/wait.c', 'schedule/leave.c', 'schedule/no_stack.c', 'schedule/runnable.c', 'schedule/signal_mask.c', 'schedule/state.c', 'schedule/steal.c', 'schedule/wake.c', 'schedule/watchdog.c', 'schedule/worker.c',
   'schedule/active_time.c', 'schedule/blocked_calls.c', 'schedule/default_stack.c', 'schedule/library_wait.c',
   'schedule/retire.c', 'schedule/stranded.c', 'schedule/blocking_section.c',
+  # OS signals as messages
+  'node/os_signal.c', 'libc/signalfd.c',
   # a message's way, from who sends it to who receives it
   'mailbox/batch.c', 'mailbox/binaries.c', 'mailbox/mailbox.c', 'mailbox/hand.c', 'mailbox/send_wait.c', 'mailbox/message.c', 'mailbox/quarantine.c', 'mailbox/receive.c', 'mailbox/references.c', 'mailbox/room.c', 'mailbox/send.c', 'mailbox/signal.c', 'mailbox/trap.c',
   'mailbox/typed.c',

@@ -122,6 +122,9 @@ module_compiler_tests += 'blocking_block'
 module_thread_tests += ['thread_limits', 'blocking_block', 'blocking_server', 'blocking_stress']
 module_tests += ['fork', 'marked']
 
+module_tests += 'os_signal'
+module_thread_tests += 'os_signal'
+
 # Compiled as distributions do it.
 foreach level : ['2', '3']
   crash_libc_program = executable('test_story_crash_libc_' + level, 'crash_libc.c',

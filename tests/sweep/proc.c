@@ -597,6 +597,12 @@ SWEEP(es_cooperate, KEEPS_BLOCKS)
         EXPECT(es_cooperate("libcmocka") == ES_OK);
 }
 
+SWEEP(es_os_signal_subscribe, 0)
+{
+    if (!went_well(TRY(es_os_signal_subscribe(SIGUSR2))))
+        EXPECT(es_os_signal_subscribe(SIGUSR2) == ES_OK);
+}
+
 SWEEP(es_node_info_get, TAKES_NOTHING)
 {
     es_node_info info;

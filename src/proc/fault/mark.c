@@ -19,6 +19,7 @@
 #include "proc/libc/closes.h"
 #include "proc/libc/free_checks.h"
 #include "proc/libc/lookups.h"
+#include "proc/libc/signalfd.h"
 #include "proc/libc/sort.h"
 #include "proc/libc/stdio_checks.h"
 #include "proc/libc/texts.h"
@@ -26,9 +27,9 @@
 #include "proc/libc/tokens.h"
 
 /* For all code in which a fault ends only its process. */
-static const struct esi_import *const tables[] = {esi_assert_imports, esi_lookup_imports, esi_sort_imports,
-                                                  esi_stdio_imports,  esi_text_imports,   esi_time_imports,
-                                                  esi_token_imports};
+static const struct esi_import *const tables[] = {esi_assert_imports, esi_lookup_imports,  esi_sort_imports,
+                                                  esi_stdio_imports,  esi_text_imports,    esi_time_imports,
+                                                  esi_token_imports,  esi_signalfd_imports};
 
 void (*_Atomic esi_module_marked_hook)(void);
 

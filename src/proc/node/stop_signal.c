@@ -7,6 +7,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <unistd.h>
+#include "proc/node/os_signal.h"
 
 /* The real errno: it belongs to the handler's thread, which does not change during the handler. */
 #undef errno
@@ -39,6 +40,13 @@ static void stop_signal_does_nothing(int number)
     (void)number;
 }
 
+static sighandler_t stop_signal_handler_of(int index)
+{
+    if (index < STOPS)
+        return stops;
+    return numbers[index] == SIGPIPE ? stop_signal_does_nothing : esi_os_signal_handler;
+}
+
 void esi_stop_signal_start(void (*stop)(void))
 {
     const int once = getpid() == 1 ? 0 : (int)SA_RESETHAND;
@@ -46,8 +54,8 @@ void esi_stop_signal_start(void (*stop)(void))
     is_started = true;
     was_told[0] = was_told[1] = false;
     for (int i = 0; i < NUMBERS; i++) {
-        struct sigaction now, ours = {.sa_handler = i < STOPS ? stops : stop_signal_does_nothing,
-                                      .sa_flags = SA_RESTART | (i < STOPS ? once : 0)};
+        struct sigaction now,
+            ours = {.sa_handler = stop_signal_handler_of(i), .sa_flags = SA_RESTART | (i < STOPS ? once : 0)};
         is_ours[i] = sigaction(numbers[i], NULL, &now) == 0 && now.sa_handler == SIG_DFL &&
                      sigaction(numbers[i], &ours, NULL) == 0;
     }
@@ -71,7 +79,7 @@ void esi_stop_signal_end(void)
     for (int i = 0; i < NUMBERS; i++) {
         struct sigaction now, usual = {.sa_handler = SIG_DFL};
         if (is_ours[i] && sigaction(numbers[i], NULL, &now) == 0 &&
-            (now.sa_handler == stops || now.sa_handler == stop_signal_does_nothing))
+            now.sa_handler == stop_signal_handler_of(i))
             sigaction(numbers[i], &usual, NULL);
         is_ours[i] = false;
     }

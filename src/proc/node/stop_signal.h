@@ -1,6 +1,7 @@
 /* proc/node/stop_signal.h - OS signals while a node runs. SIGTERM and SIGINT stop the node in order; a second
- * signal of the same number ends the OS process at once. SIGPIPE, SIGHUP and SIGUSR1 do nothing. A signal
- * for which the program has set an action keeps that action. Source: OTP's erl_signal_server for SIGTERM. */
+ * signal of the same number ends the OS process at once. SIGPIPE does nothing, and SIGHUP and SIGUSR1 go to
+ * os_signal.h. A signal for which the program has set an action keeps that action. Source: OTP's
+ * erl_signal_server for SIGTERM. */
 #ifndef PROC_NODE_STOP_SIGNAL_H
 #define PROC_NODE_STOP_SIGNAL_H
 

@@ -28,7 +28,8 @@
  *
  * The watchdog also ensures that a worker reads the poller while others compute, it finds a successor for a
  * thread that retires (retire.h), and it checks for cycles of waiting processes after a process has run. Now and
- * then it compares the rights of the threads (proc/node/rights_check.h).
+ * then it compares the rights of the threads (proc/node/rights_check.h). It also sends the messages for OS
+ * signals (proc/node/os_signal.h).
  *
  * In a simulated world it only reports a process that has kept the world, and its clock, from advancing for a
  * second of real time. */
@@ -52,6 +53,7 @@
 #include "proc/fault/lock_wait.h"
 #include "proc/node/attach.h"
 #include "proc/node/rights_check.h"
+#include "proc/node/os_signal.h"
 #include "proc/process/cycle.h"
 #include "proc/process/label.h"
 #include "proc/fault/place.h"
@@ -662,6 +664,7 @@ static void watchdog_main(void *argument)
     while (!atomic_load_explicit(&dog.is_stopping, memory_order_acquire)) {
         if (atomic_exchange(&dog.wants_update, false) && dog.attach)
             dog.attach->update(atomic_exchange(&dog.is_signalled, false));
+        esi_os_signals_deliver();
         const bool is_busy = look_at_all();
         if (is_busy || somebody_is_awake())
             quiet = 0;
@@ -762,6 +765,7 @@ es_err esi_watchdog_start(void)
     dog.attach = esi_node.is_sim ? NULL : esi_attach_hooks;
     dog.is_signalled = false;
     esi_outside_signal_hook = watchdog_on_signal;
+    esi_os_signals_start(esi_watchdog_wake);
     const char *mark = dog.attach ? dog.attach->start() : NULL;
     sigset_t unblocked;
     sigemptyset(&unblocked);
@@ -784,6 +788,7 @@ void esi_watchdog_stop(void)
         watchdog_end_simulated();
     esi_park_wake(&dog.park);
     esi_thread_join(&dog.thread);
+    esi_os_signals_stop();
     if (dog.attach)
         dog.attach->stop();
     if (esi_node.is_sim)

@@ -1,0 +1,9 @@
+/* proc/libc/signalfd.h - replaces signalfd(), to warn a process whose descriptor will not get its signals. */
+#ifndef PROC_LIBC_SIGNALFD_H
+#define PROC_LIBC_SIGNALFD_H
+
+#include "platform/imports.h"
+
+extern const struct esi_import esi_signalfd_imports[];
+
+#endif
