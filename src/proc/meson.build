@@ -8,6 +8,8 @@ module_sources = files(
   'schedule/deadline.c', 'schedule/timer.c', 'schedule/wait.c', 'schedule/leave.c', 'schedule/no_stack.c', 'schedule/runnable.c', 'schedule/signal_mask.c', 'schedule/state.c', 'schedule/steal.c', 'schedule/wake.c', 'schedule/watchdog.c', 'schedule/worker.c',
   'schedule/active_time.c', 'schedule/blocked_calls.c', 'schedule/default_stack.c', 'schedule/library_wait.c',
   'schedule/retire.c', 'schedule/stranded.c', 'schedule/blocking_section.c',
+  # when no thread is left
+  'schedule/no_thread.c', 'node/main_thread.c',
   # OS signals as messages
   'node/os_signal.c', 'libc/signalfd.c',
   # a message's way, from who sends it to who receives it

@@ -42,6 +42,9 @@ if jansson.found()
   test('observe/doctor', observe_python,
     args: [files('test_doctor.py'), engset_command, troubled, get_option('b_sanitize') == 'none' ? '100000' : '500'],
     depends: engset_observe, kwargs: observe_test + {'timeout': 600})
+  test('observe/no_thread', observe_python,
+    args: [files('test_no_thread.py'), engset_command, executable('blockers', 'fixtures/blockers.c', kwargs: observe_fixture)],
+    depends: engset_observe, kwargs: observe_test)
   observe_guards = executable('guards', 'fixtures/guards.c', c_args: consumer_cflags,
     dependencies: module_dependencies[module_names[-1]], override_options: unoptimized)
   test('observe/guards', observe_python, args: [files('test_guards.py'), engset_command, observe_guards],

@@ -4,7 +4,10 @@
  *
  * These threads have a descriptor table of their own. So they work when the program has used up its
  * descriptors, and a forked child inherits no socket. For the same reason they must not log or send, and no
- * descriptor of the node can wake them: they check for its stop every TICK_MS. */
+ * descriptor of the node can wake them: they check for its stop every TICK_MS.
+ *
+ * If the OS refuses a thread for a connection, the listener serves that connection itself. If it refuses the
+ * listener's, the main thread is the listener, with the node's descriptors, and also runs the queries. */
 #include "observe/attach/listener.h"
 
 #include <endian.h>
@@ -21,8 +24,10 @@
 #include "platform/random.h"
 #include "platform/sanitize.h"
 #include "platform/thread.h"
+#include "platform/thread_clock.h"
 #include "platform/valgrind.h"
 #include "proc/node/attach.h"
+#include "proc/node/main_thread.h"
 #include "term/external.h"
 
 enum { TICK_MS = 100, LINGER_MS = 2000, PACKET_MS = 30000, BACKLOG = 64 };
@@ -35,7 +40,12 @@ struct attached {
 
 static struct esi_thread listener_thread;
 static bool has_thread;
-static _Atomic(bool) is_stopping;
+static _Atomic(bool) has_main_thread, is_stopping;
+
+static bool listener_must_end(void)
+{
+    return is_stopping || (has_main_thread && esi_main_thread_is_needed());
+}
 
 static uint64_t deadline_after(uint64_t ms)
 {
@@ -55,7 +65,8 @@ static bool socket_transfer(int fd, short direction, void *bytes, size_t size, u
         if (count > 0) {
             at += count;
             size -= (size_t)count;
-        } else if (count == 0 || errno != EAGAIN || is_stopping || esi_clock_now_ns() >= deadline_ns) {
+        } else if (count == 0 || errno != EAGAIN || listener_must_end() ||
+                   esi_clock_now_ns() >= deadline_ns) {
             return false;
         } else {
             socket_is_ready(fd, direction, TICK_MS);
@@ -112,20 +123,25 @@ static bool attached_serve_one(const struct attached *a)
     return is_sent;
 }
 
-static void attached_main(void *argument)
+/* `counted_ns` belongs to the calling thread: esi_query_count_cpu(). */
+static void attached_serve(const struct attached *a, int64_t *counted_ns)
 {
-    const struct attached *a = argument;
     uint8_t empty_map[] = {ESI_EXTERNAL_VERSION, ESI_EXT_MAP, 0, 0, 0, 0};
-    int64_t counted_ns = 0;
     if (socket_send(a->fd, (struct esi_etf_packet){empty_map, sizeof empty_map}))
-        while (!is_stopping && attached_serve_one(a))
-            esi_query_count_cpu(&counted_ns);
+        while (!listener_must_end() && attached_serve_one(a))
+            esi_query_count_cpu(counted_ns);
     esi_session_close(a->session);
     close(a->fd);
 }
 
+static void attached_main(void *argument)
+{
+    int64_t counted_ns = 0;
+    attached_serve(argument, &counted_ns);
+}
+
 /* Returns NULL, or why the peer is refused. */
-static const char *attached_start(struct attached all[ESI_WATCHERS_MAX], int fd)
+static const char *attached_start(struct attached all[ESI_WATCHERS_MAX], int fd, int64_t *counted_ns)
 {
     char name[64];
     struct ucred peer;
@@ -140,12 +156,15 @@ static const char *attached_start(struct attached all[ESI_WATCHERS_MAX], int fd)
             return ESI_TOO_MANY_WATCHERS;
     (void)snprintf(name, sizeof name, "user %u, OS process %d", (unsigned)peer.uid, (int)peer.pid);
     a->fd = fd;
-    refusal = esi_session_open(name, ES_NO_PID, &a->session);
-    if (refusal || esi_thread_open(attached_main, a, "engset-socket", NULL, &a->thread) == ES_OK)
+    refusal = has_main_thread ? esi_session_open_here(name, fd, &a->session)
+                              : esi_session_open(name, ES_NO_PID, &a->session);
+    if (refusal)
         return refusal;
-    esi_session_close(a->session);
-    a->session = NULL;
-    return "the node cannot start a thread: see its ulimit -u and pids.max";
+    if (has_main_thread || esi_thread_open(attached_main, a, "engset-socket", NULL, &a->thread) != ES_OK) {
+        attached_serve(a, counted_ns);
+        a->session = NULL;
+    }
+    return NULL;
 }
 
 /* ---- the listener ---- */
@@ -156,7 +175,7 @@ static int listener_open(void)
     char name[ESI_THREAD_NAME_BYTES];
     struct sockaddr_un address;
     /* These tools assume that all threads have one descriptor table. */
-    if (!ESI_TSAN && !esi_valgrind_is_running())
+    if (!has_main_thread && !ESI_TSAN && !esi_valgrind_is_running())
         (void)close_range(STDERR_FILENO + 1, ~0u, CLOSE_RANGE_UNSHARE); /* else the table stays shared */
     (void)snprintf(name, sizeof name, ESI_ATTACH_LISTENER "%08x", (unsigned)esi_random_u64());
     const socklen_t size = esi_attach_address(name, &address);
@@ -168,14 +187,14 @@ static int listener_open(void)
     return -1;
 }
 
-static void listener_accept(int listener, struct attached all[ESI_WATCHERS_MAX])
+static void listener_accept(int listener, struct attached all[ESI_WATCHERS_MAX], int64_t *counted_ns)
 {
     const int fd = accept4(listener, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
     if (fd < 0) {
         socket_is_ready(-1, 0, TICK_MS); /* pauses, since the listener stays ready */
         return;
     }
-    const char *refusal = attached_start(all, fd);
+    const char *refusal = attached_start(all, fd, counted_ns);
     if (refusal) {
         socket_refuse(fd, refusal); /* it fits into the buffer of a new socket */
         close(fd);
@@ -193,18 +212,18 @@ static bool listener_has_watchers(const struct attached all[ESI_WATCHERS_MAX])
 static void listener_main(void *unused)
 {
     struct attached all[ESI_WATCHERS_MAX] = {0};
-    int64_t counted_ns = 0;
+    int64_t counted_ns = has_main_thread ? esi_thread_cpu_ns(esi_thread_id()) : 0;
     (void)unused;
     const int fd = listener_open();
     if (fd < 0)
         return;
-    for (uint64_t end_ns = deadline_after(LINGER_MS); !is_stopping;) {
+    for (uint64_t end_ns = deadline_after(LINGER_MS); !listener_must_end();) {
         const bool is_called = socket_is_ready(fd, POLLIN, TICK_MS);
         for (int i = 0; i < ESI_WATCHERS_MAX; i++)
             if (all[i].session && pthread_tryjoin_np(all[i].thread.handle, NULL) == 0)
                 all[i].session = NULL;
         if (is_called)
-            listener_accept(fd, all);
+            listener_accept(fd, all, &counted_ns);
         esi_query_count_cpu(&counted_ns);
         if (listener_has_watchers(all))
             end_ns = deadline_after(LINGER_MS);
@@ -218,10 +237,27 @@ static void listener_main(void *unused)
     esi_watchdog_request_update(); /* frees the sessions */
 }
 
+/* The thread's name, which shows the address meanwhile, is also that of the OS process. */
+static void listener_main_borrowed(void *unused)
+{
+    char name[ESI_THREAD_NAME_BYTES];
+    if (pthread_getname_np(pthread_self(), name, sizeof name) == 0) {
+        listener_main(unused);
+        (void)pthread_setname_np(pthread_self(), name); /* it has had that name */
+    }
+    has_main_thread = false;
+}
+
 void esi_attach_listener_start(void)
 {
-    if (!has_thread || pthread_tryjoin_np(listener_thread.handle, NULL) == 0)
-        has_thread = esi_thread_open(listener_main, NULL, "engset-listen", NULL, &listener_thread) == ES_OK;
+    if (has_main_thread || (has_thread && pthread_tryjoin_np(listener_thread.handle, NULL) != 0))
+        return;
+    has_thread = esi_thread_open(listener_main, NULL, "engset-listen", NULL, &listener_thread) == ES_OK;
+    if (has_thread)
+        return;
+    has_main_thread = true; /* before that thread reads it */
+    if (!esi_main_thread_lend(listener_main_borrowed, NULL))
+        has_main_thread = false;
 }
 
 void esi_attach_listener_stop(void)

@@ -14,6 +14,10 @@ struct esi_session;
  * the watcher has attached by pid. Any thread. */
 const char *esi_session_open(const char *watcher, es_pid relay, struct esi_session **out);
 
+/* The same for a session without a thread, whose queries run in esi_session_take(). A hang-up of `socket` cancels
+ * them. Call from: the lent main thread (proc/node/main_thread.h). */
+const char *esi_session_open_here(const char *watcher, int socket, struct esi_session **out);
+
 /* Cancels the query that runs. Does not wait. Any thread. */
 void esi_session_close(struct esi_session *session);
 

@@ -10,6 +10,7 @@
 #include "observe/descriptors.h"
 #include "observe/doctor/diagnose.h"
 #include "platform/stack.h"
+#include "proc/schedule/no_thread.h"
 #include "proc/schedule/worker.h"
 #include "term/atom.h"
 
@@ -51,6 +52,19 @@ static void limit_check(struct esi_finding *finding, const char *what, int64_t u
     esi_finding_end(finding, 1, advice, subcommand, "");
 }
 
+static void threads_check(struct esi_finding *finding, const es_node_info *node)
+{
+    if (esi_no_thread_now() != ESI_NO_THREAD_REFUSED || !esi_finding_begin(finding, "limit"))
+        return;
+    esi_finding_print(finding, "The node has %d worker threads, and the OS refuses another: %s.",
+                      node->threads, ESI_NO_THREAD_OS_LIMITS);
+    esi_finding_end(
+        finding, 1,
+        "Each process that blocks or spins takes one. Use ES_COOPERATE or es_cooperate(), or raise "
+        "that limit.",
+        "top", "");
+}
+
 void esi_doctor_report_limits(struct esi_finding *finding)
 {
     es_node_info node;
@@ -66,6 +80,7 @@ void esi_doctor_report_limits(struct esi_finding *finding)
                 "Each process that blocks or spins takes one. Without them it stops a scheduler. See "
                 "ES_SPARE_THREADS.",
                 "top");
+    threads_check(finding, &node);
     size_t guards, guards_max;
     esi_stack_guard_counts(&guards, &guards_max);
     limit_check(finding, "stack guards, which vm.max_map_count limits", (int64_t)guards, (int64_t)guards_max,

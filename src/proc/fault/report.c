@@ -18,6 +18,7 @@
 #include "proc/node/hooks.h"
 #include "proc/process/label.h"
 #include "proc/schedule/retire.h"
+#include "proc/schedule/no_thread.h"
 #include "term/print.h"
 
 enum { ANCESTORS_SHOWN = 5, WAITING_SHOWN = 3, FRAMES_SHOWN = 4, TOLD_SHOWN = 3, COUNTED_MAX = 10000 };
@@ -677,6 +678,30 @@ static void add_whereabouts(struct esi_report_text *r, const struct esi_long_run
     }
 }
 
+static const char *long_run_hint(const struct esi_long_run *run)
+{
+    if (esi_node.is_sim)
+        return "the simulated world and its clock stand still for it; es_sleep(), es_wait_fd() and their "
+               "like "
+               "take no real time";
+    if (esi_node.is_driven)
+        return "the program's loop and all processes wait for it; es_yield(), es_wait_fd() and their like "
+               "let "
+               "them run";
+    const enum esi_no_thread shortage = esi_no_thread_now();
+    if (shortage == ESI_NO_THREAD_SPARE_LIMIT)
+        return "no thread is left for other processes; use ES_COOPERATE or es_cooperate(), or raise "
+               "ES_SPARE_THREADS";
+    if (shortage == ESI_NO_THREAD_REFUSED)
+        return "no thread is left for other processes; use ES_COOPERATE or es_cooperate(), or raise "
+               "RLIMIT_NPROC or pids.max";
+    if (run->place && run->place[0])
+        return "nothing is broken; es_wait_fd() and its like wait without a thread";
+    if (run->pc)
+        return "nothing is broken; es_yield() in the loop keeps it on one thread";
+    return "nothing is broken; whether it computes or is blocked is not known";
+}
+
 void esi_report_long_run(const struct esi_long_run *run)
 {
     if (!esi_report_text_is_admitted())
@@ -698,16 +723,7 @@ void esi_report_long_run(const struct esi_long_run *run)
         esi_text_str(text, " in use)");
         esi_report_text_finish(r, "moved");
     }
-    esi_report_text_say(
-        r, "hint",
-        esi_node.is_sim ? "the simulated world and its clock stand still for it; es_sleep(), es_wait_fd() "
-                          "and their like take no real time"
-        : esi_node.is_driven
-            ? "the program's loop and all processes wait for it; es_yield(), es_wait_fd() and their like let "
-              "them run"
-        : run->place && run->place[0] ? "nothing is broken; es_wait_fd() and its like wait without a thread"
-        : run->pc                     ? "nothing is broken; es_yield() in the loop keeps it on one thread"
-                                      : "nothing is broken; whether it computes or is blocked is not known");
+    esi_report_text_say(r, "hint", long_run_hint(run));
     esi_report_text_publish(r);
 }
 

@@ -9,7 +9,8 @@
 struct esi_attach_hooks {
     /* The watchdog starts. Returns the name of its thread, which then takes the kill signal; or NULL. */
     const char *(*start)(void);
-    /* That signal has come, or an update was requested. The watchdog; must be short. */
+    /* That signal has come, or an update was requested; also at each tick while the main thread is lent
+     * (main_thread.h). The watchdog; must be short. */
     void (*update)(bool is_signalled);
     /* The processes and the watchdog have ended. The rest of the node still exists. */
     void (*stop)(void);

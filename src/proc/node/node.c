@@ -29,6 +29,7 @@
 #include "proc/fault/fault.h"
 #include "proc/node/fork.h"
 #include "proc/node/hooks.h"
+#include "proc/node/main_thread.h"
 #include "proc/mailbox/quarantine.h"
 #include "proc/schedule/default_stack.h"
 #include "proc/schedule/loop.h"
@@ -531,6 +532,11 @@ static bool is_first_told(void)
     return true;
 }
 
+static bool node_needs_main_thread(void)
+{
+    return esi_ends.first_is_gone || run.is_told_to_stop;
+}
+
 /* Waits until the first process has ended, or until an OS signal ends the node. */
 static void node_wait_for_the_end(void)
 {
@@ -540,6 +546,7 @@ static void node_wait_for_the_end(void)
         if (atomic_load_explicit(&run.is_told_to_stop, memory_order_acquire) && !is_first_told())
             return;
         (void)sem_wait(&esi_ends.ended); /* a signal may interrupt it */
+        esi_main_thread_work();
     }
 }
 
@@ -555,7 +562,9 @@ static int run_node(void (*first)(void *), void *argument, const es_options *opt
         esi_last_printf("engset: the node cannot start: %s\n", why_not_up(error));
         return MISUSED;
     }
+    esi_main_thread_open(node_needs_main_thread);
     node_wait_for_the_end();
+    esi_main_thread_close();
     node_become(ESI_NODE_STOPPING);
     node_stop(STOP_POLITE_MS);
     if (!esi_node.is_sim)

@@ -53,6 +53,7 @@
 #include "proc/fault/lock_wait.h"
 #include "proc/node/attach.h"
 #include "proc/node/rights_check.h"
+#include "proc/node/main_thread.h"
 #include "proc/node/os_signal.h"
 #include "proc/process/cycle.h"
 #include "proc/process/label.h"
@@ -60,6 +61,7 @@
 #include "proc/fault/report.h"
 #include "proc/schedule/active_time.h"
 #include "proc/schedule/blocked_calls.h"
+#include "proc/schedule/no_thread.h"
 #include "proc/schedule/placement.h"
 #include "proc/schedule/scheduler.h"
 #include "proc/schedule/stranded.h"
@@ -662,11 +664,11 @@ static void watchdog_main(void *argument)
     dog.quick_checks = 0;
     esi_rights_check_init(esi_clock_now_ns());
     while (!atomic_load_explicit(&dog.is_stopping, memory_order_acquire)) {
-        if (atomic_exchange(&dog.wants_update, false) && dog.attach)
+        if ((atomic_exchange(&dog.wants_update, false) || esi_main_thread_is_lent()) && dog.attach)
             dog.attach->update(atomic_exchange(&dog.is_signalled, false));
         esi_os_signals_deliver();
         const bool is_busy = look_at_all();
-        if (is_busy || somebody_is_awake())
+        if (is_busy || somebody_is_awake() || esi_main_thread_is_lent())
             quiet = 0;
         else
             quiet++;
@@ -765,6 +767,7 @@ es_err esi_watchdog_start(void)
     dog.attach = esi_node.is_sim ? NULL : esi_attach_hooks;
     dog.is_signalled = false;
     esi_outside_signal_hook = watchdog_on_signal;
+    esi_no_thread_reset();
     esi_os_signals_start(esi_watchdog_wake);
     const char *mark = dog.attach ? dog.attach->start() : NULL;
     sigset_t unblocked;

@@ -27,6 +27,7 @@
 #include "proc/process/end.h"
 #include "proc/fault/fault.h"
 #include "proc/schedule/blocking_section.h"
+#include "proc/schedule/no_thread.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/scheduler.h"
 
@@ -347,9 +348,16 @@ void esi_worker_end_turn(struct esi_worker *w)
                                             memory_order_relaxed);
 }
 
+/* Under the node's lock, after take_spare() has failed. Stranded workers keep their slots. */
+static enum esi_no_thread why_no_spare(void)
+{
+    return esi_spares_are_at_limit() || free_slot() < 0 ? ESI_NO_THREAD_SPARE_LIMIT : ESI_NO_THREAD_REFUSED;
+}
+
 bool esi_worker_hand_over(struct esi_worker *w)
 {
     bool done = false;
+    enum esi_no_thread failure = ESI_NO_THREAD_NONE;
     struct esi_scheduler *scheduler = NULL;
     pthread_mutex_lock(&w->handover);
     const enum esi_lost lost = atomic_load_explicit(&w->lost, memory_order_relaxed);
@@ -368,6 +376,7 @@ bool esi_worker_hand_over(struct esi_worker *w)
             if (scheduler) {
                 atomic_store_explicit(&scheduler->holder, w, memory_order_release);
                 open_to_others(scheduler);
+                failure = why_no_spare();
             }
             atomic_store_explicit(&w->lost, ESI_LOST_NOT, memory_order_release);
         }
@@ -379,6 +388,8 @@ bool esi_worker_hand_over(struct esi_worker *w)
         w->may_be_lowered = true;
     }
     pthread_mutex_unlock(&w->handover);
+    if (failure != ESI_NO_THREAD_NONE)
+        esi_no_thread_report(failure);
     return done;
 }
 

@@ -1,0 +1,108 @@
+#!/usr/bin/env python3
+"""test_no_thread.py ENGSET BLOCKERS - a node that has no thread left says so, and can be watched."""
+import fcntl
+import os
+import signal
+import sys
+import termios
+import unittest
+
+from support import PATIENCE_S, Connection, Node, listener, soon, threads
+
+ENGSET, BLOCKERS = map(os.path.abspath, sys.argv[1:3])
+LONG_MS = 600000  # far more than the test may take
+ERROR = 'no thread is left, so a scheduler stands still'
+
+
+class NoThread(unittest.TestCase):
+    def start(self, *commands, **env):
+        self.node = self.enterContext(Node(BLOCKERS, env={**os.environ, **env}))
+        self.tell(*commands)
+
+    def tell(self, *commands):
+        for command in commands:
+            print(command, file=self.node.process.stdin, flush=True)
+            self.assertEqual(self.node.process.stdout.readline(), 'ready\n')
+
+    def logs(self, limit):
+        """The hand-over has failed at each tick for a second when E0120 comes."""
+        soon(lambda: ERROR in self.node.log() and 'no thread is left for other processes' in self.node.log())
+        error, = (line for line in self.node.log().splitlines() if ERROR in line)
+        hint = [line for line in self.node.log().splitlines() if 'for other processes' in line][0]
+        for text in limit, 'ES_COOPERATE', 'es_cooperate()':
+            self.assertIn(text, error)
+            self.assertIn(text, hint)
+        return error
+
+    def answers(self, connection):
+        self.assertEqual(connection.query('overview')['os_pid'], self.node.pid)
+
+    def test_the_limit_of_spare_threads_is_logged_once(self):
+        self.start('block', ES_SPARE_THREADS='3')
+        self.assertIn('all 3 spare threads', self.logs('ES_SPARE_THREADS'))
+
+    def test_the_limit_of_the_os_is_logged_once_by_a_logger_without_a_thread(self):
+        self.start('limit', 'block')
+        self.logs('RLIMIT_NPROC')
+        self.assertNotIn('nothing is broken', self.node.log())
+        self.assertNotIn('es-log', threads(self.node.pid))
+
+    def test_enough_threads_are_no_error(self):
+        self.start('block')
+        soon(lambda: 'nothing is broken' in self.node.log())
+        self.assertNotIn('no thread', self.node.log())
+
+    def test_the_commands_attach_and_doctor_names_the_limit(self):
+        self.start('limit', 'block')
+        soon(lambda: ERROR in self.node.log())
+        self.assertIn('the OS refuses another: RLIMIT_NPROC', ' '.join(self.node.engset(ENGSET, 'doctor').stdout.split()))
+        self.assertIn('first', self.node.engset(ENGSET, 'ps').stdout)
+        soon(lambda: not listener(self.node.pid))
+        self.assertEqual(threads(self.node.pid)['blockers'], self.node.pid)
+        self.assertEqual(self.node.engset(ENGSET, 'stop').returncode, 0)
+        self.assertEqual(self.node.process.wait(PATIENCE_S), 0)
+
+    def test_a_listener_that_has_its_thread_serves_a_watcher_that_gets_none(self):
+        self.start()
+        with Connection(self.node.pid) as first:
+            self.answers(first)
+            self.tell('limit')
+            with Connection(self.node.pid) as second:
+                self.answers(second)
+                self.answers(first)
+                self.node.process.send_signal(signal.SIGTERM)
+                self.assertEqual(self.node.process.wait(PATIENCE_S), 0)
+
+    def test_a_query_ends_when_its_watcher_has_gone(self):
+        self.start('limit')
+        with Connection(self.node.pid) as connection:
+            connection.send('doctor', duration_ms=LONG_MS)
+        with Connection(self.node.pid) as connection:
+            self.answers(connection)
+
+    def test_the_node_stops_during_a_query(self):
+        for stop in lambda: self.tell('end'), lambda: self.node.process.send_signal(signal.SIGTERM):
+            self.start('limit')
+            with Connection(self.node.pid) as connection:
+                self.answers(connection)
+                connection.send('doctor', duration_ms=LONG_MS)
+                soon(lambda: not unread_bytes(connection))
+                stop()
+                self.assertEqual(self.node.process.wait(PATIENCE_S), 0)
+
+    def test_several_watchers_attach_again_when_there_are_threads(self):
+        self.start('limit')
+        self.node.query('overview')
+        self.tell('unlimit')
+        soon(lambda: not listener(self.node.pid))
+        with Connection(self.node.pid) as first, Connection(self.node.pid) as second:
+            self.answers(first)
+            self.answers(second)
+
+
+def unread_bytes(connection):
+    return int.from_bytes(fcntl.ioctl(connection.socket, termios.TIOCOUTQ, bytes(4)), sys.byteorder)
+
+
+if __name__ == '__main__':
+    unittest.main(argv=[sys.argv[0], *sys.argv[3:]])
