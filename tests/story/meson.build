@@ -122,8 +122,8 @@ module_compiler_tests += 'blocking_block'
 module_thread_tests += ['thread_limits', 'blocking_block', 'blocking_server', 'blocking_stress']
 module_tests += ['fork', 'marked']
 
-module_tests += 'os_signal'
-module_thread_tests += 'os_signal'
+module_tests += ['os_signal', 'thread_priority']
+module_thread_tests += ['os_signal', 'thread_priority']
 
 # Compiled as distributions do it.
 foreach level : ['2', '3']

@@ -48,9 +48,10 @@ bool esi_retire_hand_over(struct esi_worker *w)
         return true;
     }
     if (w->retire_tries == PATIENT_TRIES)
-        esi_log(ESI_LOG_WARNING,
-                "a thread that may own a library's lock goes on running processes until another "
-                "one can be started: see RLIMIT_NPROC (ulimit -u), pids.max and `engset doctor`");
+        esi_log(
+            ESI_LOG_WARNING,
+            "a thread that may own a library's lock, or has a low priority, goes on running processes "
+            "until another one can be started: see RLIMIT_NPROC (ulimit -u), pids.max and `engset doctor`");
     w->retire_retry_ns = esi_clock_now_ns() + RETRY_NS;
     return false;
 }

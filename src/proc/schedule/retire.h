@@ -1,4 +1,5 @@
-/* proc/schedule/retire.h - takes a worker thread out of service, because it may own a lock for ever.
+/* proc/schedule/retire.h - takes a worker thread out of service, because it may own a lock for ever, or because its
+ * priority cannot be restored.
  *
  * A recursive lock would let each later process on that thread into half-changed data. So the thread runs only
  * the processes that cannot go on elsewhere: those of es_pin(), and those that wait below foreign code. It

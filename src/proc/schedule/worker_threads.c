@@ -28,6 +28,7 @@
 #include "proc/fault/fault.h"
 #include "proc/schedule/blocking_section.h"
 #include "proc/schedule/no_thread.h"
+#include "proc/schedule/retire.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/scheduler.h"
 
@@ -212,15 +213,15 @@ void esi_worker_lend_to_wanting(struct esi_worker *w)
         esi_park_wake(&borrower->park);
 }
 
-static void restore_priority(struct esi_worker *w)
+/* False: the OS refuses, because the program has given up a right since the priority was lowered. */
+static bool restore_priority(struct esi_worker *w)
 {
     pthread_mutex_lock(&w->handover);
     w->may_be_lowered = false;
-    if (w->priority_before.is_lowered) {
-        esi_thread_restore_priority(w->tid, &w->priority_before);
-        w->priority_before.is_lowered = false;
-    }
+    const bool is_restored = esi_thread_restore_priority(w->tid, &w->priority_before);
+    w->priority_before.is_lowered = false;
     pthread_mutex_unlock(&w->handover);
+    return is_restored;
 }
 
 enum { SPARES_KEPT = 2 };
@@ -247,7 +248,9 @@ static bool retire(struct esi_worker *w, int32_t kept)
 
 static void join_spares(struct esi_worker *w)
 {
-    restore_priority(w); /* first: with a low one it would hold the lock, or a scheduler, for long */
+    /* First: with a low priority it would hold the lock, or a scheduler, for long. */
+    if (!restore_priority(w))
+        esi_retire_begin(w);
     pthread_mutex_lock(&esi_node.lock);
     /* After a spurious wake-up the worker comes here again and may have been lent a scheduler since. If it
      * joined the list then, it would be lent a second one. */
@@ -273,6 +276,8 @@ static void take_lent(struct esi_worker *w)
 void esi_worker_wait_among_spares(struct esi_worker *w)
 {
     join_spares(w);
+    if (w->is_retiring) /* it goes on in esi_worker_wait_to_retire() */
+        return;
     if (!esi_park_wait(&w->park, esi_clock_now_ns() + SPARE_LINGERS_NS) && retire(w, SPARES_KEPT))
         return;
     take_lent(w);
