@@ -119,8 +119,11 @@ es_err esi_descriptor_wait(struct esi_process *self, struct esi_descriptor *d, u
 
 /* ---------------------------------------------------------------- waiting for several */
 
+/* 0: the poller has no such event. As poll(2), it reports an error or a hang-up without being asked. */
 static uint32_t wanted_for(int events)
 {
+    if (!(events & ~(POLLERR | POLLHUP | POLLNVAL)))
+        return ESI_POLL_ERROR | ESI_POLL_HANGUP;
     return (events & (POLLIN | POLLRDNORM) ? ESI_POLL_IN : 0u) |
            (events & (POLLOUT | POLLWRNORM) ? ESI_POLL_OUT : 0u);
 }

@@ -34,7 +34,7 @@ ES_CHECKED es_err esi_fds_watch(struct esi_process *self, const struct pollfd *f
 void esi_fds_wait(struct esi_process *self, uint64_t until_ns);
 void esi_fds_unwatch(struct esi_process *self);
 
-/* Is each of them to be read or written? Other events do not end a wait. */
+/* Is each of them to be read or written, or only watched for its end? Other events do not end a wait. */
 bool esi_fds_are_watchable(const struct pollfd *fds, size_t count);
 
 /* Calls `ready(tag)` each time `fd` may be ready for `wanted` (as above), until it returns true. It is

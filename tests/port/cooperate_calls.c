@@ -282,6 +282,32 @@ LIBRARY_STORY(a_poll_tells_which_descriptor_is_ready)
     close(other_pair[1]);
 }
 
+/* A relay whose buffer is full asks for no event of that side. */
+static void polls_for_no_event(void)
+{
+    struct pollfd fds[] = {{other_pair[0], 0, 0}, {pair[0], POLLIN, 0}};
+    EXPECT(LIB.poll(fds, 2, -1) == 1);
+    EXPECT(fds[1].revents == POLLIN);
+}
+
+static void polls_for_a_hang_up(void)
+{
+    struct pollfd one = {.fd = other_pair[0]};
+    EXPECT(LIB.poll(&one, 1, -1) == 1);
+    EXPECT(one.revents == POLLHUP);
+}
+
+LIBRARY_STORY(an_entry_without_events_takes_no_thread_and_tells_of_a_hang_up)
+{
+    EXPECT(pipe(other_pair) == 0);
+    EXPECT(write(other_pair[1], "x", 1) == 1);
+    expect_woken(polls_for_no_event);
+    const es_pid pid = start_waiting(polls_for_a_hang_up);
+    close(other_pair[1]);
+    wait_for_end(pid);
+    close(other_pair[0]);
+}
+
 LIBRARY_STORY(polls_and_sleeps_last_their_time)
 {
     const struct timespec limit = {.tv_nsec = LIMIT_MS * 1000000L};
@@ -318,6 +344,7 @@ int main(void)
         cmocka_unit_test(connect_and_accept_give_the_results_of_blocking_calls),
         cmocka_unit_test(a_connect_waits_for_space_in_the_queue_of_a_unix_socket),
         cmocka_unit_test(a_poll_tells_which_descriptor_is_ready),
+        cmocka_unit_test(an_entry_without_events_takes_no_thread_and_tells_of_a_hang_up),
         cmocka_unit_test(polls_and_sleeps_last_their_time),
     };
     return cmocka_run_group_tests(tests, name_libraries, NULL);

@@ -1,7 +1,7 @@
 /* poll.c - poll(2), select(2) and epoll_wait(2) of a library that es_cooperate() has named.
  *
  * A call that sets a signal mask blocks the thread: the library waits for a signal of that thread. So does one with
- * a descriptor that is to be neither read nor written: the node's poller has no such events. */
+ * a descriptor that is watched only for POLLPRI or POLLRDHUP: the node's poller has no such events. */
 #include <alloca.h>
 #include <string.h>
 #include <sys/epoll.h>
