@@ -131,6 +131,7 @@ if jansson.found()
 endif
 
 subdir('deploy')
+subdir('from_threads')
 subdir('kv')
 
 # Three versions of a module: docs/tutorial/13-upgrade.md. tests/upgrade/test_command.py runs them.
