@@ -54,9 +54,13 @@ static ESI_CHECK_CODE int closes_close(int fd)
     return ((__typeof__(close) *)original_close)(fd);
 }
 
+/* Only other libraries call this one (stdio_checks.c). They may hold a lock, so a bad pointer must end the node. */
 ESI_CHECK_CODE int esi_closes_fclose(FILE *file)
 {
-    esi_closes_note(file->_fileno);
+    const uint32_t before = esi_uninterrupted_begin();
+    const int fd = file->_fileno;
+    esi_uninterrupted_end(before);
+    esi_closes_note(fd);
     return ((int (*)(FILE *))original_fclose)(file);
 }
 
