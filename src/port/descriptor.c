@@ -170,8 +170,12 @@ es_err esi_descriptor_watch_once(struct esi_descriptor *d)
     }
     if (!interest)
         return ES_OK;
+    const bool is_new = !d->is_in_poller;
     d->is_in_poller = true;
-    es_err error = esi_poller_modify(esi_node.poller, d->fd, interest, esi_descriptor_tag(d));
+    es_err error =
+        is_new ? esi_poller_add(esi_node.poller, d->fd, interest, esi_descriptor_tag(d)) : ES_EEXIST;
+    if (error == ES_EEXIST)
+        error = esi_poller_modify(esi_node.poller, d->fd, interest, esi_descriptor_tag(d));
     return error == ES_ENOTFOUND ? esi_poller_add(esi_node.poller, d->fd, interest, esi_descriptor_tag(d))
                                  : error;
 }
