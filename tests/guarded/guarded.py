@@ -62,7 +62,7 @@ def check_correct(build: faults.Build) -> list[str]:
 
     def check(name: str) -> str:
         done = build.run(correct, name, MODULE=str(module), ES_REPORTS='1')
-        is_reported = re.search(r'^  error ', done.stderr, re.M) and name != 'after_an_overflow'
+        is_reported = re.search(r'^  error ', done.stderr, re.M) and not name.startswith('after_an_overflow')
         return f'{name}: {done.stdout}{done.stderr[:1500]}' if done.stdout != 'returned\n' or is_reported else ''
 
     return [fault for fault in source_tree.in_parallel(check, names) if fault]

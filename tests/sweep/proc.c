@@ -1,6 +1,7 @@
 /* proc.c - the sweep over engset/proc.h, engset/receive.h, engset/struct.h and engset/mark.h. node.c has the
  * calls for the node itself. */
 #include "sweep.h"
+#include <dlfcn.h>
 #include <poll.h>
 #include <unistd.h>
 
@@ -615,6 +616,11 @@ static const char a_module;
 SWEEP(esi_module_mark, TAKES_NOTHING)
 {
     TRY_VOID(esi_module_mark(&a_module, ESI_MARK_FLAGS));
+}
+
+SWEEP(esi_module_cooperate, TAKES_NOTHING)
+{
+    TRY_VOID(esi_module_cooperate(dlsym(RTLD_DEFAULT, "cmocka_set_test_filter")));
 }
 
 SWEEP(esi_guarded_attach, TAKES_NOTHING)
