@@ -97,7 +97,7 @@ ES_END_DECLS
     static const es_service_spec service##_spec = {__VA_ARGS__};                 \
     static void service##_main(es_term args);                                    \
     const es_behaviour service = {#service, service##_main, 0, &service##_spec}; \
-    ESI_PART_OF(service, ESI_PART_POOL)                                          \
+    ESI_PART_OF(service, ESI_PART_SERVICE)                                       \
     ESI_CLOSES(service)                                                          \
     static void service##_main(es_term args)                                     \
     {                                                                            \
