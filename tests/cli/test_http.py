@@ -124,6 +124,7 @@ class Service(test_new.Installed):
                          [{'text': "é'", 'integer': -2**63, 'absent': None, 'real': 0.1, 'truth': True}])
         self.assertEqual(self.expect('GET /test/values?text=', 200)[0]['text'], '')
         self.expect('GET /test/values?text=%FF', 400)
+        self.expect('GET /test/values?text=a%00b', 400)
         self.assertEqual(self.sql(200, 'SELECT sum(price) AS total FROM items'), [{'total': 0}])
         for wrong in 'SELECT absent FROM items', 'SELECT 1; SELECT 2', 'SELECT id FROM items WHERE id = $1':
             self.assertNotIn('absent', self.sql(500, wrong)['error'])

@@ -247,14 +247,25 @@ static void daemon_stop(void *daemon)
     MHD_stop_daemon(daemon);
 }
 
+/* %00 would end a string early. It becomes a byte that matches no route and is not UTF-8. */
+static size_t url_unescape(void *context, struct MHD_Connection *http, char *text)
+{
+    (void)context, (void)http;
+    const size_t size = MHD_http_unescape(text);
+    for (char *zero; (zero = memchr(text, 0, size));)
+        *zero = '\xff';
+    return size;
+}
+
 /* Returns a daemon that the caller owns until it ends. It works on a copy of `fd`. NULL: errno gives the cause. */
 static struct MHD_Daemon *daemon_start(struct connection *self, int fd)
 {
     es_address peer;
     if (es_peer_address(fd, &peer) != ES_OK)
         es_exit(es_am_normal); /* the client has left */
-    struct MHD_Daemon *daemon = MHD_start_daemon(MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET, 0, NULL, NULL,
-                                                 connection_on_request, self, MHD_OPTION_END);
+    struct MHD_Daemon *daemon =
+        MHD_start_daemon(MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET, 0, NULL, NULL, connection_on_request, self,
+                         MHD_OPTION_UNESCAPE_CALLBACK, url_unescape, NULL, MHD_OPTION_END);
     if (!daemon)
         return NULL;
     if (es_own(daemon, daemon_stop) != ES_OK) {

@@ -15,7 +15,8 @@ extern const struct schema {
  *
  *     json_t *rows = database_query(request, "SELECT name FROM items WHERE price < $1", 100);
  *
- * The further arguments are bound to $1, $2 and so on: integers, doubles, bools, strings, or the atom null.
+ * The further arguments are bound to $1, $2 and so on: integers, doubles, bools, strings, or the atom null. A string
+ * must not be NULL. PostgreSQL gives a numeric that is no integer, such as that of avg(), as a string.
  * A query that fails does not return. It ends the request with this status:
  *
  *   400  a value does not fit its column, or a string is not UTF-8
