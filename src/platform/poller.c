@@ -263,8 +263,9 @@ static int wait_in_epoll(struct esi_poller *poller, uint64_t deadline_ns, struct
     int before = errno;
     esi_assert(max > 0);
     int count = wait_until(poller, deadline_ns, raw, max < EVENTS_AT_ONCE ? max : EVENTS_AT_ONCE);
-    if (count < 0)
-        esi_assert(errno == EINTR);
+    if (count < 0 && errno != EINTR)
+        esi_panic(__FILE__, __LINE__,
+                  "the program has closed the node's own descriptors: close all only before its start");
     int written = 0;
     for (int i = 0; i < count; i++) {
         if (raw[i].data.ptr == &poller->alarm_fd)

@@ -7,6 +7,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <unistd.h>
+#include "proc/node/fork.h"
 #include "proc/node/os_signal.h"
 
 /* The real errno: it belongs to the handler's thread, which does not change during the handler. */
@@ -28,6 +29,11 @@ static void stops(int number)
 {
     int before = errno;
     int i = number == numbers[0] ? 0 : 1;
+    if (esi_fork_is_copy()) { /* it has no node to stop */
+        signal(number, SIG_DFL);
+        raise(number);
+        return;
+    }
     if (was_told[i])
         _exit(128 + number);
     was_told[i] = true;

@@ -9,9 +9,9 @@
 #define LASTS_NS  ESI_NS_PER_S
 #define REPEAT_NS (60 * ESI_NS_PER_S)
 
-#define CURES                                                                                                \
-    "Let blocking calls wait without a thread: ES_COOPERATE; in the program's source, es_cooperate() for a " \
-    "library. Or raise "
+#define CURES                                                                                             \
+    "Let calls for sockets wait without a thread: ES_COOPERATE; in the program's source, es_cooperate() " \
+    "for a library. engset doctor names the calls that block. Or raise "
 
 static struct {
     _Atomic(enum esi_no_thread) cause;
