@@ -4,8 +4,8 @@
 
 #include <errno.h>
 #include <pthread.h>
-#include <unistd.h>
 #include "platform/sanitize.h"
+#include "platform/thread.h"
 #include "platform/valgrind.h"
 #include "proc/schedule/worker.h"
 
@@ -17,7 +17,7 @@ struct retry {
 static void *retry_main(void *argument)
 {
     const struct retry *retry = argument;
-    if (close_range(STDERR_FILENO + 1, ~0u, CLOSE_RANGE_UNSHARE) == 0)
+    if (esi_thread_unshare_descriptors())
         retry->reader(retry->context);
     return NULL;
 }

@@ -79,6 +79,22 @@ void esi_thread_altstack_remove(struct esi_altstack *altstack)
     altstack->mapping = NULL;
 }
 
+/* ---- the table of descriptors ---- */
+
+static __thread bool has_own_descriptors __attribute__((tls_model("initial-exec")));
+
+bool esi_thread_unshare_descriptors(void)
+{
+    const bool is_done = close_range(STDERR_FILENO + 1, ~0u, CLOSE_RANGE_UNSHARE) == 0;
+    has_own_descriptors |= is_done;
+    return is_done;
+}
+
+bool esi_thread_has_own_descriptors(void)
+{
+    return has_own_descriptors;
+}
+
 /* ---- threads ---- */
 
 /* Lives on the opener's stack until the thread has posted `ready`. */
@@ -86,6 +102,7 @@ struct opening {
     void (*run)(void *argument);
     void *argument;
     const char *name;
+    bool has_own_descriptors;
     es_err err;
     sem_t ready;
 };
@@ -97,6 +114,7 @@ static void *thread_main(void *given)
     void *argument = opening->argument;
     struct esi_altstack altstack;
     char name[16];
+    has_own_descriptors = opening->has_own_descriptors;
     snprintf(name, sizeof name, "%s", opening->name);
     (void)pthread_setname_np(pthread_self(), name); /* only for display */
     es_err err = esi_thread_altstack_install(&altstack);
@@ -133,6 +151,7 @@ static es_err thread_start(struct opening opening, const sigset_t *unblocked,
 {
     sigset_t mask, before;
     pthread_t handle;
+    opening.has_own_descriptors = has_own_descriptors;
     sem_init(&opening.ready, 0, 0);
     /* A thread starts with its maker's mask: so no signal can arrive before it has its own. */
     mask_for(unblocked, &mask);

@@ -73,4 +73,11 @@ enum esi_thread_state esi_thread_state_of(pid_t tid);
  * the call. False also if this cannot be found out. */
 bool esi_thread_waits_in_futex(pid_t tid);
 
+/* Gives the calling thread a table of descriptors of its own, with only the first three. The threads that it opens
+ * share that one. False: the kernel has refused. */
+bool esi_thread_unshare_descriptors(void);
+
+/* Does a number mean another descriptor in this thread than in the node? Async-signal-safe. */
+bool esi_thread_has_own_descriptors(void);
+
 #endif

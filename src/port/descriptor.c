@@ -313,6 +313,13 @@ static void after_close(void)
 
 /* ---------------------------------------------------------------- the hooks of proc/process/fd_claim.h */
 
+/* relaxed: a wait that begins at this moment meets a close in any case. */
+static bool claim_is_awaited(int fd)
+{
+    const struct esi_descriptor *d = esi_descriptor_find(fd);
+    return d && atomic_load_explicit(&d->waiter_count, memory_order_relaxed) > 0;
+}
+
 static void claim_closing(int fd)
 {
     struct esi_descriptor *d = esi_descriptor_find(fd);
@@ -363,6 +370,9 @@ __attribute__((constructor(150))) static void descriptor_register(void)
     esi_descriptor_hooks.ready = descriptor_ready;
     esi_descriptor_hooks.closing = before_close;
     esi_descriptor_hooks.closed = after_close;
-    esi_claim_hooks = (struct esi_claim_hooks){
-        .closing = claim_closing, .owned = claim_owned, .unwatch = claim_unwatch, .gone = claim_gone};
+    esi_claim_hooks = (struct esi_claim_hooks){.closing = claim_closing,
+                                               .is_awaited = claim_is_awaited,
+                                               .owned = claim_owned,
+                                               .unwatch = claim_unwatch,
+                                               .gone = claim_gone};
 }

@@ -196,6 +196,14 @@ void esi_fds_wait(struct esi_process *self, uint64_t until_ns)
     }
 }
 
+bool esi_fds_was_closed(struct esi_process *self, int fd)
+{
+    struct esi_fd_waiter *w = fd < 0 ? NULL : waiter_find(self, fd);
+    struct esi_descriptor *d;
+    /* The record learns of a plain close(2) when it is next asked for. */
+    return w && esi_descriptor_make(fd, &d) == ES_OK && fd_look(w) == ES_ECLOSED;
+}
+
 void esi_fds_unwatch(struct esi_process *self)
 {
     for (struct esi_fd_waiter *w; (w = waiter_after(self, -1));) {
@@ -324,8 +332,7 @@ static int fds_mark_closed(struct esi_process *self, struct pollfd *fds, size_t 
 {
     int closed = 0;
     for (size_t i = 0; i < count; i++) {
-        struct esi_fd_waiter *w = fds[i].fd < 0 ? NULL : waiter_find(self, fds[i].fd);
-        fds[i].revents = w && fd_look(w) == ES_ECLOSED ? POLLNVAL : 0;
+        fds[i].revents = esi_fds_was_closed(self, fds[i].fd) ? POLLNVAL : 0;
         closed += fds[i].revents != 0;
     }
     return closed;

@@ -34,6 +34,9 @@ ES_CHECKED es_err esi_fds_watch(struct esi_process *self, const struct pollfd *f
 void esi_fds_wait(struct esi_process *self, uint64_t until_ns);
 void esi_fds_unwatch(struct esi_process *self);
 
+/* Has `fd` been closed since the first step? Call it before the third. */
+bool esi_fds_was_closed(struct esi_process *self, int fd);
+
 /* Is each of them to be read or written, or only watched for its end? Other events do not end a wait. */
 bool esi_fds_are_watchable(const struct pollfd *fds, size_t count);
 

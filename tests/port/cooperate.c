@@ -1,6 +1,7 @@
 /* cooperate.c - proves which libraries es_cooperate() takes, and in which thread they wait and go on. */
 #include <dlfcn.h>
 #include "cooperating.h"
+#include "proc/fault/module_kind.h"
 #include "proc/schedule/schedule.h"
 
 static int (*volatile asking)(int fd);
@@ -77,6 +78,8 @@ static void test_what_cannot_cooperate_is_refused_with_the_cause(void **state)
     expect_refused("libssl.so.3", ES_EINVAL, "OpenSSL");
     expect_refused("libcrypto", ES_EINVAL, "OpenSSL");
     assert_int_equal(es_cooperate("libwaiting_plain.so"), ES_OK);
+    assert_true(esi_library_has_name("libldap-2.5.so.0", "libldap"));
+    assert_false(esi_library_has_name("libcurl-gnutls.so.4", "libcurl"));
 }
 
 LIBRARY_STORY(a_named_library_waits_and_another_one_blocks)
@@ -141,8 +144,30 @@ static int asks_once(int fd)
     return pthread_once(&once, asks_at_first_use);
 }
 
+static int asks_under_the_mutex_of_another_library(int fd)
+{
+    return library_unnamed()->relay_under_lock(LIB.ask, fd);
+}
+
+static int asks_under_the_stream_lock_of_another_library(int fd)
+{
+    return library_unnamed()->relay_under_stream_lock(LIB.ask, fd);
+}
+
+static int asks_under_a_stream_lock(int fd)
+{
+    flockfile(stdin);
+    EXPECT(ftrylockfile(stdin) == 0);
+    funlockfile(stdin);
+    const int code = LIB.ask(fd);
+    funlockfile(stdin);
+    return code;
+}
+
 static int asks_after_a_lock(int fd)
 {
+    flockfile(stdin);
+    funlockfile(stdin);
     pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
     pthread_mutex_lock(&lock);
     EXPECT(pthread_mutex_trylock(&lock) == EBUSY);
@@ -156,6 +181,9 @@ LIBRARY_STORY(a_wait_blocks_the_thread_only_while_the_process_holds_a_lock)
     expect_it_blocks(asks_under_a_mutex);
     expect_it_blocks(asks_under_the_second_of_two_locks);
     expect_it_blocks(asks_once);
+    expect_it_blocks(asks_under_the_mutex_of_another_library);
+    expect_it_blocks(asks_under_the_stream_lock_of_another_library);
+    expect_it_blocks(asks_under_a_stream_lock);
     expect_it_waits(asks_after_a_lock);
 }
 

@@ -75,7 +75,10 @@ static void polls(void)
 {
     struct pollfd one = {.fd = pair[0], .events = POLLIN};
     EXPECT(LIB.poll(&one, 1, -1) == 1);
-    EXPECT(one.revents == (POLLERR | POLLHUP));
+    EXPECT(one.revents == (POLLIN | POLLERR | POLLHUP));
+    int error = 0;
+    EXPECT(LIB.getsockopt(pair[0], SOL_SOCKET, SO_ERROR, &error, &(socklen_t){sizeof error}) == 0);
+    EXPECT(error == ECONNRESET);
     EXPECT(LIB.recv(pair[0], &one, 1, MSG_DONTWAIT) == -1 && errno == ECONNRESET);
 }
 

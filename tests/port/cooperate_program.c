@@ -1,6 +1,8 @@
 /* cooperate_program.c - proves ES_COOPERATE, in a program that has the runtime in its own module. */
 #include <netdb.h>
 #include <netinet/in.h>
+#include <signal.h>
+#include <sys/wait.h>
 #include "cooperating.h"
 #include "port/cooperate/wait.h"
 
@@ -59,6 +61,43 @@ LIBRARY_STORY(a_process_that_is_killed_ends_in_the_call)
     expect_it_ends_in_the_call(reads);
     expect_it_ends_in_the_call(polls);
     expect_it_ends_in_the_call(sleeps);
+}
+
+static void reads_in_vain(void)
+{
+    char byte;
+    EXPECT(read(pair[0], &byte, 1) == -1 && errno == EBADF);
+}
+
+LIBRARY_STORY(after_a_close_a_waiting_read_takes_nothing_from_the_next_socket_of_that_number)
+{
+    char byte;
+    EXPECT(socketpair(AF_UNIX, SOCK_STREAM, 0, pair) == 0);
+    const int number = pair[0], peer = pair[1];
+    const es_pid stale = start_waiting(reads_in_vain);
+    EXPECT(close(number) == 0);
+    EXPECT(socketpair(AF_UNIX, SOCK_STREAM, 0, pair) == 0);
+    EXPECT(pair[0] == number);
+    const es_pid reader = start_waiting(reads);
+    EXPECT(write(pair[1], "xy", 2) == 2);
+    wait_for_end(stale);
+    wait_for_end(reader);
+    EXPECT(recv(pair[0], &byte, 1, MSG_DONTWAIT) == 1);
+    close(peer);
+    close(pair[0]);
+    close(pair[1]);
+}
+
+LIBRARY_STORY(a_child_of_fork_ends_at_sigterm)
+{
+    int status = 0;
+    const pid_t child = fork();
+    if (child == 0) {
+        raise(SIGTERM);
+        _exit(0);
+    }
+    EXPECT(waitpid(child, &status, 0) == child);
+    EXPECT(WIFSIGNALED(status) && WTERMSIG(status) == SIGTERM);
 }
 
 /* ---- lookups ---- */
@@ -125,6 +164,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_calls_of_the_program_wait_without_a_thread),
         cmocka_unit_test(a_process_that_is_killed_ends_in_the_call),
+        cmocka_unit_test(after_a_close_a_waiting_read_takes_nothing_from_the_next_socket_of_that_number),
+        cmocka_unit_test(a_child_of_fork_ends_at_sigterm),
         cmocka_unit_test(a_name_is_looked_up_in_another_thread_and_an_address_at_once),
         cmocka_unit_test(a_kill_does_not_wait_for_the_name_server),
     };

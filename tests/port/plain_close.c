@@ -6,6 +6,7 @@
 #include <unistd.h>
 #include "closing_library.h"
 #include "expect.h"
+#include "platform/thread.h"
 #include "proc/process/process.h"
 #include "proc/schedule/schedule.h"
 #include "streams.h"
@@ -163,6 +164,33 @@ REAL_STORY(a_close_in_a_child_does_not_count, 1, "")
     }
 }
 
+static void closes_in_its_table(void *unused)
+{
+    (void)unused;
+    close(number);
+}
+
+/* As the threads do that serve the commands. */
+static void unshares_and_closes(void *unused)
+{
+    struct esi_thread thread;
+    if (!esi_thread_unshare_descriptors())
+        return;
+    closes_in_its_table(unused);
+    if (EXPECT(esi_thread_open(closes_in_its_table, NULL, "test", NULL, &thread) == ES_OK))
+        pthread_join(thread.handle, NULL);
+}
+
+REAL_STORY(a_close_in_a_thread_with_a_table_of_its_own_does_not_count, 1, "")
+{
+    struct esi_thread thread;
+    const es_pid owner = owner_start(own_root, NULL);
+    if (EXPECT(esi_thread_open(unshares_and_closes, NULL, "test", NULL, &thread) == ES_OK))
+        pthread_join(thread.handle, NULL);
+    owner_end(owner);
+    EXPECT(!is_open(number));
+}
+
 REAL_STORY(a_number_stays_owned_when_dup2_gives_it_another_file, 1, "")
 {
     const es_pid owner = owner_start(own_used_connection, NULL);
@@ -269,6 +297,7 @@ int main(void)
         cmocka_unit_test(the_end_spares_the_next_descriptor_after_a_close_that_went_unnoticed),
         cmocka_unit_test(a_close_by_another_process_counts_too),
         cmocka_unit_test(a_close_in_a_child_does_not_count),
+        cmocka_unit_test(a_close_in_a_thread_with_a_table_of_its_own_does_not_count),
         cmocka_unit_test(a_number_stays_owned_when_dup2_gives_it_another_file),
         cmocka_unit_test(the_last_process_that_owns_a_descriptor_is_its_only_owner),
         cmocka_unit_test(a_close_after_a_hand_over_counts_for_the_new_owner),

@@ -3,6 +3,7 @@
 
 #include <ctype.h>
 #include <errno.h>
+#include <stdio.h>
 
 #ifdef HAS_THREAD_LOCAL
 static __thread volatile int call_count;
@@ -54,6 +55,22 @@ static int relay(int (*other)(int fd), int fd)
     return code;
 }
 
+static int relay_under_lock(int (*other)(int fd), int fd)
+{
+    pthread_mutex_lock(&lock);
+    const int code = other(fd);
+    pthread_mutex_unlock(&lock);
+    return code;
+}
+
+static int relay_under_stream_lock(int (*other)(int fd), int fd)
+{
+    flockfile(stdin);
+    const int code = other(fd);
+    funlockfile(stdin);
+    return code;
+}
+
 #define ENTRY(name) .name = name,
 static const struct waiting_library table = {
     WAITING_IMPORTS(ENTRY).ask = ask,
@@ -61,6 +78,8 @@ static const struct waiting_library table = {
     .ask_under_lock = ask_under_lock,
     .insist = insist,
     .relay = relay,
+    .relay_under_lock = relay_under_lock,
+    .relay_under_stream_lock = relay_under_stream_lock,
 };
 
 __attribute__((visibility("default"))) const struct waiting_library *LIBRARY(void)

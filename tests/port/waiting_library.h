@@ -14,7 +14,7 @@
 /* clang-format off */
 #define WAITING_IMPORTS(X) \
     X(read) X(readv) X(write) X(writev) X(recv) X(recvfrom) X(recvmsg) X(send) X(sendto) X(sendmsg) X(connect) \
-    X(accept) X(poll) X(ppoll) X(select) X(pselect) X(epoll_wait) X(sleep) X(usleep) X(nanosleep) X(clock_nanosleep)
+    X(accept) X(getsockopt) X(poll) X(ppoll) X(select) X(pselect) X(epoll_wait) X(sleep) X(usleep) X(nanosleep) X(clock_nanosleep)
 /* clang-format on */
 
 struct waiting_library {
@@ -31,6 +31,8 @@ struct waiting_library {
     void (*insist)(int fd);
     /* Calls `ask(fd)` from a frame of its own. */
     int (*relay)(int (*ask)(int fd), int fd);
+    int (*relay_under_lock)(int (*ask)(int fd), int fd);
+    int (*relay_under_stream_lock)(int (*ask)(int fd), int fd);
 };
 
 /* Not variables: the program would get a copy, with the addresses that the loader has stored. */

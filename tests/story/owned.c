@@ -1,6 +1,7 @@
 /* owned.c - what a process owns: descriptors, resources, deferred functions, locks, memory and terms. */
 #include <errno.h>
 #include <fcntl.h>
+#include <sys/syscall.h>
 #include <engset.h>
 #include "ending.h"
 #include "os_process.h"
@@ -74,7 +75,7 @@ STORY(only_its_owner_closes_a_descriptor_and_only_once, "")
 STORY(a_close_that_fails_gives_its_cause_and_ends_the_ownership, "")
 {
     int fd = open_high();
-    EXPECT(es_own_fd(fd) == ES_OK && close(fd) == 0);
+    EXPECT(es_own_fd(fd) == ES_OK && syscall(SYS_close, fd) == 0); /* close() would end the ownership */
     EXPECT(es_close(fd) == ES_EOS && errno == EBADF);
     EXPECT_IN(es_last_detail(), strerror(EBADF));
     EXPECT(es_close(fd) == ES_ENOTFOUND);

@@ -176,7 +176,7 @@ static int listener_open(void)
     struct sockaddr_un address;
     /* These tools assume that all threads have one descriptor table. */
     if (!has_main_thread && !ESI_TSAN && !esi_valgrind_is_running())
-        (void)close_range(STDERR_FILENO + 1, ~0u, CLOSE_RANGE_UNSHARE); /* else the table stays shared */
+        (void)esi_thread_unshare_descriptors(); /* else the table stays shared */
     (void)snprintf(name, sizeof name, ESI_ATTACH_LISTENER "%08x", (unsigned)esi_random_u64());
     const socklen_t size = esi_attach_address(name, &address);
     const int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);

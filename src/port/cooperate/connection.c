@@ -25,8 +25,8 @@ static int connect_until_done(int fd, const struct sockaddr *address, socklen_t 
             return is_queue_full ? EAGAIN : EINPROGRESS;
         /* No event tells when the queue of a Unix socket has space again. */
         code = is_queue_full ? esi_cooperate_wait(NULL, 0, MIN(until_ns, esi_clock_now_ns() + ESI_NS_PER_MS))
-                             : esi_cooperate_wait(&(struct pollfd){.fd = fd, .events = POLLOUT}, 1, until_ns);
-        if (code == ECONNRESET)
+                             : esi_cooperate_wait_one(fd, POLLOUT, until_ns);
+        if (code == ECONNRESET || code == EBADF)
             break;
     }
     return code;
@@ -43,7 +43,8 @@ static int connection_connect(int fd, const struct sockaddr *address, socklen_t 
     if (flags < 0 || (flags & O_NONBLOCK) || fcntl(fd, F_SETFL, flags | O_NONBLOCK) != 0)
         return esi_libc.connect(fd, address, size);
     const int code = connect_until_done(fd, address, size);
-    (void)fcntl(fd, F_SETFL, flags); /* it fails only if `fd` was closed */
+    if (code != EBADF)
+        (void)fcntl(fd, F_SETFL, flags); /* it fails only if `fd` was closed */
     *es_errno() = code ? code : saved_errno;
     return code ? -1 : 0;
 }
@@ -64,7 +65,7 @@ static int accept_wait(int fd)
         return code;
     const uint64_t until_ns = esi_cooperate_socket_until(fd, SO_RCVTIMEO);
     do
-        code = esi_cooperate_wait(&one, 1, until_ns);
+        code = esi_cooperate_wait_one(fd, POLLIN, until_ns);
     while (code == 0 && esi_libc.poll(&one, 1, 0) <= 0);
     return code;
 }
@@ -84,7 +85,18 @@ static int connection_accept(int fd, struct sockaddr *address, socklen_t *size)
     return connection_accept4(fd, address, size, 0);
 }
 
+/* A library asks so after a poll has reported an error. */
+static int connection_getsockopt(int fd, int level, int option, void *value, socklen_t *size)
+{
+    const int result = esi_libc.getsockopt(fd, level, option, value, size);
+    const bool is_error = result == 0 && level == SOL_SOCKET && option == SO_ERROR && *size == sizeof(int);
+    if (is_error && esi_library_mode() == ESI_LIBRARY_FAILS)
+        *(int *)value = ECONNRESET;
+    return result;
+}
+
 const struct esi_import esi_connection_imports[] = {
+    ESI_COOPERATE_ROW(getsockopt, connection_getsockopt),
     ESI_COOPERATE_ROW(connect, connection_connect),
     ESI_COOPERATE_ROW(accept, connection_accept),
     ESI_COOPERATE_ROW(accept4, connection_accept4),

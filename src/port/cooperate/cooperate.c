@@ -1,5 +1,5 @@
 /* cooperate.c - es_cooperate() and ES_COOPERATE: finds the modules, and redirects their calls to the other files of
- * this folder. The locks of these modules and of all marked ones are counted from then on. */
+ * this folder. The locks of all loaded modules are counted from then on. */
 #include <dlfcn.h>
 #include <gnu/libc-version.h>
 #include <limits.h>
@@ -71,6 +71,12 @@ static bool loaded_holds(const struct loaded *module, const void *address)
     return dladdr1(address, &info, (void **)&map, RTLD_DL_LINKMAP) && map->l_addr == module->base;
 }
 
+/* The runtime calls these modules, or is one of them. */
+static bool loaded_is_below_us(const struct loaded *module)
+{
+    return loaded_holds(module, tables) || esi_library_is_sanitizer(loaded_file(module));
+}
+
 /* By the first `table_count` of the tables. False: the kernel has refused. */
 static bool loaded_redirect(const struct loaded *module, size_t table_count)
 {
@@ -94,7 +100,7 @@ static bool cooperate_redirect(void)
 {
     bool is_complete = true;
     for (struct loaded module = {0}; loaded_next(&module);) {
-        if (esi_module_has_mark(module.base))
+        if (esi_module_has_mark(module.base) || !loaded_is_below_us(&module))
             is_complete &= loaded_redirect(&module, 1);
     }
     for (struct loaded module = {0}; is_complete && loaded_next(&module);) {

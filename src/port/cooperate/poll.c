@@ -31,7 +31,8 @@ static int poll_hang_up(struct pollfd *fds, nfds_t count)
 {
     int ready = 0;
     for (nfds_t i = 0; i < count; i++) {
-        fds[i].revents = fds[i].fd < 0 ? 0 : POLLERR | POLLHUP;
+        fds[i].revents =
+            (short)(fds[i].fd < 0 ? 0 : POLLERR | POLLHUP | (fds[i].events & (POLLIN | POLLOUT)));
         ready += fds[i].fd >= 0;
     }
     return ready ? ready : esi_cooperate_fail(EINTR);

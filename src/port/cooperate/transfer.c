@@ -87,7 +87,6 @@ static bool transfer_wants_all(const struct transfer *t)
 static ssize_t transfer_run(struct transfer *t)
 {
     const int saved_errno = *es_errno();
-    const struct pollfd one = {.fd = t->fd, .events = t->is_write ? POLLOUT : POLLIN};
     uint64_t until_ns = 0; /* 0: it has not had to wait */
     int code = esi_cooperate_charge(t->fd);
     while (code == 0) {
@@ -102,7 +101,7 @@ static ssize_t transfer_run(struct transfer *t)
         if (!until_ns)
             until_ns = esi_cooperate_socket_until(t->fd, t->is_write ? SO_SNDTIMEO : SO_RCVTIMEO);
         if (code == EAGAIN)
-            code = esi_cooperate_wait(&one, 1, until_ns);
+            code = esi_cooperate_wait_one(t->fd, t->is_write ? POLLOUT : POLLIN, until_ns);
     }
     if (code != 0 && !t->done_bytes)
         return esi_cooperate_fail(code);

@@ -22,7 +22,7 @@ bool esi_libc_calls_find(void)
     return found.read != NULL;
 }
 
-int esi_cooperate_wait(const struct pollfd *fds, size_t count, uint64_t until_ns)
+static int cooperate_wait(const struct pollfd *fds, size_t count, uint64_t until_ns, int code_if_closed)
 {
     if (until_ns != ESI_NO_DEADLINE && esi_clock_now_ns() >= until_ns)
         return EAGAIN;
@@ -33,10 +33,23 @@ int esi_cooperate_wait(const struct pollfd *fds, size_t count, uint64_t until_ns
     if (esi_fds_watch(wait.self, fds, count) != ES_OK)
         until_ns = MIN(until_ns, esi_clock_now_ns() + ESI_NS_PER_MS);
     esi_fds_wait(wait.self, until_ns);
+    const bool is_closed = code_if_closed && esi_fds_was_closed(wait.self, fds->fd);
     esi_fds_unwatch(wait.self);
     const bool is_alive = esi_library_wait_end(&wait);
     *es_errno() = saved_errno;
-    return is_alive ? 0 : ECONNRESET;
+    if (!is_alive)
+        return ECONNRESET;
+    return is_closed ? code_if_closed : 0;
+}
+
+int esi_cooperate_wait(const struct pollfd *fds, size_t count, uint64_t until_ns)
+{
+    return cooperate_wait(fds, count, until_ns, 0);
+}
+
+int esi_cooperate_wait_one(int fd, short events, uint64_t until_ns)
+{
+    return cooperate_wait(&(struct pollfd){.fd = fd, .events = events}, 1, until_ns, EBADF);
 }
 
 int esi_cooperate_charge(int fd)

@@ -24,8 +24,8 @@ extern const struct esi_import esi_connection_imports[], esi_lookup_call_imports
 
 /* clang-format off */
 #define ESI_LIBC_CALLS(X) \
-    X(accept4) X(clock_nanosleep) X(connect) X(epoll_pwait) X(epoll_wait) X(getaddrinfo) X(poll) X(ppoll) X(pselect) \
-    X(read) X(readv) X(recvmsg) X(sendmsg) X(write) X(writev)
+    X(accept4) X(clock_nanosleep) X(connect) X(epoll_pwait) X(epoll_wait) X(getaddrinfo) X(getsockopt) X(poll) \
+    X(ppoll) X(pselect) X(read) X(readv) X(recvmsg) X(sendmsg) X(write) X(writev)
 /* clang-format on */
 
 /* The replacements call libc through these. Where the runtime is linked into a module that cooperates, the plain
@@ -48,6 +48,9 @@ bool esi_libc_calls_find(void);
  *   EAGAIN      that time had come before the call
  *   ECONNRESET  the process is killed */
 int esi_cooperate_wait(const struct pollfd *fds, size_t count, uint64_t until_ns);
+
+/* The same for a call that then uses `fd`. EBADF: it was closed meanwhile, and the number may be another's. */
+int esi_cooperate_wait_one(int fd, short events, uint64_t until_ns);
 
 /* For a call that may wait, and perhaps need not: lets other processes run if the turn of this one is over. A call
  * for a descriptor with O_NONBLOCK is no wait for the library, and does not; `fd` may be -1. Returns 0 or ECONNRESET. */

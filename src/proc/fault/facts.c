@@ -173,13 +173,20 @@ struct esi_fault_found esi_fault_gather(const siginfo_t *info, void *context, st
     return found;
 }
 
+/* With libengset.a the checks lie in the program's module. */
+static bool frame_is_of_runtime(struct esi_frame frame)
+{
+    return esi_module_kind_of(frame_place(frame)) == ESI_MODULE_RUNTIME ||
+           esi_checks_hold(frame_place(frame));
+}
+
 /* A library without the mark calls the runtime's strtok(), and may hold a lock meanwhile. In a guarded build
  * any library, also libc, comes there by malloc(), which counts as libc's. */
 static bool frame_serves_library(struct esi_frame frame, struct esi_stack_span span)
 {
-    if (esi_module_kind_of(frame_place(frame)) != ESI_MODULE_RUNTIME)
+    if (!frame_is_of_runtime(frame))
         return false;
-    while (esi_module_kind_of(frame_place(frame)) == ESI_MODULE_RUNTIME) {
+    while (frame_is_of_runtime(frame)) {
         if (!esi_unwind_step(&frame, span))
             return false;
     }

@@ -95,7 +95,7 @@ static bool is_marked(const struct esi_module *module)
 
 /* A sanitizer's runtime library lies between any function and libc. No code in it waits, or keeps a thread's
  * address over a wait. */
-static bool is_sanitizer(const char *name)
+bool esi_library_is_sanitizer(const char *name)
 {
     static const char *const names[] = {"libasan.", "libubsan.",    "libtsan.",
                                         "liblsan.", "libclang_rt.", "libengset-guarded."};
@@ -115,7 +115,7 @@ static bool holds_libc(const struct esi_module *module)
 static enum esi_module_kind decide_kind(const struct esi_module *module)
 {
     bool is_libc = holds_libc(module) || module->is_loader || strncmp(module->name, "linux-vdso", 10) == 0 ||
-                   is_sanitizer(module->name);
+                   esi_library_is_sanitizer(module->name);
     bool is_runtime = esi_module_holds(module, (uintptr_t)&esi_module_kind_of);
     /* The loader needs a function that it calls to return in the same thread, because it holds a lock owned
      * by that thread. */
@@ -323,7 +323,11 @@ es_err esi_module_kinds_add_cooperating(const char *name)
 bool esi_library_has_name(const char *file, const char *name)
 {
     const size_t length = strlen(name);
-    return strncmp(file, name, length) == 0 && (!file[length] || file[length] == '.' || file[length] == '@');
+    if (strncmp(file, name, length) != 0)
+        return false;
+    const char *rest = file + length;
+    const bool is_version = rest[0] == '-' && rest[1] >= '0' && rest[1] <= '9'; /* "libldap-2.5.so.0" */
+    return !rest[0] || rest[0] == '.' || rest[0] == '@' || is_version;
 }
 
 bool esi_library_cooperates(const char *file)

@@ -47,6 +47,9 @@ es_err esi_module_kinds_add_promise(const char *soname);
 /* The same for es_cooperate(). */
 es_err esi_module_kinds_add_cooperating(const char *name);
 
+/* Is `name` the file of a sanitizer's runtime, or of libengset-guarded? */
+bool esi_library_is_sanitizer(const char *name);
+
 /* Does es_cooperate(name) mean the library with the file name `file`? */
 bool esi_library_has_name(const char *file, const char *name);
 

@@ -8,6 +8,7 @@
 #include <unistd.h>
 #include "base/uninterrupted.h"
 #include "platform/imports.h"
+#include "platform/thread.h"
 #include "proc/libc/check.h"
 #include "proc/process/fd_claim.h"
 
@@ -29,15 +30,22 @@ static void closes_read_pid(void)
     own_pid = getpid();
 }
 
+static bool closes_are_ours(void)
+{
+    return !esi_thread_has_own_descriptors() && (own_pid == 0 || own_pid == getpid());
+}
+
 static bool closes_concern_owner(int fd)
 {
-    return esi_fd_is_claimed(fd) && (own_pid == 0 || own_pid == getpid());
+    return esi_fd_is_claimed(fd) && closes_are_ours();
 }
 
 void esi_closes_note(int fd)
 {
     if (closes_concern_owner(fd))
         esi_fd_void_claim(fd);
+    else if (esi_claim_hooks.is_awaited && esi_claim_hooks.is_awaited(fd) && closes_are_ours())
+        esi_claim_hooks.closing(fd);
 }
 
 void esi_closes_note_replaced(int fd)

@@ -16,7 +16,7 @@ ESI_CHECK_INLINE struct esi_process *lock_holder(void)
     return atomic_load_explicit(&w->current, memory_order_relaxed);
 }
 
-ESI_CHECK_INLINE void lock_count_take(void)
+ESI_CHECK_CODE void esi_lock_count_take(void)
 {
     struct esi_process *self = lock_holder();
     if (self && self->lock_count < ESI_LOCK_COUNT_MAX)
@@ -40,9 +40,12 @@ _Static_assert(thrd_success == 0, "the functions of C11 count as those of pthrea
     X(pthread_mutex_lock) X(pthread_mutex_trylock) X(pthread_mutex_timedlock) X(pthread_mutex_clocklock) \
     X(pthread_rwlock_rdlock) X(pthread_rwlock_tryrdlock) X(pthread_rwlock_timedrdlock) X(pthread_rwlock_clockrdlock) \
     X(pthread_rwlock_wrlock) X(pthread_rwlock_trywrlock) X(pthread_rwlock_timedwrlock) X(pthread_rwlock_clockwrlock) \
-    X(pthread_spin_lock) X(pthread_spin_trylock) X(mtx_lock) X(mtx_trylock) X(mtx_timedlock)
+    X(pthread_spin_lock) X(pthread_spin_trylock) X(mtx_lock) X(mtx_trylock) X(mtx_timedlock) X(ftrylockfile)
 #define RELEASING(X) X(pthread_mutex_unlock) X(pthread_rwlock_unlock) X(pthread_spin_unlock) X(mtx_unlock)
 #define HOLDING(X) X(pthread_once) X(call_once)
+/* These have no result. */
+#define BEGINNING(X) X(flockfile)
+#define ENDING(X) X(funlockfile) X(__cxa_guard_release) X(__cxa_guard_abort)
 /* clang-format on */
 
 #define DEFINE(name, before, after)                                                 \
@@ -54,14 +57,22 @@ _Static_assert(thrd_success == 0, "the functions of C11 count as those of pthrea
         after;                                                                      \
         return result;                                                              \
     }
-#define DEFINE_TAKING(name)    DEFINE(name, , if (result == 0 || result == EOWNERDEAD) lock_count_take())
+#define DEFINE_TAKING(name)    DEFINE(name, , if (result == 0 || result == EOWNERDEAD) esi_lock_count_take())
 #define DEFINE_RELEASING(name) DEFINE(name, , if (result == 0) esi_lock_count_release())
-#define DEFINE_HOLDING(name)   DEFINE(name, lock_count_take(), esi_lock_count_release())
+#define DEFINE_HOLDING(name)   DEFINE(name, esi_lock_count_take(), esi_lock_count_release())
+#define DEFINE_BEGINNING(name) DEFINE(name, , esi_lock_count_take())
+#define DEFINE_ENDING(name)    DEFINE(name, , esi_lock_count_release())
 #define ROW(function) \
     {.name = #function, .replacement = (esi_function *)counted_##function, .original = &original_##function},
 
 TAKING(DEFINE_TAKING)
 RELEASING(DEFINE_RELEASING)
 HOLDING(DEFINE_HOLDING)
+BEGINNING(DEFINE_BEGINNING)
+ENDING(DEFINE_ENDING)
 
-const struct esi_import esi_lock_imports[] = {TAKING(ROW) RELEASING(ROW) HOLDING(ROW){.name = NULL}};
+/* C++ initialises a static variable. Not 0: the caller does so, and others wait for it. */
+DEFINE(__cxa_guard_acquire, , if (result) esi_lock_count_take())
+
+const struct esi_import esi_lock_imports[] = {TAKING(ROW) RELEASING(ROW) HOLDING(ROW) BEGINNING(ROW)
+                                                  ENDING(ROW) ROW(__cxa_guard_acquire){.name = NULL}};

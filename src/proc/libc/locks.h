@@ -1,4 +1,4 @@
-/* proc/libc/locks.h - counts the locks of pthreads and C11 that a process holds.
+/* proc/libc/locks.h - counts the locks of pthreads, C11, stdio and C++ that a process holds.
  *
  * Such a lock belongs to a thread. So a process that holds one must block its thread when a library waits:
  * schedule/library_wait.h. No module calls these replacements before the first es_cooperate(). */
@@ -9,7 +9,8 @@
 
 extern const struct esi_import esi_lock_imports[];
 
-/* The caller gives a lock back. For a module whose calls another table has redirected. Any thread. */
+/* The caller takes a lock, or gives one back. For a module whose calls another table has redirected. Any thread. */
+void esi_lock_count_take(void);
 void esi_lock_count_release(void);
 
 #endif

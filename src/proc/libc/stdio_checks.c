@@ -15,6 +15,7 @@
 #include "proc/libc/check.h"
 #include "proc/libc/closes.h"
 #include "proc/libc/format_checks.h"
+#include "proc/libc/locks.h"
 
 /* clang-format off */
 /* The arguments are a, b, c, d and e. */
@@ -26,7 +27,7 @@
     X(fileno, stream(a)) X(fileno_unlocked, stream(a)) X(fwide, stream(a)) \
     X(feof, stream(a)) X(ferror, stream(a)) X(clearerr, stream(a)) \
     X(feof_unlocked, stream(a)) X(ferror_unlocked, stream(a)) X(clearerr_unlocked, stream(a)) \
-    X(flockfile, stream(a)) X(ftrylockfile, stream(a)) X(funlockfile, stream(a)) \
+    X(flockfile, stream(a); esi_lock_count_take()) X(funlockfile, stream(a); esi_lock_count_release()) \
     X(fseek, stream(a)) X(fseeko, stream(a)) X(fseeko64, stream(a)) X(rewind, stream(a)) \
     X(ftell, stream(a)) X(ftello, stream(a)) X(ftello64, stream(a)) \
     X(fgetpos, stream(a); esi_check_writable(b, sizeof(fpos_t))) X(fgetpos64, stream(a); esi_check_writable(b, sizeof(fpos_t))) \
@@ -189,6 +190,16 @@ ESI_CHECK_INLINE bool is_logged(word priority)
 PLAIN_FUNCTIONS(PLAIN_REPLACEMENT)
 PLAIN_REPLACEMENT(fclose, stream(a); closes(a))
 
+static esi_function *original_ftrylockfile;
+static ESI_CHECK_CODE int checked_ftrylockfile(word file)
+{
+    stream(file);
+    const int result = ((int (*)(word))original_ftrylockfile)(file);
+    if (result == 0)
+        esi_lock_count_take();
+    return result;
+}
+
 #define PARAMETERS_1 word a
 #define PARAMETERS_2 word a, word b
 #define PARAMETERS_3 word a, word b, word c
@@ -226,5 +237,5 @@ FORMAT_FUNCTIONS(FORMAT_REPLACEMENTS)
 #define FCLOSE_ROW \
     {"fclose", (esi_function *)checked_fclose, &original_fclose, NULL, (esi_function *)esi_closes_fclose},
 
-const struct esi_import esi_stdio_imports[] = {FCLOSE_ROW PLAIN_FUNCTIONS(PLAIN_ROW)
+const struct esi_import esi_stdio_imports[] = {FCLOSE_ROW PLAIN_ROW(ftrylockfile, ) PLAIN_FUNCTIONS(PLAIN_ROW)
                                                    FORMAT_FUNCTIONS(FORMAT_ROWS){.name = NULL}};
