@@ -1,63 +1,8 @@
 /* cooperate.c - proves which libraries es_cooperate() takes, and in which thread they wait and go on. */
 #include <dlfcn.h>
-#include "cooperating.h"
+#include "asker.h"
 #include "proc/fault/module_kind.h"
 #include "proc/schedule/schedule.h"
-
-static int (*volatile asking)(int fd);
-static _Atomic(int) answer, thread_before, thread_after;
-static _Atomic(bool) has_begun, has_returned;
-
-static void asks(void)
-{
-    thread_before = gettid();
-    has_begun = true;
-    answer = asking(pair[0]);
-    thread_after = gettid();
-    has_returned = true;
-}
-
-static void asker_prepare(int (*function)(int fd))
-{
-    asking = function;
-    has_begun = has_returned = false;
-    answer = -2;
-    pair_open();
-}
-
-static void expect_it_waits(int (*function)(int fd))
-{
-    asker_prepare(function);
-    const es_pid pid = start_waiting(asks);
-    pair_answer();
-    wait_for_end(pid);
-    EXPECT(answer == 0);
-}
-
-/* Is the thread asleep in the kernel? */
-static bool thread_sleeps(int tid)
-{
-    char path[64], line[256] = "";
-    snprintf(path, sizeof path, "/proc/self/task/%d/stat", tid);
-    FILE *file = fopen(path, "re");
-    EXPECT(file && fgets(line, sizeof line, file));
-    if (file)
-        fclose(file);
-    return strstr(line, ") S ") != NULL;
-}
-
-static void expect_it_blocks(int (*function)(int fd))
-{
-    asker_prepare(function);
-    const es_pid pid = es_spawn(asks);
-    while (!has_begun || (state_of(pid) != ES_STATE_WAITING && !thread_sleeps(thread_before)))
-        es_yield();
-    EXPECT(state_of(pid) == ES_STATE_RUNNING);
-    pair_answer();
-    wait_for_end(pid);
-    EXPECT(answer == 0);
-    EXPECT(thread_after == thread_before);
-}
 
 /* ---- names ---- */
 
@@ -164,6 +109,34 @@ static int asks_under_a_stream_lock(int fd)
     return code;
 }
 
+static pthread_mutex_t robust_lock;
+
+static void *locks_and_ends(void *lock)
+{
+    pthread_mutex_lock(lock);
+    return NULL;
+}
+
+static void robust_lock_abandon(void)
+{
+    pthread_mutexattr_t attributes;
+    pthread_t thread;
+    pthread_mutexattr_init(&attributes);
+    pthread_mutexattr_setrobust(&attributes, PTHREAD_MUTEX_ROBUST);
+    pthread_mutex_init(&robust_lock, &attributes);
+    EXPECT(pthread_create(&thread, NULL, locks_and_ends, &robust_lock) == 0);
+    EXPECT(pthread_join(thread, NULL) == 0);
+}
+
+static int asks_under_a_mutex_whose_owner_has_ended(int fd)
+{
+    EXPECT(pthread_mutex_lock(&robust_lock) == EOWNERDEAD);
+    pthread_mutex_consistent(&robust_lock);
+    const int code = LIB.ask(fd);
+    pthread_mutex_unlock(&robust_lock);
+    return code;
+}
+
 static int asks_after_a_lock(int fd)
 {
     flockfile(stdin);
@@ -184,6 +157,8 @@ LIBRARY_STORY(a_wait_blocks_the_thread_only_while_the_process_holds_a_lock)
     expect_it_blocks(asks_under_the_mutex_of_another_library);
     expect_it_blocks(asks_under_the_stream_lock_of_another_library);
     expect_it_blocks(asks_under_a_stream_lock);
+    robust_lock_abandon();
+    expect_it_blocks(asks_under_a_mutex_whose_owner_has_ended);
     expect_it_waits(asks_after_a_lock);
 }
 

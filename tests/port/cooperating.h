@@ -45,15 +45,20 @@ static inline es_state state_of(es_pid pid)
     return info.state;
 }
 
-/* Starts `function`, and returns when it waits without a thread. */
-static inline es_pid start_waiting(void (*function)(void))
+/* Returns when `pid` waits without a thread. */
+static inline void expect_waiting(es_pid pid)
 {
-    const es_pid pid = es_spawn(function);
     es_info info = {0};
     const int64_t deadline_ns = soon();
     while (es_process_info(pid, &info) && info.state != ES_STATE_WAITING && es_now_ns() < deadline_ns)
         es_yield();
     EXPECT(info.state == ES_STATE_WAITING);
+}
+
+static inline es_pid start_waiting(void (*function)(void))
+{
+    const es_pid pid = es_spawn(function);
+    expect_waiting(pid);
     return pid;
 }
 

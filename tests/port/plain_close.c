@@ -2,6 +2,7 @@
 #include <engset.h>
 #include <fcntl.h>
 #include <poll.h>
+#include <sys/socket.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 #include "closing_library.h"
@@ -154,6 +155,37 @@ REAL_STORY(a_close_by_another_process_counts_too, 1, "")
     EXPECT_INT(close(number), 0);
 }
 
+static void closes_slowly(void)
+{
+    ES_BLOCKING {
+        close(number);
+    }
+}
+
+/* With SO_LINGER and data that the peer does not read, close(2) frees the number and then blocks. */
+REAL_STORY(a_close_that_returns_late_spares_the_next_owner_of_the_number, 1, "")
+{
+    enum { HIGH_NUMBER = 200 }; /* no file that the runtime opens meanwhile gets it */
+    static const char bytes[1 << 16];
+    const struct linger linger = {.l_onoff = 1, .l_linger = 1000};
+    int pair[2];
+    connect_pair(pair);
+    number = fcntl(pair[1], F_DUPFD_CLOEXEC, HIGH_NUMBER);
+    EXPECT_INT(es_close(pair[1]), ES_OK);
+    EXPECT_INT(es_own_fd(number), ES_OK);
+    EXPECT_INT(setsockopt(number, SOL_SOCKET, SO_LINGER, &linger, sizeof linger), 0);
+    while (send(number, bytes, sizeof bytes, MSG_DONTWAIT) > 0)
+        continue;
+    const es_pid closer = es_spawn(closes_slowly);
+    while (is_open(number))
+        es_sleep(1);
+    reuse(open("/", O_RDONLY | O_CLOEXEC));
+    EXPECT_INT(es_own_fd(number), ES_OK);
+    EXPECT_INT(es_close(pair[0]), ES_OK);
+    wait_for_end(closer);
+    EXPECT_INT(es_close(number), ES_OK);
+}
+
 REAL_STORY(a_close_in_a_child_does_not_count, 1, "")
 {
     for (int shares_memory = 0; shares_memory < 2; shares_memory++) {
@@ -280,6 +312,17 @@ REAL_STORY(the_next_descriptor_gets_nothing_of_the_old_one, 1, "")
     }
 }
 
+REAL_STORY(the_file_that_dup2_brings_gets_nothing_of_the_old_one, 1, "")
+{
+    int pair[2];
+    char bytes[8];
+    number = own_used_connection();
+    connect_pair(pair);
+    EXPECT_INT(dup2(pair[1], number), number);
+    EXPECT_INT(write(pair[0], "x", 1), 1);
+    EXPECT_INT(es_read(number, bytes, sizeof bytes, soon()), 1);
+}
+
 REAL_STORY(a_process_that_waits_learns_of_the_close_when_the_owner_ends, 1, "")
 {
     const es_pid owner = owner_start(own_connection, NULL);
@@ -296,6 +339,7 @@ int main(void)
         cmocka_unit_test(the_end_spares_the_next_descriptor_even_if_it_is_the_same_file),
         cmocka_unit_test(the_end_spares_the_next_descriptor_after_a_close_that_went_unnoticed),
         cmocka_unit_test(a_close_by_another_process_counts_too),
+        cmocka_unit_test(a_close_that_returns_late_spares_the_next_owner_of_the_number),
         cmocka_unit_test(a_close_in_a_child_does_not_count),
         cmocka_unit_test(a_close_in_a_thread_with_a_table_of_its_own_does_not_count),
         cmocka_unit_test(a_number_stays_owned_when_dup2_gives_it_another_file),
@@ -303,6 +347,7 @@ int main(void)
         cmocka_unit_test(a_close_after_a_hand_over_counts_for_the_new_owner),
         cmocka_unit_test(a_closed_descriptor_is_neither_given_nor_closed_nor_remembered),
         cmocka_unit_test(the_next_descriptor_gets_nothing_of_the_old_one),
+        cmocka_unit_test(the_file_that_dup2_brings_gets_nothing_of_the_old_one),
         cmocka_unit_test(a_process_that_waits_learns_of_the_close_when_the_owner_ends),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -3,7 +3,9 @@
 
 #include <ctype.h>
 #include <errno.h>
+#include <netdb.h>
 #include <stdio.h>
+#include <string.h>
 
 #ifdef HAS_THREAD_LOCAL
 static __thread volatile int call_count;
@@ -15,17 +17,29 @@ static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 
 ssize_t __read_chk(int fd, void *buffer, size_t bytes, size_t capacity);
 
+/* libc declares these functions `const`, so a compiler may keep their results over a call. */
+struct addresses {
+    const void *host_error, *classes, *to_lower, *to_upper;
+};
+
+static void addresses_get(struct addresses *out)
+{
+    *out = (struct addresses){&h_errno, __ctype_b_loc(), __ctype_tolower_loc(), __ctype_toupper_loc()};
+}
+
 static int ask(int fd)
 {
     char byte;
     int *volatile on_stack = &errno;
-    const unsigned short **volatile classes = __ctype_b_loc();
+    void (*volatile get)(struct addresses *) = addresses_get;
+    struct addresses before, now;
+    get(&before);
     call_count++;
     errno = 0; /* the compiler keeps this address in a register */
     if (read(fd, &byte, 1) == 1)
         return errno;
-    const unsigned short **(*volatile classes_now)(void) = __ctype_b_loc;
-    return *on_stack == errno && classes == classes_now() ? errno : -1;
+    get(&now);
+    return *on_stack == errno && memcmp(&before, &now, sizeof now) == 0 ? errno : -1;
 }
 
 static int ask_fortified(int fd)
