@@ -130,6 +130,21 @@ static void writes_much_in_pieces(void)
     EXPECT(LIB.writev(pair[1], pieces, 4) == BIG_BYTES);
 }
 
+/* Each piece alone fits into a pipe that poll(2) reports as ready. */
+static void writes_much_in_small_pieces(void)
+{
+    enum { PIECE_BYTES = 4096, PIECES = BIG_BYTES / PIECE_BYTES };
+    struct iovec pieces[PIECES];
+    for (size_t i = 0; i < PIECES; i++)
+        pieces[i] = (struct iovec){sent + i * PIECE_BYTES, PIECE_BYTES};
+    EXPECT(LIB.writev(pair[1], pieces, PIECES) == BIG_BYTES);
+}
+
+static void writes_much_after_an_empty_piece(void)
+{
+    EXPECT(LIB.writev(pair[1], (struct iovec[]){{sent, 0}, {sent, BIG_BYTES}}, 2) == BIG_BYTES);
+}
+
 static void expect_all_arrives(void (*writer)(void), bool is_pipe)
 {
     for (size_t i = 0; i < BIG_BYTES; i++)
@@ -153,6 +168,17 @@ LIBRARY_STORY(a_blocking_write_writes_all_its_bytes)
     expect_all_arrives(writes_much, true);
     expect_all_arrives(writes_much_in_pieces, false);
     expect_all_arrives(writes_much_in_pieces, true);
+    expect_all_arrives(writes_much_in_small_pieces, true);
+    expect_all_arrives(writes_much_after_an_empty_piece, true);
+}
+
+LIBRARY_STORY(the_wrong_end_of_a_pipe_fails_at_once)
+{
+    EXPECT(pipe(pair) == 0);
+    EXPECT(LIB.read(pair[1], arrived, 1) == -1 && errno == EBADF);
+    EXPECT(LIB.write(pair[0], sent, 1) == -1 && errno == EBADF);
+    close(pair[0]);
+    close(pair[1]);
 }
 
 LIBRARY_STORY(the_time_limits_of_a_socket_hold)
@@ -207,6 +233,23 @@ LIBRARY_STORY(connect_and_accept_give_the_results_of_blocking_calls)
     const int late = stream_socket(AF_INET);
     socket_limit(late, SO_SNDTIMEO, LIMIT_MS);
     EXPECT_TIMEOUT(LIB.connect(late, to, sizeof address), EINPROGRESS);
+}
+
+/* The first connection wakes both processes. One of them runs only when the other has taken it. */
+LIBRARY_STORY(an_accept_waits_again_if_another_process_has_taken_the_connection)
+{
+    struct sockaddr_in address;
+    pair[0] = bound_socket(SOCK_STREAM, &address);
+    EXPECT(listen(pair[0], 2) == 0);
+    const es_pid late = start_waiting(accepts);
+    const es_pid early = start_waiting(accepts);
+    EXPECT(es_suspend(late) == ES_OK);
+    EXPECT(LIB.connect(stream_socket(AF_INET), (struct sockaddr *)&address, sizeof address) == 0);
+    wait_for_end(early);
+    EXPECT(es_resume(late) == ES_OK);
+    expect_waiting(late);
+    EXPECT(LIB.connect(stream_socket(AF_INET), (struct sockaddr *)&address, sizeof address) == 0);
+    wait_for_end(late);
 }
 
 static struct sockaddr_un local;
@@ -340,8 +383,10 @@ int main(void)
         cmocka_unit_test(a_datagram_comes_alone_and_with_its_sender),
         cmocka_unit_test(an_eventfd_is_waited_for),
         cmocka_unit_test(a_blocking_write_writes_all_its_bytes),
+        cmocka_unit_test(the_wrong_end_of_a_pipe_fails_at_once),
         cmocka_unit_test(the_time_limits_of_a_socket_hold),
         cmocka_unit_test(connect_and_accept_give_the_results_of_blocking_calls),
+        cmocka_unit_test(an_accept_waits_again_if_another_process_has_taken_the_connection),
         cmocka_unit_test(a_connect_waits_for_space_in_the_queue_of_a_unix_socket),
         cmocka_unit_test(a_poll_tells_which_descriptor_is_ready),
         cmocka_unit_test(an_entry_without_events_takes_no_thread_and_tells_of_a_hang_up),

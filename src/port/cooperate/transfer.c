@@ -2,6 +2,7 @@
  *
  * A descriptor's flags are never changed, and never remembered: other threads and programs may share them. A socket
  * is tried with MSG_DONTWAIT. A pipe, an eventfd and their like are polled first. Files and devices block. */
+#include <fcntl.h>
 #include <limits.h>
 #include <sys/param.h>
 #include <sys/socket.h>
@@ -33,6 +34,8 @@ static ssize_t pipe_try(const struct transfer *t, const struct iovec *vector, si
         return esi_cooperate_fail(EAGAIN);
     if (!t->is_write)
         return esi_libc.readv(t->fd, vector, (int)count);
+    for (; count > 1 && vector->iov_len == 0; count--) /* a write of no bytes would end the call */
+        vector++;
     size_t fitting = 0;
     for (size_t space = PIPE_BUF; fitting < count && vector[fitting].iov_len <= space; fitting++)
         space -= vector[fitting].iov_len;
@@ -195,6 +198,13 @@ static bool descriptor_can_wait(int fd)
            (S_ISSOCK(status.st_mode) || S_ISFIFO(status.st_mode) || !(status.st_mode & S_IFMT));
 }
 
+/* A call for the wrong end of a pipe fails at once, but poll(2) would never report that end as ready. */
+static bool descriptor_blocks(int fd, bool is_write)
+{
+    const int flags = fcntl(fd, F_GETFL);
+    return flags >= 0 && !(flags & O_NONBLOCK) && (flags & O_ACCMODE) != (is_write ? O_RDONLY : O_WRONLY);
+}
+
 /* False: the call goes to libc. */
 static bool descriptor_transfer(int fd, bool is_write, struct iovec *vector, int count, ssize_t *out)
 {
@@ -214,7 +224,7 @@ static bool descriptor_transfer(int fd, bool is_write, struct iovec *vector, int
     if (*out >= 0 || *es_errno() != ENOTSOCK)
         return true;
     *es_errno() = saved_errno;
-    if (!descriptor_can_wait(fd) || !esi_cooperate_is_blocking(fd))
+    if (!descriptor_can_wait(fd) || !descriptor_blocks(fd, is_write))
         return false;
     transfer.is_pipe = true;
     *out = transfer_run(&transfer);
