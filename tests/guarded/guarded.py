@@ -76,6 +76,23 @@ def check_concurrent(build: faults.Build) -> list[str]:
     return [f'{name}: {done.stdout}{done.stderr[-1500:]}' for name, done in runs.items() if done.stdout != 'returned\n']
 
 
+def check_cooperating(build: faults.Build) -> list[str]:
+    library = build.compile('libreader.so', '-fPIC', '-shared', HERE / 'reader.c', *build.library)
+    cooperating = build.compile('cooperating', HERE / 'cooperating.c', HERE / 'main.c', *build.library, *faults.shared(str(library)))
+    names = build.run(cooperating).stdout.split()
+    assert names
+
+    def check(name: str) -> str:
+        done = build.run(cooperating, name, ES_REPORTS='1')
+        if name.startswith('overflow'):
+            is_right = done.stdout == 'ended\n' and bool(re.search(r'heap buffer overflow.*write of 11 bytes', done.stderr, re.S))
+        else:
+            is_right = done.stdout == 'returned\n'
+        return '' if is_right else f'{name}: {done.stdout}{done.stderr[:1500]}'
+
+    return [fault for fault in source_tree.in_parallel(check, names) if fault]
+
+
 def check_fatal(build: faults.Build) -> list[str]:
     fatal = program(build, 'fatal.c', 'main.c')
     patterns = {'in_a_thread': rf'heap buffer overflow: write of 1 byte.*allocated.*the node ends.*fatal\.c:{line_of("fatal.c", "/* in a thread")}\)',

@@ -73,5 +73,5 @@ if __name__ == '__main__':
                      guarded.check_concurrent(build) +
                      guarded.check_bugs(build, ['write_behind_local', 'read_after_free', 'read_after_receive', 'write_after_give'], 'simulated'))
         else:
-            wrong = guarded.check_bugs(build) + guarded.check_correct(build)
+            wrong = guarded.check_bugs(build) + guarded.check_correct(build) + guarded.check_cooperating(build)
         source_tree.verdict(wrong, 1)

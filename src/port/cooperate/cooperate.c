@@ -27,6 +27,31 @@ static const struct esi_import *const tables[] = {
     esi_poll_imports, esi_sleep_imports, esi_transfer_imports};
 enum { TABLE_COUNT = sizeof tables / sizeof(const struct esi_import *) };
 
+/* ---- guarded modules ---- */
+
+static esi_function *replacement_of(const char *name)
+{
+    for (size_t i = 0; i < TABLE_COUNT; i++) {
+        for (const struct esi_import *row = tables[i]; row->name; row++) {
+            if (strcmp(row->name, name) == 0)
+                return row->replacement;
+        }
+    }
+    return NULL;
+}
+
+/* The checks of a guarded build come first, and then call our replacements. All threads store the same ones. */
+static bool module_keep_checks(const struct link_map *map)
+{
+    if (!esi_shadow_is_on())
+        return true;
+    for (const struct esi_import *row = esi_shadow.waiting_imports; row->name; row++) {
+        if (!*row->original)
+            *row->original = replacement_of(row->name);
+    }
+    return esi_imports_redirect(map, esi_shadow.waiting_imports);
+}
+
 /* ---- the loaded modules, in the order of their addresses ---- */
 
 struct loaded {
@@ -89,6 +114,9 @@ static bool loaded_redirect(const struct loaded *module, size_t table_count)
     if (dlinfo(handle, RTLD_DI_LINKMAP, &map) == 0) {
         for (size_t i = 0; i < table_count && is_complete; i++)
             is_complete = esi_imports_redirect(map, tables[i]);
+        /* After the tables, so that only a guarded library gets the checks. */
+        if (is_complete && table_count == TABLE_COUNT)
+            is_complete = module_keep_checks(map);
     }
     dlclose(handle);
     return is_complete;
@@ -175,29 +203,6 @@ es_err es_cooperate(const char *library)
 }
 
 /* ---- a module that asks for itself ---- */
-
-static esi_function *replacement_of(const char *name)
-{
-    for (size_t i = 0; i < TABLE_COUNT; i++) {
-        for (const struct esi_import *row = tables[i]; row->name; row++) {
-            if (strcmp(row->name, name) == 0)
-                return row->replacement;
-        }
-    }
-    return NULL;
-}
-
-/* The checks of a guarded build come first, and then call our replacements. The loader runs one constructor at a time. */
-static bool module_keep_checks(const struct link_map *map)
-{
-    if (!esi_shadow_is_on())
-        return true;
-    for (const struct esi_import *row = esi_shadow.waiting_imports; row->name; row++) {
-        if (!*row->original)
-            *row->original = replacement_of(row->name);
-    }
-    return esi_imports_redirect(map, esi_shadow.waiting_imports);
-}
 
 /* Returns why the module cannot cooperate; NULL: it does now. */
 static const char *module_cooperate(const void *address)
