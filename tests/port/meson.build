@@ -14,6 +14,14 @@ foreach name : ['cooperate', 'cooperate_calls', 'cooperate_kills', 'cooperate_pr
   module_thread_tests += name
   module_needs += {name: declare_dependency(link_with: waiting_libraries)}
 endforeach
+loaded_modules = []
+foreach name, flags : {'marked': [], 'cooperating': ['-DCOOPERATES']}
+  loaded_modules += shared_module('loaded_' + name, 'loaded_module.c', c_args: consumer_cflags + flags, dependencies: engset_dep)
+endforeach
+test('port/cooperate_modules', executable('test_port_cooperate_modules', 'cooperate_modules.c',
+    include_directories: [source_include, test_support_include], c_args: consumer_cflags, dependencies: [engset_dep, cmocka],
+    link_with: waiting_libraries, override_options: unoptimized),
+  args: loaded_modules, suite: 'port', env: test_env, timeout: test_timeout)
 module_tests += 'fds'
 module_thread_tests += 'fds'
 module_compiler_tests = ['cooperate']

@@ -25,6 +25,10 @@ if get_option('b_sanitize') == 'none' and cc.links('int main(void) { return 0; }
         link_args: ['-static', '-Wl,--no-fatal-warnings'], override_options: unoptimized),
       suite: 'surroundings', env: test_env, timeout: test_timeout)
   endforeach
+  test('surroundings/static_cooperate', executable('test_surroundings_static_cooperate', 'static_cooperate.c',
+      dependencies: module_dependencies[module_names[-1]], c_args: consumer_cflags,
+      link_args: ['-static', '-Wl,--no-fatal-warnings'], override_options: unoptimized),
+    suite: 'surroundings', env: test_env, timeout: test_timeout)
 endif
 
 # For `run`, which starts the tests of stacks and faults with it.
