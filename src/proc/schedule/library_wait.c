@@ -8,6 +8,7 @@
 
 #include <ctype.h>
 #include <netdb.h>
+#include "base/uninterrupted.h"
 #include "proc/fault/panic.h"
 #include "proc/node/fork.h"
 #include "proc/node/node.h"
@@ -42,6 +43,18 @@ static void library_count_failure(struct esi_process *self)
     esi_library_wait_end(&wait);
 }
 
+/* The watchdog sets `is_ending` for a moment while it strands the process, under `handover`. relaxed: the lock
+ * orders the fields. */
+static bool library_is_ending(struct esi_worker *w, const struct esi_process *self)
+{
+    if (atomic_load_explicit(&w->lost, memory_order_relaxed) != ESI_LOST_STRANDED && !self->is_ending)
+        return false;
+    const uint32_t before = esi_uninterrupted_lock(&w->handover);
+    const bool is_ending = self->is_ending;
+    esi_uninterrupted_unlock(&w->handover, before);
+    return is_ending;
+}
+
 enum esi_library_mode esi_library_mode(void)
 {
     struct esi_worker *w = esi_worker_now();
@@ -51,7 +64,7 @@ enum esi_library_mode esi_library_mode(void)
     struct esi_process *self = atomic_load_explicit(&w->current, memory_order_relaxed);
     if (!self || esi_node.is_sim || esi_fork_is_copy())
         return ESI_LIBRARY_BLOCKS;
-    if (self->lock_count || self->is_in_section || self->is_ending || self->is_deferring)
+    if (self->lock_count || self->is_in_section || self->is_deferring || library_is_ending(w, self))
         return ESI_LIBRARY_BLOCKS;
 
     /* The library may run coroutines of its own. */
