@@ -231,6 +231,11 @@ void esi_imports_redirect_everywhere(const struct esi_import *table)
         module_redirect(map, false, table);
 }
 
+bool esi_imports_redirect_unopened(const struct link_map *map, const struct esi_import *table)
+{
+    return module_redirect(map, false, table);
+}
+
 esi_function *esi_import_definition(const char *name)
 {
     return (esi_function *)definition_of(name);

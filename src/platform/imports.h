@@ -38,6 +38,10 @@ bool esi_imports_redirect(const struct link_map *module, const struct esi_import
  * even in a module with RTLD_DEEPBIND. Call from: a constructor, during which no module is unloaded. */
 void esi_imports_redirect_everywhere(const struct esi_import *table);
 
+/* The same for one module. Unlike esi_imports_redirect() it does not open the module, which would run its
+ * constructors before their turn. Call from: a constructor. */
+bool esi_imports_redirect_unopened(const struct link_map *module, const struct esi_import *table);
+
 /* Returns the function that the program's calls of `name` lead to unless they are redirected, or NULL. Takes the
  * loader's lock. */
 esi_function *esi_import_definition(const char *name);

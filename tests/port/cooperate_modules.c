@@ -1,5 +1,5 @@
 /* cooperate_modules.c - proves what holds for modules that are loaded after es_cooperate(). The arguments are the
- * two builds of loaded_module.c. */
+ * marked build of loaded_module.c, and outer_module.c, which brings the cooperating one. */
 #include <dlfcn.h>
 #include "asker.h"
 
@@ -55,6 +55,13 @@ LIBRARY_STORY(a_module_cooperates_for_itself_alone)
     expect_it_blocks(library_unnamed()->ask);
 }
 
+static void test_the_constructors_of_modules_keep_their_order(void **state)
+{
+    (void)state;
+    int (*is_in_order)(void) = function_of(cooperating_path, "outer_is_in_order");
+    assert_true(is_in_order());
+}
+
 int main(int argc, char **argv)
 {
     if (argc != 3)
@@ -64,6 +71,7 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_locks_of_a_module_that_is_loaded_later_are_counted),
         cmocka_unit_test(a_module_cooperates_for_itself_alone),
+        cmocka_unit_test(test_the_constructors_of_modules_keep_their_order),
     };
     return cmocka_run_group_tests(tests, name_libraries, NULL);
 }

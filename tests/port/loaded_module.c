@@ -8,6 +8,19 @@ ES_COOPERATE;
 
 ES_API int module_ask(int fd);
 ES_API int module_relay_under_lock(int (*ask)(int fd), int fd);
+ES_API int module_is_constructed(void);
+
+static volatile bool is_constructed;
+
+__attribute__((constructor)) static void module_construct(void)
+{
+    is_constructed = true;
+}
+
+int module_is_constructed(void)
+{
+    return is_constructed;
+}
 
 int module_ask(int fd)
 {

@@ -14,10 +14,9 @@ foreach name : ['cooperate', 'cooperate_calls', 'cooperate_kills', 'cooperate_pr
   module_thread_tests += name
   module_needs += {name: declare_dependency(link_with: waiting_libraries)}
 endforeach
-loaded_modules = []
-foreach name, flags : {'marked': [], 'cooperating': ['-DCOOPERATES']}
-  loaded_modules += shared_module('loaded_' + name, 'loaded_module.c', c_args: consumer_cflags + flags, dependencies: engset_dep)
-endforeach
+cooperating_module = shared_library('loaded_cooperating', 'loaded_module.c', c_args: consumer_cflags + '-DCOOPERATES', dependencies: engset_dep)
+loaded_modules = [shared_module('loaded_marked', 'loaded_module.c', c_args: consumer_cflags, dependencies: engset_dep),
+  shared_module('outer', 'outer_module.c', link_with: shared_library('dependent', 'dependent_module.c', link_with: cooperating_module))]
 test('port/cooperate_modules', executable('test_port_cooperate_modules', 'cooperate_modules.c',
     include_directories: [source_include, test_support_include], c_args: consumer_cflags, dependencies: [engset_dep, cmocka],
     link_with: waiting_libraries, override_options: unoptimized),

@@ -122,14 +122,26 @@ static bool loaded_redirect(const struct loaded *module, size_t table_count)
     return is_complete;
 }
 
+/* In a constructor no module is unloaded, and dlopen() would run those of later modules too early. */
+static bool loaded_count_locks(const struct loaded *module, bool is_in_constructor)
+{
+    struct link_map *map = NULL;
+    Dl_info info;
+    if (!is_in_constructor)
+        return loaded_redirect(module, 1);
+    if (!dladdr1((const void *)module->address, &info, (void **)&map, RTLD_DL_LINKMAP))
+        return true;
+    return esi_imports_redirect_unopened(map, esi_lock_imports);
+}
+
 /* ---- all modules ---- */
 
-static bool cooperate_redirect(void)
+static bool cooperate_redirect(bool is_in_constructor)
 {
     bool is_complete = true;
     for (struct loaded module = {0}; loaded_next(&module);) {
         if (esi_module_has_mark(module.base) || !loaded_is_below_us(&module))
-            is_complete &= loaded_redirect(&module, 1);
+            is_complete &= loaded_count_locks(&module, is_in_constructor);
     }
     for (struct loaded module = {0}; is_complete && loaded_next(&module);) {
         if (esi_library_cooperates(loaded_file(&module)))
@@ -142,7 +154,7 @@ static bool cooperate_redirect(void)
 static void cooperate_module_marked(void)
 {
     const uint32_t before = esi_uninterrupted_begin();
-    if (!cooperate_redirect())
+    if (!cooperate_redirect(true))
         esi_log(ESI_LOG_WARNING,
                 "mprotect(2) was refused for a new module: es_cooperate() does not hold for it");
     esi_uninterrupted_end(before);
@@ -181,7 +193,7 @@ static es_err cooperate_name(const char *name, const char **cause)
         return error;
     esi_module_marked_hook = cooperate_module_marked;
     *cause = "mprotect(2) was refused, so its calls cannot be redirected";
-    return cooperate_redirect() ? ES_OK : ES_EOS;
+    return cooperate_redirect(false) ? ES_OK : ES_EOS;
 }
 
 es_err es_cooperate(const char *library)
@@ -212,7 +224,7 @@ static const char *module_cooperate(const void *address)
     if (!dladdr1(address, &info, (void **)&map, RTLD_DL_LINKMAP) || !esi_libc_calls_find())
         return "the program is linked with -static. Link it with the shared libc";
     esi_module_marked_hook = cooperate_module_marked;
-    bool is_complete = cooperate_redirect() && module_keep_checks(map);
+    bool is_complete = cooperate_redirect(true) && module_keep_checks(map);
     for (size_t i = 0; i < TABLE_COUNT && is_complete; i++)
         is_complete = esi_imports_redirect(map, tables[i]);
     return is_complete ? NULL : "mprotect(2) was refused";
