@@ -1,4 +1,5 @@
 /* cooperate_program.c - proves ES_COOPERATE, in a program that has the runtime in its own module. */
+#include <fcntl.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <signal.h>
@@ -63,6 +64,15 @@ LIBRARY_STORY(a_process_that_is_killed_ends_in_the_call)
     expect_it_ends_in_the_call(sleeps);
 }
 
+/* Without an owner. The watchdog may take a low number for a moment. */
+static void pair_open_high(void)
+{
+    EXPECT(socketpair(AF_UNIX, SOCK_STREAM, 0, pair) == 0);
+    const int low = pair[0];
+    pair[0] = fcntl(low, F_DUPFD, 500);
+    close(low);
+}
+
 static void reads_in_vain(void)
 {
     char byte;
@@ -72,11 +82,11 @@ static void reads_in_vain(void)
 LIBRARY_STORY(after_a_close_a_waiting_read_takes_nothing_from_the_next_socket_of_that_number)
 {
     char byte;
-    EXPECT(socketpair(AF_UNIX, SOCK_STREAM, 0, pair) == 0);
+    pair_open_high();
     const int number = pair[0], peer = pair[1];
     const es_pid stale = start_waiting(reads_in_vain);
     EXPECT(close(number) == 0);
-    EXPECT(socketpair(AF_UNIX, SOCK_STREAM, 0, pair) == 0);
+    pair_open_high();
     EXPECT(pair[0] == number);
     const es_pid reader = start_waiting(reads);
     EXPECT(write(pair[1], "xy", 2) == 2);

@@ -102,7 +102,13 @@ static void reuse(int fd)
 {
     if (fd == number)
         return;
-    EXPECT_INT(fcntl(fd, F_DUPFD_CLOEXEC, number), number);
+    /* The watchdog may have the number for a moment, to read /proc. */
+    int copy = fcntl(fd, F_DUPFD_CLOEXEC, number);
+    for (const int64_t deadline_ns = soon(); copy != number && es_now_ns() < deadline_ns;) {
+        close(copy);
+        copy = fcntl(fd, F_DUPFD_CLOEXEC, number);
+    }
+    EXPECT_INT(copy, number);
     close(fd);
 }
 
