@@ -21,7 +21,7 @@ ES_BEGIN_DECLS
  * blocks the thread. So does each wait in ES_BLOCKING, in a destructor and in a simulated world.
  *
  * If a process is killed in such a wait, the library's call fails, as after a reset by the peer. The process ends
- * when it next waits or receives.
+ * when it next waits or receives, at the latest.
  *   ES_ENOTFOUND  the library is not loaded
  *   ES_EINVAL     it is libssl, libcrypto, libc or Engset itself, or the name is empty or has more than 47 bytes
  *   ES_ELIMIT     32 libraries are named already

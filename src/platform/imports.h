@@ -39,7 +39,8 @@ bool esi_imports_redirect(const struct link_map *module, const struct esi_import
 void esi_imports_redirect_everywhere(const struct esi_import *table);
 
 /* The same for one module. Unlike esi_imports_redirect() it does not open the module, which would run its
- * constructors before their turn. Call from: a constructor. */
+ * constructors before their turn. It also takes an import that is not bound yet and that a preloaded library
+ * defines. The module must stay loaded meanwhile. */
 bool esi_imports_redirect_unopened(const struct link_map *module, const struct esi_import *table);
 
 /* Returns the function that the program's calls of `name` lead to unless they are redirected, or NULL. Takes the

@@ -49,7 +49,7 @@ static bool module_keep_checks(const struct link_map *map)
         if (!*row->original)
             *row->original = replacement_of(row->name);
     }
-    return esi_imports_redirect(map, esi_shadow.waiting_imports);
+    return esi_imports_redirect_unopened(map, esi_shadow.waiting_imports);
 }
 
 /* ---- the loaded modules, in the order of their addresses ---- */
@@ -113,7 +113,7 @@ static bool loaded_redirect(const struct loaded *module, size_t table_count)
         return true;
     if (dlinfo(handle, RTLD_DI_LINKMAP, &map) == 0) {
         for (size_t i = 0; i < table_count && is_complete; i++)
-            is_complete = esi_imports_redirect(map, tables[i]);
+            is_complete = esi_imports_redirect_unopened(map, tables[i]);
         /* After the tables, so that only a guarded library gets the checks. */
         if (is_complete && table_count == TABLE_COUNT)
             is_complete = module_keep_checks(map);
@@ -216,6 +216,13 @@ es_err es_cooperate(const char *library)
 
 /* ---- a module that asks for itself ---- */
 
+static bool definition_lies_in(const struct link_map *module, const void *function)
+{
+    struct link_map *map = NULL;
+    Dl_info info;
+    return dladdr1(function, &info, (void **)&map, RTLD_DL_LINKMAP) && map == module;
+}
+
 /* Returns why the module cannot cooperate; NULL: it does now. */
 static const char *module_cooperate(const void *address)
 {
@@ -223,10 +230,12 @@ static const char *module_cooperate(const void *address)
     Dl_info info;
     if (!dladdr1(address, &info, (void **)&map, RTLD_DL_LINKMAP) || !esi_libc_calls_find())
         return "the program is linked with -static. Link it with the shared libc";
+    if (definition_lies_in(map, (const void *)esi_libc.read))
+        return "the module defines read() itself, as a sanitizer does that is linked statically";
     esi_module_marked_hook = cooperate_module_marked;
     bool is_complete = cooperate_redirect(true) && module_keep_checks(map);
     for (size_t i = 0; i < TABLE_COUNT && is_complete; i++)
-        is_complete = esi_imports_redirect(map, tables[i]);
+        is_complete = esi_imports_redirect_unopened(map, tables[i]);
     return is_complete ? NULL : "mprotect(2) was refused";
 }
 
