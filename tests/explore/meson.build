@@ -51,7 +51,7 @@ if (not get_option('tests').disabled() and not get_option('house').disabled() an
   }
   weak_bugs = ['enter-barrier', 'sleep-order']
   # Of the module port, the programs link only what channels need to wait for a descriptor.
-  explored_modules = files('../../src/port/descriptor.c', '../../src/port/fd.c', '../../src/port/pause.c', '../../src/port/stream_state.c')
+  explored_modules = files('../../src/port/descriptor.c', '../../src/port/fd.c', '../../src/port/nonblocking.c', '../../src/port/pause.c', '../../src/port/stream_state.c')
   # No program links these large files. The linker tells if one comes to need them.
   not_explored = ['compress.c', 'decode.c', 'encode.c', 'external.c', 'loop.c', 'node.c', 'react.c', 'send_wait.c',
     'suspend.c', 'waiter.c']

@@ -26,9 +26,11 @@ static _Atomic(int) calls_failed;
 /* Where the process waits depends on the mode: in the connect, in the handshake, or for the answer. */
 static void stalls(void)
 {
-    void *connection = connection_open(mode, 0);
-    if (!client->echo(connection, MOCK_HOLD))
-        calls_failed++;
+    void *connection = client->open(&(struct client_options){mode, 0});
+    const bool has_failed = !client->echo(connection, MOCK_HOLD);
+    /* Before es_own(): on a loaded machine a killed process may end in any call of the runtime. */
+    calls_failed += has_failed;
+    EXPECT_INT(es_own(connection, connection_destroy), ES_OK);
     es_sleep(ES_INFINITY);
 }
 

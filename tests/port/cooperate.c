@@ -151,9 +151,11 @@ static int asks_after_a_lock(int fd)
 LIBRARY_STORY(a_wait_blocks_the_thread_only_while_the_process_holds_a_lock)
 {
     expect_it_blocks(LIB.ask_under_lock);
-    expect_it_blocks(asks_under_a_mutex);
-    expect_it_blocks(asks_under_the_second_of_two_locks);
-    expect_it_blocks(asks_once);
+    if (!ESI_TSAN) { /* it defines these functions in the program, which then does not import them */
+        expect_it_blocks(asks_under_a_mutex);
+        expect_it_blocks(asks_under_the_second_of_two_locks);
+        expect_it_blocks(asks_once);
+    }
     expect_it_blocks(asks_under_the_mutex_of_another_library);
     expect_it_blocks(asks_under_the_stream_lock_of_another_library);
     expect_it_blocks(asks_under_a_stream_lock);

@@ -11,7 +11,7 @@ endforeach
 module_needs = {}
 foreach name : ['cooperate', 'cooperate_calls', 'cooperate_kills', 'cooperate_program']
   module_tests += name
-  module_thread_tests += name
+  module_thread_tests += name == 'cooperate_program' ? [] : name # ThreadSanitizer defines read() in the program
   module_needs += {name: declare_dependency(link_with: waiting_libraries)}
 endforeach
 cooperating_module = shared_library('loaded_cooperating', 'loaded_module.c', c_args: consumer_cflags + '-DCOOPERATES', dependencies: engset_dep)

@@ -256,11 +256,18 @@ static int open_signalfd(void)
     return fd;
 }
 
-REAL_STORY(the_log_says_that_signalfd_in_a_process_loses_its_signal, 1, "")
+static void loses_its_signal(void)
 {
     open_signalfd();
     EXPECT(warnings == 1);
     EXPECT(reaches(&drops, 1));
+}
+
+CASE(the_log_says_that_signalfd_in_a_process_loses_its_signal, 1, "")
+{
+    if (ESI_TSAN)
+        skip_since("ThreadSanitizer defines signalfd() in the program, so the call is not redirected");
+    play_real(loses_its_signal);
 }
 
 static void reads_signalfd(void)

@@ -164,6 +164,8 @@ static void first_process(void *unused)
     (void)unused;
     esi_report_set_sink(NULL);
     run_first();
+    if (story_notes.failures)
+        fprintf(stderr, "%s\n", story_notes.first);
 }
 
 static void run_in_a_node(void (*run)(void))

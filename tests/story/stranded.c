@@ -258,7 +258,7 @@ REAL_STORY(a_library_may_finish_its_work_and_release_its_lock, 1, "")
 static void strand_in_callback(void)
 {
     strand_below_library(callback_calls_the_runtime, PTHREAD_MUTEX_RECURSIVE);
-    EXPECT(callback_reports == 1);
+    AWAIT(callback_reports == 1);
 }
 
 CASE(a_call_of_the_runtime_in_a_callback_ends_it_on_the_thread_that_has_the_lock, 1, "")
