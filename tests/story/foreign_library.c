@@ -17,5 +17,6 @@ long recurse_in_library(long bytes)
 {
     volatile char frame[1024];
     frame[0] = 1;
+    __asm__ volatile("" ::"r"(frame) : "memory"); /* or clang keeps only the byte that is used */
     return bytes <= 0 ? 0 : recurse_in_library(bytes - (long)sizeof frame) + frame[0];
 }
