@@ -241,9 +241,9 @@ static void listener_main(void *unused)
 static void listener_main_borrowed(void *unused)
 {
     char name[ESI_THREAD_NAME_BYTES];
-    if (pthread_getname_np(pthread_self(), name, sizeof name) == 0) {
+    if (prctl(PR_GET_NAME, name) == 0) {
         listener_main(unused);
-        (void)pthread_setname_np(pthread_self(), name); /* it has had that name */
+        (void)prctl(PR_SET_NAME, name); /* it has had that name */
     }
     has_main_thread = false;
 }
