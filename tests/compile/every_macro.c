@@ -413,6 +413,8 @@ int opens(const es_address *at)
     int fd = es_accept(es_listen(at, NULL), NULL, 0);
     _Static_assert(_Generic(es_connect(at, 0), int64_t : 1, default : 0), "");
     es_connect(at, 0);
+    es_connect_from(at, at, 0);
+    es_socket_retrieve("name");
     es_close(es_file_open("file", 0, 0));
     es_close(es_release_take_fd("name"));
     es_close(fd < 0 ? ES_EINVAL : es_connect(at, function(at)));
