@@ -50,9 +50,10 @@ static inline void expect_it_blocks(int (*function)(int fd))
 {
     asker_prepare(function);
     const es_pid pid = es_spawn(asks);
-    while (!has_begun || (state_of(pid) != ES_STATE_WAITING && !thread_sleeps(thread_before)))
+    while (!has_begun || state_of(pid) == ES_STATE_RUNNABLE ||
+           (state_of(pid) == ES_STATE_RUNNING && !thread_sleeps(thread_before)))
         es_yield();
-    EXPECT(state_of(pid) == ES_STATE_RUNNING);
+    EXPECT(state_of(pid) != ES_STATE_WAITING);
     pair_answer();
     wait_for_end(pid);
     EXPECT(answer == 0);

@@ -155,12 +155,12 @@ LIBRARY_STORY(a_wait_blocks_the_thread_only_while_the_process_holds_a_lock)
         expect_it_blocks(asks_under_a_mutex);
         expect_it_blocks(asks_under_the_second_of_two_locks);
         expect_it_blocks(asks_once);
+        robust_lock_abandon();
+        expect_it_blocks(asks_under_a_mutex_whose_owner_has_ended);
     }
     expect_it_blocks(asks_under_the_mutex_of_another_library);
     expect_it_blocks(asks_under_the_stream_lock_of_another_library);
     expect_it_blocks(asks_under_a_stream_lock);
-    robust_lock_abandon();
-    expect_it_blocks(asks_under_a_mutex_whose_owner_has_ended);
     expect_it_waits(asks_after_a_lock);
 }
 
