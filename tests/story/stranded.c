@@ -64,6 +64,7 @@ static es_pid strand(void (*function)(void), int count)
     es_ref monitor;
     begun = released = gone_on = may_finish = lock_is_had = callback_reports = 0;
     stranded_before = node_info().stranded;
+    esi_report_configure(); /* the reports of earlier tests count against the limit */
     esi_report_set_sink(note_report);
     pthread_barrier_init(&gate, NULL, (unsigned)count + 1);
     for (int i = 0; i < count; i++)
