@@ -49,8 +49,9 @@ known_cover(uintptr_t pc, const uintptr_t *sp, uintptr_t high)
                 return false;
         }
         const uintptr_t *next = sp + (entry & FIELD_MAX);
+        /* An empty entry seems to be for a small number, such as a 0 in a frame whose size varies. */
         if (next == sp || (uintptr_t)next > high)
-            return next == sp && high - (uintptr_t)sp <= OUTERMOST_BYTES;
+            return entry && next == sp && high - (uintptr_t)sp <= OUTERMOST_BYTES;
         pc = esi_without_signature(sp[entry >> FIELD_BITS & FIELD_MAX]);
         sp = next;
     }
