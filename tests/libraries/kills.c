@@ -99,6 +99,8 @@ static void kills_lose_nothing(void)
         const int64_t time_ns = kill_a_batch(count);
         longest_ns = time_ns > longest_ns ? time_ns : longest_ns;
     }
+    /* A spare thread that is not needed ends after a while. */
+    EXPECT_SOON(node_info().threads <= before.threads + THREADS_SLACK);
     const struct usage after = usage_now();
     print_message(
         "%d x %d kills, each batch within %ld ms: threads %d -> %d, descriptors %d -> %d, heap %ld -> %ld\n",
@@ -109,7 +111,6 @@ static void kills_lose_nothing(void)
         (long)THREAD_HEAP_BYTES * after.threads + (long)KILL_HEAP_BYTES * BATCHES * count;
     EXPECT_INT(node_info().stranded, 0);
     EXPECT_INT(after.descriptors, before.descriptors);
-    EXPECT(after.threads <= before.threads + THREADS_SLACK);
     EXPECT(after.heap_bytes <= before.heap_bytes + heap_slack_bytes);
 }
 
